@@ -2,14 +2,10 @@
 // highest memory of the leaders and of this process, which submits the job and reads its results. Needs Linux.
 
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import { connectCluster, startAgent } from '@conclave/cluster'
-import { ApacheZooKeeper, EmbeddedServerProcess, eventually, findZooKeeper } from '@conclave/testing'
+import { ApacheZooKeeper, EmbeddedServerProcess, findZooKeeper } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.ts'
-import type * as tasks from './tasks.js'
+import { startBenchCluster } from './bench-cluster.ts'
 
-const NODES = 3
-const program = fileURLToPath(new URL('./node.js', import.meta.url))
 const SERVERS = {
   embedded: () => EmbeddedServerProcess.start(),
   apache: () => ApacheZooKeeper.start({ javaOptions: ['-Xmx4g'] }),
@@ -25,10 +21,8 @@ for (const name of servers) await measureOn(name)
 
 async function measureOn(name: keyof typeof SERVERS): Promise<void> {
   await using server = await SERVERS[name]()
-  const { connectString: connect } = server
-  await using _agent = await startAgent({ connect, cluster: 'bench', nodes: NODES, program, args: [connect] })
-  await using cluster = await connectCluster<typeof tasks>({ connect, cluster: 'bench' })
-  await eventually(async () => (await cluster.status()).workers.length === NODES - 1)
+  await using bench = await startBenchCluster(server.connectString)
+  const { cluster } = bench
 
   const startedMs = performance.now()
   const job = await cluster.submit('nothing', inputs())

@@ -1,4 +1,6 @@
+import { pbkdf2Sync } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 
 /** Does nothing, so that the benchmark measures only the cluster. */
@@ -9,4 +11,21 @@ export async function reports(port: number): Promise<void> {
   const socket = connect(port, '127.0.0.1')
   socket.write(String(process.pid))
   await once(socket, 'close')
+}
+
+/** Computes for about this many milliseconds. Returns the CPU time that it has used. */
+export function computes(durationMs: number): number {
+  const startMs = threadCpuMs()
+  let usedMs = 0
+  while (usedMs < durationMs) {
+    pbkdf2Sync('', '', 1_000, 32, 'sha256')
+    usedMs = threadCpuMs() - startMs
+  }
+  return usedMs
+}
+
+function threadCpuMs(): number {
+  // Linux updates the figure only at each tick, and when a thread asks for the CPU time of its process.
+  process.cpuUsage()
+  return Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1')) / 1e6
 }

@@ -4,17 +4,17 @@
 //
 //     npm run bench:cluster
 
-import { fileURLToPath } from 'node:url'
-import { connectCluster, startAgent, type Cluster } from '@conclave/cluster'
-import { ApacheZooKeeper, EmbeddedServerProcess, eventually, findZooKeeper } from '@conclave/testing'
+import type { Cluster } from '@conclave/cluster'
+import { ApacheZooKeeper, EmbeddedServerProcess, findZooKeeper } from '@conclave/testing'
 import { readArguments } from '../arguments.ts'
+import { startBenchCluster, WORKERS } from './bench-cluster.ts'
 import { hasJobPeers, measureBullMq, measureDask } from './job-peers.ts'
 import type * as tasks from './tasks.js'
 
-const WORKERS = 2
-const { tasks: taskCount, rounds } = readArguments('npm run bench:cluster --', { tasks: 50_000, rounds: 5 })
+// A job must take some seconds. A cluster that has waited for its turn runs at half its speed for the first 50,000 tasks.
+const { tasks: taskCount, rounds } = readArguments('npm run bench:cluster --', { tasks: 500_000, rounds: 5 })
 /** The others need much longer for a task. */
-const FEWER = Math.ceil(taskCount / 10)
+const FEWER = Math.ceil(taskCount / 100)
 
 interface Contender {
   readonly name: string
@@ -50,13 +50,9 @@ async function conclaveOn(
   server: AsyncDisposable & { readonly connectString: string },
 ): Promise<Contender> {
   open.push(server)
-  const { connectString: connect } = server
-  const program = fileURLToPath(new URL('./node.js', import.meta.url))
-  open.push(await startAgent({ connect, cluster: 'bench', nodes: WORKERS + 1, program, args: [connect] }))
-  const cluster = await connectCluster<typeof tasks>({ connect, cluster: 'bench' })
-  open.push(cluster)
-  await eventually(async () => (await cluster.status()).workers.length === WORKERS)
-  return { name: `Conclave, ${engine}`, measure: () => run(cluster) }
+  const bench = await startBenchCluster(server.connectString)
+  open.push(bench)
+  return { name: `Conclave, ${engine}`, measure: () => run(bench.cluster) }
 }
 
 async function run(cluster: Cluster<typeof tasks>): Promise<number> {

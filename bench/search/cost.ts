@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url'
 import { connectCluster, startLocalCluster } from 'conclave'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { writeCorpus, type SearchFiles } from './corpus.js'
-import { cpuSecondsOfTree } from './processes.js'
+import { cpuSecondsOfTree } from '../cpu-time.ts'
 
 const WORKERS = 3
 const [fileCount = 5_000, runs = 5] = process.argv.slice(2).map(Number)
