@@ -107,12 +107,18 @@ async function replay(
   let previous = snapshotZxid
   for (const [i, file] of logs.entries()) {
     if (i < first) continue
+    const isApaches = !(await isOurLog(folder.disk, file))
     const apply = (record: TxnRecord, offset: number): void => {
       const { zxid } = record.header
       if (zxid > upTo) return
       checkNoHole(file, offset, previous, record)
+      // Apache's server applies a transaction before it updates the digest, and writes snapshots in another thread. So the
+      // snapshot can contain one transaction more than its digest covers.
+      const isDigestInDoubt = isApaches && previous === digest?.zxid
       previous = zxid
+      if (isDigestInDoubt) state.tree.digest.forget()
       state.apply(record.header, record.txn)
+      if (isDigestInDoubt) state.tree.countDigest()
       replayedCount++
       if (!state.tree.digest.isKnown) return takeDigest(state, digest)
       if (!hasDigest(state, record)) {

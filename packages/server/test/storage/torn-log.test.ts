@@ -1,5 +1,5 @@
 import { silentLogger } from '@conclave/core'
-import { FILE_VERSION, FileHeader, JuteWriter, LOG_MAGIC, OpCode } from '@conclave/protocol'
+import { FILE_VERSION, FileHeader, JuteWriter, LOG_MAGIC, OpCode, type Txn } from '@conclave/protocol'
 import { SimulatedDisk } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { MAX_TRANSACTION_BYTES } from '../../src/limits.ts'
@@ -135,23 +135,40 @@ test('log - a missing log between two others is refused', async () => {
   )
 })
 
+/** Writes a log with one transaction and without a key, as Apache ZooKeeper does. */
+function putApacheLog({ disk, folder, state }: ScriptedServer, zxid: number, txn: Txn): void {
+  const writer = new JuteWriter(1024)
+  FileHeader.write(writer, { magic: LOG_MAGIC, version: FILE_VERSION, dbId: 0n })
+  const start = writer.length
+  const header = { sessionId: 1n, cxid: 1, timeMs: 1_000, zxid, type: txn.type }
+  beginRecord(writer, header, txn, MAX_TRANSACTION_BYTES)
+  endRecord(writer, start, state.tree.digest, { offset: 0, logKey: 0 })
+  const records = writer.view().subarray(start)
+  sealRecords(records, (from, to) => adler32(records, from, to))
+  disk.put(folder.logPath(zxid), writer.copy())
+}
+
 test('log - a log of Apache ZooKeeper may begin with the last zxid of the previous log', async () => {
   const server = await ScriptedServer.start()
   server.create('/a')
   await server.snapshot()
   server.create('/b')
   await server.commit.drain()
-  const { folder, state } = server
-  const writer = new JuteWriter(1024)
-  FileHeader.write(writer, { magic: LOG_MAGIC, version: FILE_VERSION, dbId: 0n })
-  const start = writer.length
-  const header = { sessionId: 1n, cxid: 1, timeMs: 1_000 }
-  const error = { type: OpCode.error, errorCode: -8 } as const
-  beginRecord(writer, { ...header, zxid: 2, type: OpCode.error }, error, MAX_TRANSACTION_BYTES)
-  endRecord(writer, start, state.tree.digest, { offset: 0, logKey: 0 })
-  const records = writer.view().subarray(start)
-  sealRecords(records, (from, to) => adler32(records, from, to))
-  server.disk.put(folder.logPath(2), writer.copy())
+  putApacheLog(server, 2, { type: OpCode.error, errorCode: -8 })
+  expect(await server.reread()).toEqual(describeState(server.state))
+})
+
+test('log - corrects the digest of a snapshot that Apache ZooKeeper took in the middle of a transaction', async () => {
+  const server = await ScriptedServer.start()
+  const { state } = server
+  server.create('/a')
+  const digestBefore = state.tree.digest.value
+  state.tree.delete('/a', 2)
+  state.tree.digest.set(digestBefore)
+  await server.snapshot()
+  state.tree.countDigest()
+  state.moveOn(2)
+  putApacheLog(server, 2, { type: OpCode.delete, path: '/a' })
   expect(await server.reread()).toEqual(describeState(state))
 })
 
