@@ -79,7 +79,12 @@ install -m 644 zoo.cfg /etc/zookeeper/zoo.cfg`
 set -eu
 cd "$(dirname "$0")"
 
-apt-get install -y libzookeeper-java default-jre-headless
+# A second run must not upgrade the server.
+if [ ! -e /usr/share/java/zookeeper.jar ] || [ ! -x /usr/bin/java ]; then
+  # A new machine has no lists of packages, or old ones.
+  apt-get update
+  DEBIAN_FRONTEND=noninteractive apt-get install -y libzookeeper-java default-jre-headless
+fi
 id zookeeper >/dev/null 2>&1 || useradd --system --user-group --home-dir ${PRODUCTION_DATA} --shell /usr/sbin/nologin zookeeper
 install -d -o zookeeper -g zookeeper -m 750 ${PRODUCTION_DATA}
 install -o zookeeper -g zookeeper -m 644 myid ${PRODUCTION_DATA}/myid
