@@ -466,10 +466,11 @@ describe('conclave - servers', () => {
   })
 
   test.each([
-    ['waits for its input', ['run', './tasks.js#square', '-o', 'begun']],
-    ['loads a module for ever', ['run', './endless.js#f']],
-    ['loads a module for ever', ['join', '-t', 'endless.js']],
-  ])('SIGINT - ends what %s: %j', async (_what, args) => {
+    ['SIGINT', 'waits for its input', ['run', './tasks.js#square', '-o', 'begun'], 130],
+    ['SIGINT', 'loads a module for ever', ['run', './endless.js#f'], 130],
+    ['SIGINT', 'loads a module for ever', ['join', '-t', 'endless.js'], 130],
+    ['SIGTERM', 'loads a module for ever', ['run', './endless.js#f'], 143],
+  ] as const)('%s - ends what %s: %j', async (signal, _what, args, exitCode) => {
     rmSync(path('begun'), { force: true })
     const child = spawn(process.execPath, [program, ...args], {
       cwd: folder.path,
@@ -481,9 +482,9 @@ describe('conclave - servers', () => {
     child.stderr.on('data', chunk => (stderr += String(chunk)))
     const ended = new Promise(resolve => child.once('close', resolve))
     await eventually(() => existsSync(path('begun')))
-    child.kill('SIGINT')
+    child.kill(signal)
     // Its standard input is still open.
-    expect(await ended).toBe(130)
+    expect(await ended).toBe(exitCode)
     expect(stderr).toBe('')
     forget()
   })

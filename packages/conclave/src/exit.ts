@@ -13,8 +13,6 @@ export const ExitCode = {
   notExecutable: 126,
   /** There is no such program. */
   notFound: 127,
-  /** Ctrl-C ended the command early. The number follows the convention of shells: 128 plus the number of the signal. */
-  interrupted: 130,
 } as const
 
 /** Ends the command with this exit code and without another message. */

@@ -5,6 +5,7 @@ const PATIENCE_MS = 300
 
 const interrupted = new AbortController()
 let isListening = false
+let received: NodeJS.Signals | undefined
 
 /**
  * A signal that aborts at the first Ctrl-C, or when the process is asked to end, so that the command can shut down in
@@ -18,7 +19,8 @@ export function interruptSignal(): AbortSignal {
   return interrupted.signal
 }
 
-function onSignal(): void {
+function onSignal(signal: NodeJS.Signals): void {
+  received = signal
   // Abort first: that removes a progress bar from the screen.
   interrupted.abort()
   if (!process.stderr.isTTY) return
@@ -27,9 +29,9 @@ function onSignal(): void {
   nodeClock.setTimer(PATIENCE_MS, tell, { unref: true })
 }
 
-/** Whether the user ended the command. A failure after that is expected. */
-export function isInterrupted(): boolean {
-  return interrupted.signal.aborted
+/** The signal that has ended the command, if any. A failure after that is expected. */
+export function interruptedBy(): NodeJS.Signals | undefined {
+  return received
 }
 
 /** Resolves when the signal aborts. */

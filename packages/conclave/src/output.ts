@@ -1,8 +1,8 @@
 import type { FleetTarget, WorkerInfo } from '@conclave/cluster'
-import { codeOf, formatEndpoint, messageOf, UsageError } from '@conclave/core'
+import { codeOf, exitCodeOf, formatEndpoint, messageOf, UsageError } from '@conclave/core'
 import { CommanderError } from 'commander'
 import { Exit, ExitCode } from './exit.ts'
-import { isInterrupted } from './interrupt.ts'
+import { interruptedBy } from './interrupt.ts'
 
 /** Prints a line for people. Standard output is for data. */
 export function say(line: string): void {
@@ -69,7 +69,8 @@ const HINTS: Readonly<Record<string, string>> = {
 export function report(error: unknown, verbose: boolean): number {
   if (error instanceof Exit) return error.exitCode
   if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.ok : ExitCode.usage
-  if (isInterrupted()) return ExitCode.interrupted
+  const signal = interruptedBy()
+  if (signal !== undefined) return exitCodeOf(signal)
   // A reader that closes the pipe early (`| head`) is no failure.
   if (codeOf(error) === 'EPIPE') return ExitCode.ok
   const hint = codeOf(causeOf(error)) === 'EMBEDDED_SERVER' ? undefined : HINTS[codeOf(error) ?? '']

@@ -1,4 +1,4 @@
-import { constants } from 'node:os'
+import { exitCodeOf } from '@conclave/core'
 
 /** These ask a process to end. A terminal or a supervisor sends them to all processes of a job. */
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
@@ -34,7 +34,7 @@ export class SignalRelay {
 
   /** The exit code of a process that the signal has ended, as shells count it. */
   get exitCode(): number {
-    return 128 + constants.signals[this.#stoppedBy ?? 'SIGINT']
+    return exitCodeOf(this.#stoppedBy ?? 'SIGINT')
   }
 
   /** Sends further signals to this program, and the request to stop that came before it. */

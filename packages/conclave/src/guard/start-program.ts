@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { constants } from 'node:os'
+import { exitCodeOf } from '@conclave/core'
 
 /**
  * With job control (`-m`), a shell gives the program a process group of its own in the foreground of the terminal. So
@@ -31,7 +31,7 @@ export function startProgram(
     else child.once('spawn', () => resolve(child.pid!))
   })
   const exitCode = new Promise<number>(resolve => {
-    child.once('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal!]))
+    child.once('exit', (code, signal) => resolve(code ?? exitCodeOf(signal!)))
   })
   return { groupId, exitCode }
 }

@@ -1,3 +1,4 @@
+import { constants } from 'node:os'
 import { nodeClock } from './node-clock.ts'
 
 /** How a process is asked to end: by a supervisor, by Ctrl-C, and by a terminal that closes. */
@@ -6,23 +7,25 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const
 /** One Ctrl-C can arrive twice: from the terminal, and from npm, which passes it on. Nobody presses it twice so fast. */
 const ECHO_MS = 300
 
-/** As shells count it: 128 and the number of SIGINT. */
-const INTERRUPTED_EXIT_CODE = 130
+/** The exit code of a process that a signal has ended, as shells report it. */
+export function exitCodeOf(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal]
+}
 
 /**
  * Calls `stop` when the process is first asked to end. The second time, the process ends at once. The function returned
  * restores what was before.
  */
-export function onStopSignal(stop: () => void): () => void {
+export function onStopSignal(stop: (signal: NodeJS.Signals) => void): () => void {
   let stoppedAtMs: number | undefined
-  const listener = (): void => {
+  const listener = (signal: NodeJS.Signals): void => {
     const nowMs = nodeClock.nowMs()
     if (stoppedAtMs !== undefined) {
-      if (nowMs - stoppedAtMs > ECHO_MS) process.exit(INTERRUPTED_EXIT_CODE)
+      if (nowMs - stoppedAtMs > ECHO_MS) process.exit(exitCodeOf(signal))
       return
     }
     stoppedAtMs = nowMs
-    stop()
+    stop(signal)
   }
   for (const name of STOP_SIGNALS) process.on(name, listener)
   return () => {
