@@ -8,7 +8,8 @@ export class ApiError extends Error {
 /** Sends a request to the API, with a file or a JSON value. Throws `ApiError`. */
 export async function request<Result>(method: string, path: string, body?: unknown): Promise<Result> {
   const response = await send(method, path, { body })
-  return (response.status === 204 ? undefined : await response.json()) as Result
+  const text = await response.text()
+  return (text === '' ? undefined : JSON.parse(text)) as Result
 }
 
 interface Stream<Line> {
