@@ -31,7 +31,7 @@ export function ConfigEditor({ name, latest, onEnd }: ConfigEditorProps): JSX.El
           <h3>{latest.author ?? 'Another program'} has stored another value</h3>
           <pre tabIndex={0}>{JSON.stringify(latest.value, undefined, 2)}</pre>
           <button class="btn" onClick={() => setSeen(latest)}>
-            Replace it by mine
+            Replace it by yours
           </button>
         </div>
       )}
