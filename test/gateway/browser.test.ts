@@ -1,9 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { ClusterView } from '@conclave/gateway'
-import { eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { eventually, TestProcess, type TemporaryFolder } from '@conclave/testing'
 import {
   Config,
   connectCluster,
@@ -11,14 +10,12 @@ import {
   Lock,
   ServiceRegistry,
   startGateway,
-  ZooKeeper,
+  type ZooKeeper,
 } from 'conclave'
-import { chromium, type Browser, type Page } from 'playwright-core'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { Browser, Page } from 'playwright-core'
+import { beforeAll, expect, test } from 'vitest'
+import { openDashboard, program } from './open-dashboard.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
-const executablePath = fileURLToPath(new URL('../../.cache/chromium/bin/chromium', import.meta.url))
-const tasks = fileURLToPath(new URL('../cluster/support/tasks.js', import.meta.url))
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 
 /** `npm run picture` takes the picture of the README, with more nodes and a job. */
@@ -27,55 +24,16 @@ const NODES = PICTURE === undefined ? 3 : 7
 const SLOTS = PICTURE === undefined ? 1 : 4
 
 let folder: TemporaryFolder
-let cluster: TestProcess
 let url: string
 let zk: ZooKeeper
 let browser: Browser
 let page: Page
-/** How long the browser may take for one step on a busy machine. */
-const PATIENCE_MS = 60_000
-/** Everything that the page complains about. */
-const complaints: string[] = []
+let complaints: string[]
 
 beforeAll(async () => {
-  folder = new TemporaryFolder()
-  const args = [
-    'up',
-    '--nodes',
-    String(NODES),
-    '--slots',
-    String(SLOTS),
-    '--tasks',
-    tasks,
-    '--data-dir',
-    join(folder.path, 'data'),
-  ]
-  cluster = new TestProcess(process.execPath, [program, ...args], { env: { TMPDIR: folder.path } })
-  const address = /The dashboard is at (\S+)/
-  await eventually(() => address.test(cluster.stderr))
-  url = address.exec(cluster.stderr)![1]!
-  zk = await ZooKeeper.connect(new EmbeddedEngine(join(folder.path, 'data')))
-  browser = await chromium.launch({
-    executablePath,
-    timeout: PATIENCE_MS,
-    args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'],
-  })
-  page = await browser.newPage({ viewport: { width: 1280, height: 800 } })
-  page.setDefaultTimeout(PATIENCE_MS)
-  page.on('console', message => {
-    if (message.type() === 'error') complaints.push(`${message.text()} ${message.location().url}`)
-  })
-  page.on('pageerror', error => complaints.push(error.message))
-  page.on('request', request => !request.url().startsWith(url) && complaints.push(request.url()))
-  await page.goto(url)
-})
-
-afterAll(async () => {
-  await browser?.close()
-  await zk?.close()
-  await cluster?.terminate()
-  await new EmbeddedEngine(join(folder.path, 'data')).stop()
-  await folder.remove()
+  const dashboard = await openDashboard({ nodes: NODES, slots: SLOTS })
+  ;({ folder, url, zk, browser, page, complaints } = dashboard)
+  return () => dashboard.close()
 })
 
 const options = { tags: ['browser'] }

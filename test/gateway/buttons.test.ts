@@ -1,0 +1,114 @@
+// @module-tag browser
+
+import { readFileSync } from 'node:fs'
+import type { ClusterView } from '@conclave/gateway'
+import { Config } from 'conclave'
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { openDashboard, type OpenDashboard } from './open-dashboard.ts'
+
+let dashboard: OpenDashboard
+beforeAll(async () => void (dashboard = await openDashboard({ nodes: 2, slots: 1 })))
+afterEach(() => expect(dashboard.complaints.splice(0)).toEqual([]))
+afterAll(() => dashboard?.close())
+
+function click(name: string): Promise<void> {
+  return dashboard.page.getByRole('button', { name, exact: true }).click()
+}
+
+test('overview - a node can be added, killed from its card, and frozen', async () => {
+  const { page, url } = dashboard
+  await page.goto(url)
+  await click('Add a node')
+  const complete = page.getByRole('heading', { name: 'leads 2 workers' })
+  await complete.waitFor()
+  const card = page.getByRole('dialog')
+  await page.locator('.node.leader').click()
+  const leader = await card.getByRole('heading').textContent()
+  await click('Close')
+  await card.waitFor({ state: 'detached' })
+  await page.locator('.node.leader').click()
+  await click('Kill')
+  await page.getByText(`replaces ${leader}`).waitFor()
+  await complete.waitFor()
+  await click('Freeze a worker')
+  await page.locator('main .more').getByText('is frozen').waitFor()
+  const { nodes } = (await (await fetch(`${url}api/v1/cluster`)).json()) as ClusterView
+  for (const { pid, state } of nodes) if (state === 'frozen') process.kill(pid, 'SIGCONT')
+  await complete.waitFor()
+})
+
+test('znodes - a discarded edit and a refused deletion change nothing', async () => {
+  const { page, url, zk } = dashboard
+  await zk.create('/notes', null)
+  await page.goto(`${url}#znodes/notes`)
+  const field = page.getByRole('textbox', { name: 'Data of /notes' })
+  await click('Add data')
+  await field.fill('1')
+  await click('Discard')
+  await click('Delete')
+  await click('Keep')
+  await click('Add data')
+  await field.fill('2')
+  await zk.setData('/notes', '3')
+  await click('Save')
+  await click('Keep theirs')
+  await page.getByRole('button', { name: 'Edit' }).waitFor()
+  expect(dashboard.complaints.splice(0)).toEqual([expect.stringContaining('409 (Conflict)')])
+  expect(await zk.getData('/notes')).toMatchObject({ data: Buffer.from('3'), stat: { version: 1 } })
+})
+
+test('configuration - an edit replaces a newer value only after the user has seen it', async () => {
+  const { page, url, zk } = dashboard
+  const config = new Config(zk, 'limits', { author: 'ann' })
+  await config.set({ users: 1 })
+  await page.goto(`${url}#services`)
+  await click('Edit')
+  await click('Discard')
+  await click('Edit')
+  await page.getByRole('textbox', { name: 'Value of limits' }).fill('{"users": 3}')
+  await config.set({ users: 2 })
+  await page.getByText('ann has stored another value').waitFor()
+  expect(await page.getByRole('button', { name: 'Save' }).isDisabled()).toBe(true)
+  await click('Replace it by yours')
+  await click('Save')
+  await page.getByText('users: 2 -> 3').waitFor()
+})
+
+test('jobs - the results can be downloaded', async () => {
+  const { page, url } = dashboard
+  await fetch(`${url}api/v1/jobs?task=double`, { method: 'POST', body: '21' })
+  await page.goto(`${url}#jobs`)
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('link', { name: 'Results' }).click(),
+  ])
+  expect(JSON.parse(readFileSync(await download.path(), 'utf8'))).toMatchObject({ index: 0, value: 42 })
+})
+
+test('lessons - a lesson that another window has taken over can start again', async () => {
+  const { browser, page, url } = dashboard
+  await page.goto(`${url}#lessons`)
+  await page.getByRole('button', { name: 'Kill both leaders', disabled: false }).waitFor()
+  await using other = await browser.newPage()
+  await other.goto(`${url}#lessons`)
+  await click('Start again')
+  await other.getByRole('button', { name: 'Start again' }).waitFor()
+})
+
+test('page - the header fits into narrow windows, and its buttons work', async () => {
+  const { page, url } = dashboard
+  await page.goto(url)
+  await page.getByRole('heading', { name: 'leads' }).waitFor()
+  for (const width of [768, 1024, 1280]) {
+    await page.setViewportSize({ width, height: 800 })
+    expect(await page.locator('.top').evaluate(top => top.scrollWidth - top.clientWidth)).toBe(0)
+  }
+  await click('Dark')
+  await click('Light')
+  await click('Keyboard shortcuts')
+  await click('Close')
+  await click('Find /')
+  await page.getByRole('textbox', { name: 'A node, job or view' }).press('Escape')
+  await click('Full screen')
+  await page.getByRole('navigation', { name: 'Views' }).waitFor({ state: 'hidden' })
+})

@@ -1,0 +1,72 @@
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedEngine, ZooKeeper } from 'conclave'
+import { chromium, type Browser, type Page } from 'playwright-core'
+
+export const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const executablePath = fileURLToPath(new URL('../../.cache/chromium/bin/chromium', import.meta.url))
+const tasks = fileURLToPath(new URL('../cluster/support/tasks.js', import.meta.url))
+
+/** How long the browser may take for one step on a busy machine. */
+const PATIENCE_MS = 60_000
+
+export interface OpenDashboard {
+  readonly folder: TemporaryFolder
+  readonly url: string
+  readonly zk: ZooKeeper
+  readonly browser: Browser
+  readonly page: Page
+  /** The errors of the page, and its requests to other hosts. */
+  readonly complaints: string[]
+  close(): Promise<void>
+}
+
+/** Runs `conclave up`, and opens its dashboard in Chromium. */
+export async function openDashboard({
+  nodes,
+  slots,
+}: {
+  readonly nodes: number
+  readonly slots: number
+}): Promise<OpenDashboard> {
+  const folder = new TemporaryFolder()
+  const args = [
+    'up',
+    '--nodes',
+    String(nodes),
+    '--slots',
+    String(slots),
+    '--tasks',
+    tasks,
+    '--data-dir',
+    join(folder.path, 'data'),
+  ]
+  const cluster = new TestProcess(process.execPath, [program, ...args], { env: { TMPDIR: folder.path } })
+  const address = /The dashboard is at (\S+)/
+  await eventually(() => address.test(cluster.stderr))
+  const url = address.exec(cluster.stderr)![1]!
+  const zk = await ZooKeeper.connect(new EmbeddedEngine(join(folder.path, 'data')))
+  const browser = await chromium.launch({
+    executablePath,
+    timeout: PATIENCE_MS,
+    args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'],
+  })
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } })
+  page.setDefaultTimeout(PATIENCE_MS)
+  const complaints: string[] = []
+  page.on('console', message => {
+    if (message.type() === 'error') complaints.push(`${message.text()} ${message.location().url}`)
+  })
+  page.on('pageerror', error => complaints.push(error.message))
+  page.on('request', request => !request.url().startsWith(url) && complaints.push(request.url()))
+  await page.goto(url)
+  const close = async (): Promise<void> => {
+    await browser.close()
+    await zk.close()
+    await cluster.terminate()
+    await new EmbeddedEngine(join(folder.path, 'data')).stop()
+    await folder.remove()
+  }
+  return { folder, url, zk, browser, page, complaints, close }
+}
