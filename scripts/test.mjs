@@ -11,23 +11,23 @@ import { unpackedBrowser, unpackedPeers } from './zookeeper.mjs'
 /** What some tests need, by the tag of those tests. `npm test` usually unpacks it. */
 const NEEDS = {
   'apache-zookeeper': {
-    isThere: findZooKeeper() !== undefined,
+    isInstalled: findZooKeeper() !== undefined,
     name: 'Apache ZooKeeper',
     advice:
       'install Java 11 or newer, unpack a release of Apache ZooKeeper, and set CONCLAVE_ZOOKEEPER_HOME to its folder',
   },
   'curator-and-kazoo': {
-    isThere: findZooKeeper() !== undefined && existsSync(unpackedPeers),
+    isInstalled: findZooKeeper() !== undefined && existsSync(unpackedPeers),
     name: 'Apache Curator and kazoo',
     advice: `run scripts/unpack-peers.sh ${relative(process.cwd(), unpackedPeers)} on Debian or Ubuntu`,
   },
   browser: {
-    isThere: existsSync(unpackedBrowser),
+    isInstalled: existsSync(unpackedBrowser),
     name: 'Chromium',
     advice: `run scripts/unpack-browser.sh ${relative(process.cwd(), unpackedBrowser)} on Debian or Ubuntu`,
   },
 }
-const missing = Object.entries(NEEDS).filter(([, { isThere }]) => !isThere)
+const missing = Object.entries(NEEDS).filter(([, { isInstalled }]) => !isInstalled)
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const report = fileURLToPath(new URL('../.cache/test-report.json', import.meta.url))

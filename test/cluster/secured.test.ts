@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ZooKeeper } from '@conclave/client'
-import { connectCluster, joinCluster, startAgent, type ConnectionOptions } from '@conclave/cluster'
+import { connectCluster, joinCluster, startAgent, type ClusterOptions } from '@conclave/cluster'
 import { nodeNetwork, type Logger, type Network, type TlsOptions } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
 import { eventually, killAtExit, temporaryFolder, testCertificates } from '@conclave/testing'
@@ -36,7 +36,7 @@ afterAll(async () => {
 })
 
 test('secured servers - only nodes and submitters with credentials have access', async () => {
-  const options: ConnectionOptions = {
+  const options: ClusterOptions = {
     connect: server.connectString,
     cluster: 'secured',
     ...identified,

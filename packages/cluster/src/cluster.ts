@@ -11,7 +11,7 @@ import { resolveJobOptions, type JobOptions, type Optional } from './jobs/job-op
 import { StoredJob, type Job, type JobSource } from './jobs/job.ts'
 import { checkJobId, checkTaskName, submitJob } from './jobs/job-submission.ts'
 import { observeLeader, type LeaderInfo } from './observe-leader.ts'
-import { resolveConnection, type ConnectionOptions, type ResolvedConnection } from './node/options.ts'
+import { resolveConnection, type ClusterOptions, type ResolvedConnection } from './node/options.ts'
 import { ClusterObserver } from './report/cluster-observer.ts'
 import { ClusterNetwork } from './secret/cluster-network.ts'
 import { rotateSecret } from './secret/rotate-secret.ts'
@@ -98,7 +98,7 @@ export interface Cluster<Tasks = AnyTaskModule> {
 
 /** Connects to a cluster without becoming a node of it. Nothing is written until a job is submitted. */
 export async function connectCluster<Tasks = AnyTaskModule>(
-  options: ConnectionOptions,
+  options: ClusterOptions,
 ): Promise<Cluster<Tasks>> {
   const resolved = resolveConnection(options)
   const zk = await ZooKeeper.connect(resolved.connect, resolved.session)

@@ -27,7 +27,7 @@ export { CorruptSegmentError, MAX_VALUE_BYTES, type TaskError } from './jobs/seg
 export { isClusterSecret } from './layout.ts'
 export { LinkError } from './link/link.ts'
 export { joinCluster, type ClusterNode, type RoleChange } from './node/node.ts'
-export type { ConnectionOptions, JoinOptions } from './node/options.ts'
+export type { ClusterOptions, JoinOptions } from './node/options.ts'
 export type { EventsOptions } from './logs/job-events.ts'
 export type { TaskEvent, TaskPlace } from './logs/task-event.ts'
 export type { CandidateData, LeaderInfo } from './observe-leader.ts'

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import type { ConnectionOptions } from '@conclave/cluster'
+import type { ClusterOptions } from '@conclave/cluster'
 import { codeOf, isRecord, UsageError, type TlsOptions } from '@conclave/core'
 
 /** How to connect to servers, and who the client is. The fields are options of `joinCluster` and `connectCluster`. */
-export interface ClientConfig extends Pick<ConnectionOptions, 'sessionTimeoutMs' | 'auth' | 'sasl' | 'tls'> {
+export interface ClientConfig extends Pick<ClusterOptions, 'sessionTimeoutMs' | 'auth' | 'sasl' | 'tls'> {
   /** The servers, `host:port,host:port/chroot`. */
   readonly connect?: string
 }

@@ -54,7 +54,7 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
 
 /** `connectCluster` of `@conclave/cluster`, with `embedded:DIR`, cron expressions, and a default for `connect`. */
 export function connectCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithDefaultConnect<cluster.ConnectionOptions> = {},
+  options: WithDefaultConnect<cluster.ClusterOptions> = {},
 ): Promise<cluster.Cluster<Tasks>> {
   return cluster.connectCluster<Tasks>({ cron, ...options, connect: resolveTarget(options.connect) })
 }

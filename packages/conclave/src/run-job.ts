@@ -30,7 +30,7 @@ import { oneLine } from './one-line.ts'
 import { count, describeUnreachable, say } from './output.ts'
 import { ownClusterName, removeAbandonedClusters } from './own-clusters.ts'
 import { showProgress, type Progress } from './progress.ts'
-import { tellOfServers } from './tell-of-servers.ts'
+import { reportOutages } from './report-outages.ts'
 import { checkTaskExists, parseTaskReference, taskNameOf } from './task-modules.ts'
 
 export interface RunJobOptions {
@@ -182,7 +182,7 @@ async function submitAndWrite(
   options: RunJobOptions,
 ): Promise<void> {
   const { signal } = options
-  tellOfServers(cluster.zk, signal)
+  reportOutages(cluster.zk, signal)
   const startedMs = performance.now()
   const job = await cluster.submit(task, inputs, { ...options.job, signal })
   await output.begin()

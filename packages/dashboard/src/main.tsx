@@ -2,7 +2,7 @@ import './styles/all.css'
 import type { Access } from '@conclave/gateway'
 import { render, type JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { Finder, type Place } from './frame/finder.tsx'
+import { Finder, type Destination } from './frame/finder.tsx'
 import { Shortcuts } from './frame/shortcuts.tsx'
 import { Jobs } from './jobs/jobs.tsx'
 import { Lessons } from './lessons/lessons.tsx'
@@ -119,7 +119,9 @@ function App({ cluster }: { readonly cluster: LiveCluster }): JSX.Element {
         {view === 'servers' && <Servers />}
         {view === 'lessons' && <Lessons state={state} selected={rest.join('/')} />}
       </main>
-      {dialog === 'find' && <Finder places={placesOf(state)} onClose={() => setDialog(without('find'))} />}
+      {dialog === 'find' && (
+        <Finder destinations={destinationsOf(state)} onClose={() => setDialog(without('find'))} />
+      )}
       {dialog === 'shortcuts' && <Shortcuts onClose={() => setDialog(without('shortcuts'))} />}
     </div>
   )
@@ -143,7 +145,7 @@ function isForElement({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): bool
 }
 
 /** Everything that people can find by its name. */
-function placesOf({ view }: LiveState): readonly Place[] {
+function destinationsOf({ view }: LiveState): readonly Destination[] {
   return [
     ...VIEWS.map(({ id, name }) => ({ name, kind: 'view', href: `#${id}` }) as const),
     ...(view?.jobs ?? []).map(({ id, task }) => ({ name: task, kind: 'job', href: `#jobs/${id}` }) as const),

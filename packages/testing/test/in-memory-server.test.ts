@@ -217,10 +217,10 @@ describe('in-memory server - delays', () => {
     expect(await waiting).toBe('lost')
 
     const resumed = RawSession.connect(server.endpoint, { sessionId, password })
-    let isThere = false
-    void resumed.then(() => (isThere = true))
+    let hasResumed = false
+    void resumed.then(() => (hasResumed = true))
     await eventually(async () => /,sid=0x/.test(await fourLetterWord(server.endpoint, 'cons')))
-    expect(isThere).toBe(false)
+    expect(hasResumed).toBe(false)
     server.delay(0, { sessionId })
     await using session = await resumed
     expect((await session.call(ping, undefined)).errorCode).toBe(0)

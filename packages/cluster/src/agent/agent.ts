@@ -20,7 +20,7 @@ import { endSession } from '../death/end-session.ts'
 import { credentialsOf } from '../death/member-process.ts'
 import { decodePlan } from '../fleet/fleet-records.ts'
 import { ClusterLayout } from '../layout.ts'
-import { sessionOptions, type ConnectionOptions } from '../node/options.ts'
+import { sessionOptions, type ClusterOptions } from '../node/options.ts'
 import { USAGE_EXIT_CODE, type AgentMessage } from './agent-messages.ts'
 import type { AgentRecord } from './agent-record.ts'
 import {
@@ -33,7 +33,7 @@ import {
 import { NodeProcess, type NodeExit, type NodeProgram } from './node-process.ts'
 
 /** The options of a connection are for the agent's own session. */
-export interface AgentOptions extends NodeProgram, ConnectionOptions {
+export interface AgentOptions extends NodeProgram, ClusterOptions {
   /** How many nodes to keep alive on this host. */
   readonly nodes: number
   /** The name of the agent's znode. Default: the host name, the pid and a random part. */

@@ -45,7 +45,7 @@ export interface HealerDecision {
   readonly delayMs?: number
 }
 
-type Place =
+type PlaceState =
   | { readonly state: 'waiting'; readonly sinceMs: number; readonly untilMs: number; readonly reason: string }
   | { readonly state: 'running'; readonly reportedAtMs: number | undefined }
   | { readonly state: 'stopping' }
@@ -67,7 +67,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   readonly #maxLaunchesPerMinute: number
   #desired = 0
   /** Every place below `desired`, and those above it whose process is still stopping. */
-  readonly #places = new Map<number, Place>()
+  readonly #places = new Map<number, PlaceState>()
   /** Restarts of each place since it was last stable. */
   readonly #backoffs = new Map<number, Backoff>()
   /** When each process of the last minute was started, oldest first. */

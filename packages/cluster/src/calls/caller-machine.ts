@@ -37,7 +37,7 @@ interface KnownNode {
 interface CallState extends PendingCall {
   node: KnownNode | undefined
   /** On how many nodes the call has begun. */
-  begun: number
+  usedAttempts: number
   /** These nodes have too many calls. */
   readonly full: Set<KnownNode>
   giveUpAtMs: number
@@ -99,7 +99,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         this.#placeWaiting(nowMs)
         break
       case 'called': {
-        const call = { ...event.call, node: undefined, begun: 0, full: new Set<KnownNode>() }
+        const call = { ...event.call, node: undefined, usedAttempts: 0, full: new Set<KnownNode>() }
         this.#add({ ...call, giveUpAtMs: nowMs + NODE_WAIT_MS }, nowMs)
         break
       }
@@ -207,7 +207,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     for (const callId of [...node.calls]) {
       const call = this.#calls.get(callId)!
       this.#takeFrom(node, call)
-      if (call.begun >= call.attempts) this.#fail(call, 'lost')
+      if (call.usedAttempts >= call.attempts) this.#fail(call, 'lost')
       else this.#wait(call, nowMs)
     }
   }
@@ -217,7 +217,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const node = call?.node
     if (call === undefined || node === undefined) return
     this.#takeFrom(node, call)
-    call.begun--
+    call.usedAttempts--
     if (reason === 'full') call.full.add(node)
     else node.isLeaving = true
     call.giveUpAtMs = nowMs + NODE_WAIT_MS
@@ -238,7 +238,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
 
   #fail(call: CallState, reason: 'full' | 'noNode' | 'lost'): void {
     this.#end(call.callId)
-    this.#effects.push({ type: 'fail', callId: call.callId, reason, attempts: call.begun })
+    this.#effects.push({ type: 'fail', callId: call.callId, reason, attempts: call.usedAttempts })
   }
 
   #wait(call: CallState, nowMs: number): void {
@@ -272,9 +272,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const node = this.#lessBusyOfTwo(open)
     this.#waiting.delete(call)
     call.node = node
-    call.begun++
+    call.usedAttempts++
     node.calls.add(call.callId)
-    this.#effects.push({ type: 'send', nodeId: node.nodeId, callId: call.callId, attempt: call.begun })
+    this.#effects.push({ type: 'send', nodeId: node.nodeId, callId: call.callId, attempt: call.usedAttempts })
   }
 
   #nodesWith(task: string): readonly KnownNode[] {
@@ -311,7 +311,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     for (const call of this.#calls.values()) {
       assert((call.node === undefined) === this.#waiting.has(call), 'a call waits, or one node has it')
       assert(call.node === undefined || call.node.link === 'open', 'a call is on a node with an open link')
-      assert(call.begun <= call.attempts, 'a call begins only as often as it may')
+      assert(call.usedAttempts <= call.attempts, 'a call begins only as often as it may')
     }
     for (const node of this.#nodes.values()) {
       for (const callId of node.calls) assert(this.#calls.get(callId)?.node === node, 'a node has its calls')

@@ -41,7 +41,7 @@ interface OpenCall {
   readonly input: string
   readonly answer: Deferred<unknown>
   /** On how many nodes the call has begun. */
-  begun: number
+  usedAttempts: number
 }
 
 /** Calls tasks on the nodes of a cluster, and gets the answers directly from them. Connects at the first call. */
@@ -75,11 +75,11 @@ export class Caller {
       signal.throwIfAborted()
       if (this.#network === undefined) await orAborted(this.#start(), signal)
       const callId = uuid(random)
-      const call: OpenCall = { task, input, answer: deferred<unknown>(), begun: 0 }
+      const call: OpenCall = { task, input, answer: deferred<unknown>(), usedAttempts: 0 }
       this.#calls.set(callId, call)
       try {
         this.#runner.step({ type: 'called', call: { callId, task, attempts } })
-        return await orGivenUp(call.answer.promise, signal, () => call.begun > 0)
+        return await orGivenUp(call.answer.promise, signal, () => call.usedAttempts > 0)
       } finally {
         if (this.#calls.delete(callId)) this.#runner.step({ type: 'cancelled', callId })
       }
@@ -134,7 +134,7 @@ export class Caller {
       case 'send': {
         const { nodeId, callId, attempt } = effect
         const call = this.#calls.get(callId)!
-        call.begun = attempt
+        call.usedAttempts = attempt
         return this.#send(nodeId, { type: 'call', callId, task: call.task, attempt }, [call.input])
       }
       case 'cancel':

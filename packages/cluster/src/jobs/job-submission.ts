@@ -155,7 +155,7 @@ class JobUpload {
   readonly jobId: string
   readonly #context: SubmissionContext
   readonly #specification: JobSpecification
-  #begun = false
+  #isCreated = false
   #taskCount = 0
   #inputBytes = 0
 
@@ -172,19 +172,19 @@ class JobUpload {
       await this.#begin()
       // After a lost connection, the job can be that of another process.
       const submitter = await zk.exists(layout.submitter(this.jobId))
-      this.#begun = submitter?.ephemeralOwner === zk.session.sessionId
+      this.#isCreated = submitter?.ephemeralOwner === zk.session.sessionId
     } catch (error) {
-      this.#begun = false
+      this.#isCreated = false
       if (codeOf(error) !== 'NODE_EXISTS') throw error
     }
-    return this.#begun
+    return this.#isCreated
   }
 
   /** Returns the text for the segment. Nodes keep a large input, and the segment refers to it. */
   async keep(json: string, index: number): Promise<string> {
     if (json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES) return json
     // Nodes remove the values of jobs that do not exist.
-    if (!this.#begun) await this.#begin()
+    if (!this.#isCreated) await this.#begin()
     const values = new ValueClient(this.#context)
     const reference = await values.copy(this.jobId, () => chunksOf(json), { copies: 2 })
     if (reference !== undefined) return encodeReference(reference)
@@ -196,16 +196,16 @@ class JobUpload {
 
   async writeSegment(lines: readonly string[]): Promise<void> {
     const { zk, signal } = this.#context
-    if (!this.#begun) await this.#begin()
+    if (!this.#isCreated) await this.#begin()
     await applyOnce(zk, [this.#segmentOp(lines)], { signal })
   }
 
   /** Writes the last segment, which may be empty, and submits the job in the same transaction. */
   async finish(lines: readonly string[]): Promise<void> {
     const { zk, layout, signal } = this.#context
-    if (!this.#begun) {
+    if (!this.#isCreated) {
       // One transaction, so that no reader sees a part of the job.
-      this.#begun = true
+      this.#isCreated = true
       await applyOnce(zk, this.wholeOps(lines), { signal })
       return
     }
@@ -223,7 +223,7 @@ class JobUpload {
 
   /** Removes what was written. If that fails, the leader removes it when this session ends. */
   async abandon(): Promise<void> {
-    if (!this.#begun) return
+    if (!this.#isCreated) return
     const { zk, layout, clock } = this.#context
     try {
       await zk.deleteRecursive(layout.job(this.jobId), { signal: abortAfter(clock, TIDY_UP_MS) })
@@ -235,7 +235,7 @@ class JobUpload {
   async #begin(): Promise<void> {
     const { zk, layout, signal } = this.#context
     const submitter = { op: 'create', path: layout.submitter(this.jobId), mode: 'ephemeral' } as const
-    this.#begun = true
+    this.#isCreated = true
     await applyOnce(zk, [...this.#folderOps(this.#record('uploading')), submitter], { signal })
   }
 

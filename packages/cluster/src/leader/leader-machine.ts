@@ -62,7 +62,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
   step(event: LeaderEvent & { readonly nowMs: number }): readonly LeaderEffect[] {
     const { nowMs } = event
     const effects: LeaderEffect[] = []
-    this.#take(event, effects)
+    this.#handle(event, effects)
     if ([...this.#workers.values()].some(({ isSelf }) => !isSelf)) this.#aloneSinceMs = undefined
     else this.#aloneSinceMs ??= nowMs
     for (const work of this.#jobs) work.advance(nowMs)
@@ -75,7 +75,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     return effects
   }
 
-  #take(event: LeaderEvent & { readonly nowMs: number }, effects: LeaderEffect[]): void {
+  #handle(event: LeaderEvent & { readonly nowMs: number }, effects: LeaderEffect[]): void {
     switch (event.type) {
       case 'jobLoaded':
         return this.#jobLoaded(event)

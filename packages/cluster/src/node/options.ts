@@ -21,7 +21,7 @@ import { checkValueStore, type ValueStore } from '../values/value-store.ts'
 export const CLOSE_TIMEOUT_MS = 1_000
 
 /** The options for a connection to a cluster's servers. `sasl`, `tls` and `maxStallMs` are options of the client. */
-export interface ConnectionOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'maxStallMs'> {
+export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'maxStallMs'> {
   /** The ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
   /** The cluster's name. Several clusters can use the same servers. Default `default`. */
@@ -53,7 +53,7 @@ export interface ConnectionOptions extends Pick<ConnectOptions, 'sasl' | 'tls' |
 }
 
 /** The options of a node. */
-export interface JoinOptions extends ConnectionOptions {
+export interface JoinOptions extends ClusterOptions {
   /**
    * Task modules. This node can run their exported functions as tasks. A task's name is `module#function`, where
    * `module` is the file's name without its extension. Default none: the node can lead, but cannot run tasks.
@@ -162,7 +162,7 @@ const JOIN_OPTIONS = [
 const MIN_TASK_HEAP_MB = 16
 
 /** Throws `UsageError` for an unknown option and for a value that can never work. */
-export function resolveConnection(options: ConnectionOptions): ResolvedConnection {
+export function resolveConnection(options: ClusterOptions): ResolvedConnection {
   rejectUnknown(options, CONNECTION_OPTIONS)
   return withDefaults(options)
 }
@@ -219,7 +219,7 @@ export function resolveJoin(options: JoinOptions): ResolvedJoin {
   }
 }
 
-function withDefaults(options: ConnectionOptions): ResolvedConnection {
+function withDefaults(options: ClusterOptions): ResolvedConnection {
   const { connect, cluster = 'default', cron, valueStore, logger = silentLogger, signal } = options
   if (valueStore !== undefined) checkValueStore(valueStore)
   return {
@@ -236,7 +236,7 @@ function withDefaults(options: ConnectionOptions): ResolvedConnection {
 
 /** Returns the options for `ZooKeeper.connect`. */
 export function sessionOptions(
-  options: Pick<ConnectionOptions, (typeof SESSION_OPTIONS)[number]>,
+  options: Pick<ClusterOptions, (typeof SESSION_OPTIONS)[number]>,
 ): ConnectOptions {
   const given = SESSION_OPTIONS.filter(name => options[name] !== undefined)
   const { auth = [], sasl } = options

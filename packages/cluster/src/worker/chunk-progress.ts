@@ -8,15 +8,15 @@ export class ChunkProgress {
   readonly shared: SharedArrayBuffer
   readonly #cell: Int32Array
   /** The final number. Set once the chunk is stopped. */
-  #begun: number | undefined
+  #startedCount: number | undefined
 
   constructor(shared = new SharedArrayBuffer(4)) {
     this.shared = shared
     this.#cell = new Int32Array(shared)
   }
 
-  get begun(): number {
-    return this.#begun ?? Atomics.load(this.#cell, 0)
+  get startedCount(): number {
+    return this.#startedCount ?? Atomics.load(this.#cell, 0)
   }
 
   /**
@@ -28,6 +28,6 @@ export class ChunkProgress {
 
   /** For the main thread: prevents the thread from beginning further tasks. */
   stop(): void {
-    this.#begun ??= Atomics.exchange(this.#cell, 0, STOPPED)
+    this.#startedCount ??= Atomics.exchange(this.#cell, 0, STOPPED)
   }
 }

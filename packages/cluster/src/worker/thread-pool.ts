@@ -147,7 +147,7 @@ export class ThreadPool {
     if (given === undefined) return 0
     const { size } = given
     given.progress.stop()
-    given.size = given.progress.begun
+    given.size = given.progress.startedCount
     this.#forgetDone(this.#threads[thread]!)
     return size - given.size
   }
@@ -249,9 +249,9 @@ function crashOf(
   terminated: AbortReason | undefined,
   message: string,
 ): AttemptOutcome | undefined {
-  const { begun } = progress
-  if (begun > 0 && begun === reported) return undefined
-  const at = Math.max(0, begun - 1)
+  const { startedCount } = progress
+  if (startedCount > 0 && startedCount === reported) return undefined
+  const at = Math.max(0, startedCount - 1)
   const error = shortened({ name: 'TaskCrashedError', message })
   const { end, json } =
     terminated === undefined

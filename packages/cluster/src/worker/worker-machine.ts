@@ -61,14 +61,14 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
 
   step(event: WorkerEvent & { readonly nowMs: number }): readonly WorkerEffect[] {
     this.#effects = []
-    this.#take(event)
+    this.#handle(event)
     this.#abortUnneeded(event.nowMs)
     this.#feed(event.nowMs)
     this.#leaveWhenDone(event.nowMs)
     return this.#effects
   }
 
-  #take(event: WorkerEvent & { readonly nowMs: number }): void {
+  #handle(event: WorkerEvent & { readonly nowMs: number }): void {
     const { nowMs } = event
     switch (event.type) {
       case 'assigned':

@@ -10,8 +10,8 @@ test('unreachable workers - are published until they link or the leader is depos
   const { leader, lease } = await electLeader(coordination)
   const { zk } = await coordination.connect()
   const read = async (term: bigint): Promise<ReadonlyMap<string, string>> => {
-    const isThere = (await zk.exists(layout.unreachable)) !== null
-    return reasonsOf(isThere ? (await zk.getData(layout.unreachable)).data : null, term)
+    const znodeExists = (await zk.exists(layout.unreachable)) !== null
+    return reasonsOf(znodeExists ? (await zk.getData(layout.unreachable)).data : null, term)
   }
   expect(await read(lease.fencingToken)).toEqual(new Map())
   await leader.start()

@@ -17,7 +17,7 @@ import {
   verboseLogger,
 } from '../options.ts'
 import { hex, say } from '../output.ts'
-import { tellOfServers } from '../tell-of-servers.ts'
+import { reportOutages } from '../report-outages.ts'
 import { checkTaskModules, parseTaskModules } from '../task-modules.ts'
 
 interface UpOptions extends ConnectionValues {
@@ -84,7 +84,7 @@ async function up(options: UpOptions, command: Command): Promise<void> {
     cluster: options.cluster,
     signal,
   })
-  tellOfServers(cluster.zk, signal)
+  reportOutages(cluster.zk, signal)
   void tellOfLeaders(cluster, signal)
   say(`Cluster ${options.cluster} runs on ${local.connect}. Ctrl-C ends it. Look at it with`)
   const config = options.clientConfig === undefined ? '' : ` --client-config '${options.clientConfig}'`

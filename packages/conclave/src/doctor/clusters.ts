@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import { clusterNames, connectCluster, type ConnectionOptions, type WorkerInfo } from '@conclave/cluster'
+import { clusterNames, connectCluster, type ClusterOptions, type WorkerInfo } from '@conclave/cluster'
 import { formatEndpoint, messageOf } from '@conclave/core'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
@@ -7,7 +7,7 @@ import type { Finding } from './finding.ts'
 /** Finds the nodes that the leaders of their clusters cannot reach. */
 export async function examineClusters(
   zk: ZooKeeper,
-  connection: Omit<ConnectionOptions, 'cluster'>,
+  connection: Omit<ClusterOptions, 'cluster'>,
 ): Promise<Partial<Examination>> {
   const findings: Finding[] = []
   try {

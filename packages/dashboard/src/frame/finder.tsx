@@ -4,23 +4,23 @@ import { Modal } from './modal.tsx'
 
 const MAX_HITS = 7
 
-export interface Place {
+export interface Destination {
   readonly name: string
   readonly kind: 'view' | 'job' | 'node'
   readonly href: string
 }
 
 interface FinderProps {
-  readonly places: readonly Place[]
+  readonly destinations: readonly Destination[]
   readonly onClose: () => void
 }
 
-/** Goes to a place whose name contains a text. Names that begin with the text come first, and Enter opens the first one. */
-export function Finder({ places, onClose }: FinderProps): JSX.Element {
+/** Goes to a destination whose name contains a text. Names that begin with the text come first, and Enter opens the first one. */
+export function Finder({ destinations, onClose }: FinderProps): JSX.Element {
   const [text, setText] = useState('')
-  const positionIn = ({ name }: Place): number => name.toLowerCase().indexOf(text.trim().toLowerCase())
-  const hits = places
-    .filter(place => positionIn(place) >= 0)
+  const positionIn = ({ name }: Destination): number => name.toLowerCase().indexOf(text.trim().toLowerCase())
+  const hits = destinations
+    .filter(destination => positionIn(destination) >= 0)
     .toSorted((a, b) => positionIn(a) - positionIn(b))
     .slice(0, MAX_HITS)
   const openFirst = (): void => {

@@ -45,8 +45,9 @@ export function useTree(selected: string, at: string, revision: number): Tree {
     // Parents come first, so nobody asks for the children of a znode that is gone.
     for (const path of [...wanted.current].toSorted((a, b) => a.length - b.length)) {
       const parent = ancestorsOf(path).at(-1)!
-      const isThere = path === '/' || found.get(parent)?.names.includes(path.slice(path.lastIndexOf('/') + 1))
-      if (isThere === true) {
+      const isListed =
+        path === '/' || found.get(parent)?.names.includes(path.slice(path.lastIndexOf('/') + 1))
+      if (isListed === true) {
         const names = await request<ChildNames>('GET', `/znodes/names?${query(path)}`).catch(() => undefined)
         if (names !== undefined) found.set(path, names)
       }

@@ -47,7 +47,7 @@ export class ServiceCache {
 
   /** Resolves when all present instances have been read and reported. Rejects when the server refuses to list them. */
   start(options: WaitOptions = {}): Promise<void> {
-    return this.#source.start((id, instance) => this.#take(id, instance), options)
+    return this.#source.start((id, instance) => this.#update(id, instance), options)
   }
 
   /** Ends all events. */
@@ -59,7 +59,7 @@ export class ServiceCache {
     return this.close()
   }
 
-  #take(id: string, instance: ServiceInstance | undefined): void {
+  #update(id: string, instance: ServiceInstance | undefined): void {
     const known = this.#instances.get(id)
     if (instance === undefined) {
       this.#instances.delete(id)

@@ -7,7 +7,7 @@ import { linesOf, toLines } from './lines.ts'
 import { servePage } from './page.ts'
 import { HttpError, problemOf } from './problem.ts'
 import { RateLimit } from './rate-limit.ts'
-import type { Call, RequestSchemas, Route } from './route.ts'
+import type { ValidRequest, RequestSchemas, Route } from './route.ts'
 
 /** Bodies with JSON are read whole. Streams of lines have no limit. */
 const MAX_JSON_BYTES = 1024 * 1024
@@ -76,7 +76,10 @@ async function answer(route: Route, context: Context<Env>): Promise<Response> {
   return Response.json(result.parse(value), { status: status ?? 200 })
 }
 
-async function callOf(route: Route, { req, var: { mayWrite } }: Context<Env>): Promise<Call<RequestSchemas>> {
+async function callOf(
+  route: Route,
+  { req, var: { mayWrite } }: Context<Env>,
+): Promise<ValidRequest<RequestSchemas>> {
   const { params, query, body }: RequestSchemas = route.request ?? {}
   return {
     params: params?.parse(req.param()),
@@ -85,7 +88,7 @@ async function callOf(route: Route, { req, var: { mayWrite } }: Context<Env>): P
     lines: linesOf((req.raw.body ?? []) as AsyncIterable<Uint8Array>),
     mayWrite,
     signal: req.raw.signal,
-  } as Call<RequestSchemas>
+  } as ValidRequest<RequestSchemas>
 }
 
 async function readJson(request: Request): Promise<unknown> {

@@ -8,7 +8,7 @@ export interface RequestSchemas {
 }
 
 /** A request that fits its schemas. */
-export interface Call<Schemas extends RequestSchemas> {
+export interface ValidRequest<Schemas extends RequestSchemas> {
   readonly params: Parsed<Schemas['params']>
   readonly query: Parsed<Schemas['query']>
   readonly body: Parsed<Schemas['body']>
@@ -38,7 +38,7 @@ export interface Route<Schemas extends RequestSchemas = RequestSchemas> {
   /** Default 200, or 204 without a result. */
   readonly status?: 200 | 201 | 202 | 204
   /** Returns the result, or an `AsyncIterable` of results for a stream of lines, or a whole `Response`. */
-  handle(call: Call<Schemas>): unknown
+  handle(call: ValidRequest<Schemas>): unknown
 }
 
 /** Infers the types of the request from its schemas. */

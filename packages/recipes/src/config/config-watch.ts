@@ -121,7 +121,7 @@ export class ConfigWatch<T> {
       const changed = deferred()
       try {
         const { current } = await readState(this.#zk, this.#path, { watch: () => changed.resolve(), signal })
-        await this.#take(current)
+        await this.#accept(current)
         backoff.reset()
         await orAborted(changed.promise, signal)
       } catch (error) {
@@ -136,7 +136,7 @@ export class ConfigWatch<T> {
     }
   }
 
-  async #take(stored: ConfigVersion | null): Promise<void> {
+  async #accept(stored: ConfigVersion | null): Promise<void> {
     try {
       this.#publish(stored && (await this.#validate(stored)))
     } catch (error) {

@@ -52,7 +52,7 @@ test("session - a wrong password does not change the session's timeout", async (
   await using owner = await RawSession.connect(server.endpoint, { timeoutMs: 10_000 })
   await owner.call(create, MINE)
   const { sessionId } = owner
-  const isThere = async (): Promise<boolean> =>
+  const znodeExists = async (): Promise<boolean> =>
     (await watcher.call(exists, { path: '/mine', watch: false })).errorCode === 0
   server.stopClock()
   const attack = async (timeoutMs: number): Promise<void> => {
@@ -63,10 +63,10 @@ test("session - a wrong password does not change the session's timeout", async (
   await attack(1)
   await owner.call(ping, undefined)
   await server.advance(9_000)
-  expect(await isThere()).toBe(true)
+  expect(await znodeExists()).toBe(true)
   await attack(20_000)
   await server.advance(2_000)
-  expect(await isThere()).toBe(false)
+  expect(await znodeExists()).toBe(false)
 })
 
 test("session - a wrong password is logged with the client's address", async () => {

@@ -24,7 +24,7 @@ const TTL = 5
 
 const at = (path: string, flags = 0) => ({ path, data: null, acl: OPEN_ACL, flags })
 
-async function isThere(session: RawSession, path: string): Promise<boolean> {
+async function znodeExists(session: RawSession, path: string): Promise<boolean> {
   return (await session.call(exists, { path, watch: false })).errorCode === 0
 }
 
@@ -36,11 +36,11 @@ test('container - is deleted after its last child, but not before its first', as
   await session.call(createContainer, at('/sentinel', CONTAINER))
   await session.call(create, at('/sentinel/a'))
   await session.call(deleteNode, { path: '/sentinel/a', version: -1 })
-  await eventually(async () => !(await isThere(session, '/sentinel')))
-  expect(await isThere(session, '/used')).toBe(true)
+  await eventually(async () => !(await znodeExists(session, '/sentinel')))
+  expect(await znodeExists(session, '/used')).toBe(true)
   await session.call(deleteNode, { path: '/used/a', version: -1 })
-  await eventually(async () => !(await isThere(session, '/used')))
-  expect(await isThere(session, '/fresh')).toBe(true)
+  await eventually(async () => !(await znodeExists(session, '/used')))
+  expect(await znodeExists(session, '/fresh')).toBe(true)
 })
 
 test('ttl - an unchanged znode without children is deleted after its time to live', async () => {
@@ -50,11 +50,11 @@ test('ttl - an unchanged znode without children is deleted after its time to liv
   await session.call(createTtl, { ...at('/parent', TTL), ttlMs: 30 })
   await session.call(create, at('/parent/a'))
   await session.call(createTtl, { ...at('/long', TTL), ttlMs: 1_000_000 })
-  await eventually(async () => !(await isThere(session, '/short')))
-  expect(await isThere(session, '/parent')).toBe(true)
-  expect(await isThere(session, '/long')).toBe(true)
+  await eventually(async () => !(await znodeExists(session, '/short')))
+  expect(await znodeExists(session, '/parent')).toBe(true)
+  expect(await znodeExists(session, '/long')).toBe(true)
   await session.call(deleteNode, { path: '/parent/a', version: -1 })
-  await eventually(async () => !(await isThere(session, '/parent')))
+  await eventually(async () => !(await znodeExists(session, '/parent')))
 })
 
 test('sequence - numbers wrap from the largest to the smallest, as in ZooKeeper', async () => {
@@ -107,7 +107,7 @@ test('exists - reveals nothing about a znode that the client may not read', asyn
   await owner.call(create, at('/none'))
   await owner.call(deleteNode, { path: '/secret', version: -1 })
   await eventually(() => other.events.length > 0)
-  await isThere(other, '/')
+  await znodeExists(other, '/')
   expect(other.events.map(({ path }) => path)).toEqual(['/none'])
 })
 

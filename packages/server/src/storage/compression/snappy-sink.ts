@@ -9,7 +9,7 @@ export class SnappySink implements SnapshotSink {
   readonly #block = Buffer.allocUnsafeSlow(SNAPPY_BLOCK_BYTES)
   readonly #chunk = Buffer.allocUnsafeSlow(CHUNK_HEAD_BYTES + maxEncodedBytes(SNAPPY_BLOCK_BYTES))
   #filled = 0
-  #begun = false
+  #hasHeader = false
 
   constructor(out: SnapshotSink) {
     this.#out = out
@@ -26,12 +26,12 @@ export class SnappySink implements SnapshotSink {
   }
 
   async end(): Promise<void> {
-    if (this.#filled > 0 || !this.#begun) await this.#flush()
+    if (this.#filled > 0 || !this.#hasHeader) await this.#flush()
   }
 
   async #flush(): Promise<void> {
-    if (!this.#begun) await this.#out.write(SNAPPY_STREAM_HEADER)
-    this.#begun = true
+    if (!this.#hasHeader) await this.#out.write(SNAPPY_STREAM_HEADER)
+    this.#hasHeader = true
     const end = this.#encoder.encode(this.#block.subarray(0, this.#filled), this.#chunk, CHUNK_HEAD_BYTES)
     this.#chunk.writeInt32BE(end - CHUNK_HEAD_BYTES, 0)
     this.#filled = 0

@@ -6,7 +6,7 @@ import { say } from './output.ts'
 const PATIENCE_MS = 1_000
 
 /** Tells the user once that the servers cannot be reached, and once that they are back. */
-export function tellOfServers(zk: ZooKeeper, interrupted: AbortSignal): void {
+export function reportOutages(zk: ZooKeeper, interrupted: AbortSignal): void {
   let timer: Timer | undefined
   let isTold = false
   const stop = zk.on('state', ({ state }) => {
