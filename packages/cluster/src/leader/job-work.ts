@@ -16,11 +16,6 @@ const AVERAGE_WEIGHT = 0.1
 const CHECKPOINT_BYTES = 16 * 1024 * 1024
 /** If this many tasks wait for another attempt, no new tasks start. */
 const MAX_SET_ASIDE = 100_000
-/**
- * A write costs the leader, the servers and the readers about 2 ms of CPU time, however few results it contains. So a job
- * lingers between small writes: for a share of its age, which keeps short jobs fast, and at most `maxMs`.
- */
-const LINGER = { share: 0.1, maxMs: 250, maxBytes: 16 * 1024 }
 
 /** The failure of a task with a static distribution whose worker has gone. */
 export const SHARE_LOST: TaskError = {
@@ -48,7 +43,6 @@ export class JobWork {
   #resultBytes: number
   #nextSegment: number
   #checkpointedBytes: number
-  #lingersUntilMs = -Infinity
   #state: ActiveJobState = 'submitted'
   /**
    * Set when the leader gives up tasks. They fail one write at a time, because there can be millions. All given-up tasks
@@ -111,7 +105,6 @@ export class JobWork {
   /** When time alone changes what the job can do. */
   dueAtMs(nowMs: number): number {
     const times = [this.retries.nextAtMs, this.#startsAtMs, this.#limiter?.nextAtMs ?? 0, this.#deadlineAtMs]
-    if (this.gathered.count > 0) times.push(this.#lingersUntilMs)
     return Math.min(...times.filter(atMs => atMs > nowMs))
   }
 
@@ -227,19 +220,16 @@ export class JobWork {
 
   /**
    * Returns the next write of at most `room` bytes, and the results in it. With `first`, it contains at least one result.
-   * Returns `undefined` if there is nothing to write now.
+   * Returns `undefined` if there is nothing to write.
    */
   nextWrite(
     room: number,
     first: boolean,
-    nowMs: number,
   ): { write: JobWrite; entries: readonly GatheredResult[] } | undefined {
     this.#gatherGivenUp(room)
-    if (this.#lingers(nowMs)) return undefined
     const entries = this.gathered.cut(room, first)
     const isEnd = this.cancelled || this.states.recorded + entries.length === this.taskCount
     if (entries.length === 0 && !isEnd) return undefined
-    this.#lingersUntilMs = nowMs + Math.min((nowMs - this.loadedAtMs) * LINGER.share, LINGER.maxMs)
     const failed = entries.filter(({ end }) => end === 'failed').length
     const checkpoint = isEnd ? undefined : this.#nextCheckpoint()
     this.#resultBytes += entries.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -254,12 +244,6 @@ export class JobWork {
       resultBytes: this.#resultBytes,
     }
     return { write: { jobId: this.jobId, segment, checkpoint, end: isEnd ? end : undefined }, entries }
-  }
-
-  /** Whether the next write waits for more results. The last results of a job never wait. */
-  #lingers(nowMs: number): boolean {
-    const expectsMore = this.#state === 'submitted' && this.states.count(TaskState.pending) > 0
-    return expectsMore && nowMs < this.#lingersUntilMs && this.gathered.bytes < LINGER.maxBytes
   }
 
   /** Summarizes all durable segments, if there are many since the last checkpoint. */

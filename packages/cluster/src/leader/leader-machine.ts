@@ -69,7 +69,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     const workers = this.#usableWorkers(nowMs)
     const assigning = { jobs: this.#jobs, workers, nowMs }
     effects.push(...distributeShares(assigning))
-    this.#record(nowMs, effects)
+    this.#record(effects)
     if (this.#canAssign(nowMs)) effects.push(...assignTasks(assigning))
     this.#dueAtMs = this.#jobs.reduce((atMs, work) => Math.min(atMs, work.dueAtMs(nowMs)), Infinity)
     return effects
@@ -299,15 +299,15 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     return isFinal
   }
 
-  /** Group commit: while one write is in flight, the next gathers. */
-  #record(nowMs: number, effects: LeaderEffect[]): void {
+  /** Group commit without a timer: while one write is in flight, the next gathers. */
+  #record(effects: LeaderEffect[]): void {
     if (this.#writing !== undefined) return
     const writes: JobWrite[] = []
     const writing: WriteInFlight[] = []
     let room = MAX_SEGMENT_BYTES
     for (const work of this.#jobs) {
       if (room <= 0 && writes.length > 0) break
-      const next = work.nextWrite(room, writes.length === 0, nowMs)
+      const next = work.nextWrite(room, writes.length === 0)
       if (next === undefined) continue
       const { write, entries } = next
       room -= entries.reduce((sum, { bytes }) => sum + bytes, JOB_WRITE_BYTES)

@@ -120,33 +120,3 @@ test('pause - no task starts until the job is resumed, but results are recorded'
   const resumed = driver.step({ type: 'jobChanged', jobId: 'j', state: 'submitted' })
   expect(assignments(resumed).length).toBe(1)
 })
-
-/** A job that has run for a minute, one task at a time, and has just written a result. `finish` ends its running task. */
-function longRunning(taskCount: number) {
-  const { driver, first } = started(taskCount, { concurrency: 1 })
-  let [running] = first
-  const finish = (json = '1') => {
-    const effects = driver.step(results(running!, json))
-    ;[running] = assignments(effects)
-    return writes(effects)
-  }
-  driver.tick(60_000)
-  expect(finish()).toHaveLength(1)
-  driver.step({ type: 'recorded' })
-  return { driver, finish }
-}
-
-test('linger - the results of a long job share a write, which waits for at most 250 ms', () => {
-  const { driver, finish } = longRunning(100)
-  expect([...finish(), ...finish(), ...finish()]).toEqual([])
-  expect(driver.machine.wakeAtMs).toBe(60_250)
-  expect(writes(driver.tick(250))[0]!.writes[0]!.segment!.lines).toHaveLength(3)
-})
-
-test('linger - large results, the last results and those of a paused job do not wait', () => {
-  expect(longRunning(100).finish(JSON.stringify('x'.repeat(20_000)))).toHaveLength(1)
-  expect(longRunning(2).finish()).toHaveLength(1)
-  const { driver, finish } = longRunning(100)
-  finish()
-  expect(writes(driver.step({ type: 'jobChanged', jobId: 'j', state: 'paused' }))).toHaveLength(1)
-})
