@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@conclave/cluster'
-import { EmbeddedServerProcess, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
@@ -104,4 +104,21 @@ test('top - without a terminal, it prints the figures of all nodes once', async 
   const { lines } = await conclave('top')
   expect(lines).toHaveLength(2)
   expect(lines[1]!.split(/\s+/)).toEqual(expect.arrayContaining([node.id, 'leader', '0/1']))
+})
+
+test('nodes - shows the labels, and a node that fails every task as sick', async () => {
+  const options = { connect: server.connectString, tasks, slots: 1 }
+  await using _good = await joinCluster({ ...options, nodeId: 'good', labels: ['gpu', 'ssd'] })
+  await using _bad = await joinCluster({ ...options, nodeId: 'bad' })
+  // The rate limit keeps the job running until the leader has compared both workers.
+  const job = await cluster.submit('failsOn', new Array<string>(20_000).fill('bad'), {
+    rateLimit: { max: 20, durationMs: 100 },
+  })
+  await eventually(async () => {
+    const { lines } = await conclave('nodes')
+    expect(lines[1]).toMatch(/^bad +worker +sick /)
+    expect(lines[2]).toMatch(/^good +worker +up .* gpu,ssd$/)
+    return true
+  })
+  await job.remove()
 })

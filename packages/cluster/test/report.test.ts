@@ -16,6 +16,8 @@ const state: NodeState = {
   busySlots: 0,
   queuedTasks: 0,
   jobs: [],
+  labels: [],
+  sickWorkers: [],
 }
 
 const outcome = { index: 0, attempt: 1, runMs: 5, json: 'null' }

@@ -22,6 +22,8 @@ function report(nodeId: string, changes: Partial<NodeReport> = {}): void {
     failedTasks: 0,
     recentTasks: [],
     jobs: [],
+    labels: [],
+    sickWorkers: [],
   }
   const host = { host: 'host-a', pid: 1, uptimeMs: 0, cpu: 0, hostCpu: 0, memoryBytes: 0 }
   model.onReport({ nodeId, ...role, ...work, ...host, ...changes }, nowMs)
@@ -163,3 +165,13 @@ describe('a cluster of two nodes', () => {
 function task(runMs: number): NodeReport['recentTasks'][number] {
   return { thread: 0, endedAgoMs: 0, runMs, hasFailed: false }
 }
+
+test('sick worker - stays sick until the leader no longer reports it', () => {
+  const sick = (): string[] => model.view(nowMs).nodes.flatMap(({ id, isSick }) => (isSick ? [id] : []))
+  status('a', 'b')
+  report('a', { role: 'leader', sickWorkers: ['b'] })
+  report('b')
+  expect(sick()).toEqual(['b'])
+  report('a', { role: 'leader' })
+  expect(sick()).toEqual([])
+})

@@ -115,3 +115,7 @@ export async function runsUntil({ trace, end }, { attempt, log }) {
   log('ended')
   return { pid: process.pid, attempt }
 }
+
+export function failsOn(nodeId, { workerId }) {
+  if (workerId === nodeId) throw new Error('the disk is full')
+}

@@ -391,6 +391,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
   inspect(): {
     jobs: { jobId: string; pending: number; recorded: number; failed: number; averageRunMs: number }[]
     workers: { workerId: string; inFlight: number }[]
+    sickWorkers: string[]
   } {
     return {
       jobs: this.#jobs.map(({ jobId, states, averageRunMs }) => ({
@@ -404,6 +405,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
         workerId: worker.workerId,
         inFlight: worker.inFlightCount,
       })),
+      sickWorkers: [...this.#workers.keys()].filter(workerId => this.#health.isSick(workerId)),
     }
   }
 }

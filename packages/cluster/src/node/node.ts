@@ -221,11 +221,10 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       imports: this.#options.threadImports,
       values: this.#values,
       session: () => shareSession(zk.session),
-      role: () => ({
-        role: this.#role,
-        fencingToken: this.#fencingToken?.toString() ?? null,
-        jobs: this.#leader?.inspect().jobs ?? [],
-      }),
+      role: () => {
+        const { jobs = [], sickWorkers = [] } = this.#leader?.inspect() ?? {}
+        return { role: this.#role, fencingToken: this.#fencingToken?.toString() ?? null, jobs, sickWorkers }
+      },
     })
     await this.#worker.start()
     this.#values.start()

@@ -15,6 +15,8 @@ export interface NodeReport {
   readonly isLeaving: boolean
   /** How many tasks can run at a time. */
   readonly slots: number
+  /** The labels that jobs can ask for with `needs`. */
+  readonly labels: readonly string[]
   /** How many threads run a task now. */
   readonly busySlots: number
   /** Tasks that wait on this node for a thread. */
@@ -32,6 +34,8 @@ export interface NodeReport {
   readonly memoryBytes: number
   /** Only from the leader: the jobs that it works on. */
   readonly jobs: readonly JobProgress[]
+  /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
+  readonly sickWorkers: readonly string[]
 }
 
 /** An attempt at a task. */

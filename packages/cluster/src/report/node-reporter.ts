@@ -10,7 +10,16 @@ const REPORT_MS = 1_000
 /** What the reporter does not measure itself. */
 export type NodeState = Pick<
   NodeReport,
-  'nodeId' | 'isLeaving' | 'role' | 'fencingToken' | 'slots' | 'busySlots' | 'queuedTasks' | 'jobs'
+  | 'nodeId'
+  | 'isLeaving'
+  | 'role'
+  | 'fencingToken'
+  | 'slots'
+  | 'labels'
+  | 'busySlots'
+  | 'queuedTasks'
+  | 'jobs'
+  | 'sickWorkers'
 >
 
 interface EndedTask {

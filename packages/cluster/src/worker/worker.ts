@@ -40,7 +40,7 @@ export interface WorkerOptions {
   /** The node's present session. The leader or the next candidate ends it if this process dies. */
   readonly session: () => SharedSession
   /** What the node's reports say about its role. */
-  readonly role: () => Pick<NodeState, 'role' | 'fencingToken' | 'jobs'>
+  readonly role: () => Pick<NodeState, 'role' | 'fencingToken' | 'jobs' | 'sickWorkers'>
 }
 
 /**
@@ -143,7 +143,15 @@ export class Worker {
     const { workerId, slots, role } = this.#options
     const { queued, busyThreads } = this.#runner.machine.inspect()
     const { isLeaving } = this.#runner.machine
-    return { ...role(), nodeId: workerId, isLeaving, slots, busySlots: busyThreads, queuedTasks: queued }
+    return {
+      ...role(),
+      nodeId: workerId,
+      isLeaving,
+      slots,
+      labels: this.#options.labels,
+      busySlots: busyThreads,
+      queuedTasks: queued,
+    }
   }
 
   /** Stops at once. The leader assigns the worker's tasks to other workers. */

@@ -26,11 +26,13 @@ test('a worker on which tasks fail that succeed elsewhere - gets only probes, un
   const load = (jobId: string): ReturnType<typeof assignments> =>
     assignments(driver.step({ type: 'jobLoaded', state: 'submitted', job: job(jobId, 200) }))
   expect(runAll(driver, load('first'), true).get('bad')).toBeLessThan(50)
+  expect(driver.machine.inspect().sickWorkers).toEqual(['bad'])
   // The probe after the first rest fails, and the one after the second rest succeeds.
   driver.tick(1_000)
   expect(runAll(driver, load('second'), true).get('bad')).toBe(1)
   driver.tick(2_000)
   expect(runAll(driver, load('third'), false).get('bad')).toBeGreaterThan(50)
+  expect(driver.machine.inspect().sickWorkers).toEqual([])
 })
 
 test('tasks that fail everywhere - make no worker sick', () => {

@@ -14,15 +14,24 @@ interface NodesValues extends ClusterValues {
 
 /** A node of the cluster. Only nodes that answer have figures. */
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
-  readonly state: 'up' | 'drained' | 'leaving' | 'silent'
+  readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
 } & Partial<Figures>
 
 type Figures = Pick<
   NodeReport,
-  'role' | 'host' | 'pid' | 'slots' | 'busySlots' | 'queuedTasks' | 'cpu' | 'memoryBytes' | 'uptimeMs'
+  | 'role'
+  | 'host'
+  | 'pid'
+  | 'slots'
+  | 'labels'
+  | 'busySlots'
+  | 'queuedTasks'
+  | 'cpu'
+  | 'memoryBytes'
+  | 'uptimeMs'
 >
 
-const TONES = { up: 'good', drained: 'warning', leaving: 'warning', silent: 'bad' } as const
+const TONES = { up: 'good', sick: 'bad', drained: 'warning', leaving: 'warning', silent: 'bad' } as const
 
 const COLUMNS: readonly Column<ListedNode>[] = [
   { title: 'NODE', text: ({ nodeId }) => nodeId },
@@ -42,6 +51,7 @@ const COLUMNS: readonly Column<ListedNode>[] = [
     text: ({ cpu }) => (cpu === undefined ? '' : `${Math.round(cpu * 100)} %`),
   },
   { title: 'UP', isNumber: true, text: ({ uptimeMs }) => (uptimeMs === undefined ? '' : duration(uptimeMs)) },
+  { title: 'LABELS', text: ({ labels = [] }) => labels.join(',') },
 ]
 
 /** `conclave nodes`: the nodes of a cluster. */
@@ -54,6 +64,7 @@ export function nodesCommand(): Command {
       'after',
       `
 SLOTS is how many tasks a node runs at a time, and BUSY how many it runs now. 100 % CPU is one core.
+A sick node fails tasks that succeed elsewhere. It gets only probes until one succeeds.
 
 Example:
   $ conclave nodes --connect zk1:2181,zk2:2181 --cluster words`,
@@ -66,8 +77,9 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
     await using live = await LiveNodes.observe(cluster, signal)
     const { workers, drained } = live.status
     const drainedNames = new Set(drained.map(({ name }) => name))
+    const sick = new Set(live.reports.flatMap(({ sickWorkers }) => sickWorkers))
     const listed = [
-      ...live.reports.map(report => describeReport(report, drainedNames)),
+      ...live.reports.map(report => describeReport(report, drainedNames, sick)),
       ...live.silent.map(nodeId => describeSilent(nodeId, workers)),
     ]
     await printRows(COLUMNS, listed, { ...options, whenEmpty: NO_NODES })
@@ -76,12 +88,28 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
   })
 }
 
-function describeReport(report: NodeReport, drained: ReadonlySet<string>): ListedNode {
-  const { nodeId, isLeaving, role, host, pid, slots, busySlots, queuedTasks, cpu, memoryBytes, uptimeMs } =
-    report
+function describeReport(
+  report: NodeReport,
+  drained: ReadonlySet<string>,
+  sick: ReadonlySet<string>,
+): ListedNode {
+  const {
+    nodeId,
+    isLeaving,
+    role,
+    host,
+    pid,
+    slots,
+    labels,
+    busySlots,
+    queuedTasks,
+    cpu,
+    memoryBytes,
+    uptimeMs,
+  } = report
   const isDrained = drained.has(nodeId) || drained.has(host)
-  const state = isLeaving ? 'leaving' : isDrained ? 'drained' : 'up'
-  return { nodeId, state, role, host, pid, slots, busySlots, queuedTasks, cpu, memoryBytes, uptimeMs }
+  const state = isLeaving ? 'leaving' : isDrained ? 'drained' : sick.has(nodeId) ? 'sick' : 'up'
+  return { nodeId, state, role, host, pid, slots, labels, busySlots, queuedTasks, cpu, memoryBytes, uptimeMs }
 }
 
 function describeSilent(nodeId: string, workers: readonly WorkerInfo[]): ListedNode {

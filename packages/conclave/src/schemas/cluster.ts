@@ -24,6 +24,7 @@ const Figures = z.object({
   host: z.string().describe('The name of the machine.'),
   pid: Count,
   slots: Count.describe('How many tasks can run at a time.'),
+  labels: z.array(z.string()),
   busySlots: Count,
   queuedTasks: Count.describe('Tasks that wait on this node for a thread.'),
   cpu: Part.describe('A part of one core.'),
@@ -36,8 +37,10 @@ export const Nodes = z.array(
   Figures.partial().extend({
     nodeId: z.string(),
     state: z
-      .enum(['up', 'drained', 'leaving', 'silent'])
-      .describe('`drained` nodes get no work. `silent` ones do not answer, so their figures are missing.'),
+      .enum(['up', 'sick', 'drained', 'leaving', 'silent'])
+      .describe(
+        '`sick` nodes get only probes, and `drained` nodes get no work. `silent` nodes do not answer, so their figures are missing.',
+      ),
   }),
 )
 
@@ -64,6 +67,7 @@ export const Reports = z.array(
         }),
       )
       .describe('Only from the leader.'),
+    sickWorkers: z.array(z.string()).describe('Only from the leader.'),
   }),
 )
 

@@ -36,12 +36,12 @@ function describe(view: ClusterView): Sentences {
   const workers = nodes.filter(({ id, state }) => id !== leader.id && state === 'up')
   const hosts = new Set(nodes.filter(({ state }) => state !== 'dead').map(({ host }) => host)).size
   const title = `${leader.id} leads ${count(workers.length, 'worker')} on ${count(hosts, 'host')}`
-  const sick = nodes.filter(({ state }) => state !== 'up' && state !== 'starting')
+  const troubled = nodes.filter(({ state, isSick }) => (state === 'up' ? isSick : state !== 'starting'))
   return {
     title,
     more: (
       <>
-        <Jobs view={view} /> {sick.length === 0 ? wasReplaced(view, failover) : attentionTo(sick)}
+        <Jobs view={view} /> {troubled.length === 0 ? wasReplaced(view, failover) : attentionTo(troubled)}
       </>
     ),
   }
@@ -65,19 +65,21 @@ function wasReplaced({ atMs }: ClusterView, failover: ClusterView['failover']): 
 }
 
 /** Names up to two nodes, and counts more. */
-function attentionTo(sick: readonly Node[]): string {
-  if (sick.length <= 2) return sick.map(attention).join(' ')
+function attentionTo(troubled: readonly Node[]): string {
+  if (troubled.length <= 2) return troubled.map(attention).join(' ')
   const words: Readonly<Partial<Record<Node['state'], string>>> = {
+    up: 'sick',
     dead: 'dead',
     isolated: 'isolated',
     leaving: 'about to leave',
   }
-  const states = [...Map.groupBy(sick, ({ state }) => words[state] ?? state)]
+  const states = [...Map.groupBy(troubled, ({ state }) => words[state] ?? state)]
   return `${states.map(([state, nodes]) => `${count(nodes.length, 'node')} ${nodes.length === 1 ? 'is' : 'are'} ${state}`).join(', ')}.`
 }
 
 function attention({ id, state, reason }: Node): string {
   const words: Readonly<Partial<Record<Node['state'], string>>> = {
+    up: 'is sick: it fails tasks that succeed elsewhere, so it gets only probes',
     dead: 'has died, and its tasks go to others',
     frozen: 'is frozen',
     isolated: `cannot be reached${reason === undefined ? '' : ` (${reason})`}`,

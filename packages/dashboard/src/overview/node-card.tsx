@@ -32,6 +32,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
   const before = view.nodes.find(({ place }) => place !== null && place + 1 === node.place)
   const facts: [string, string][] = [
     isLeader ? ['Fencing token', hex(node.fencingToken)] : ['Watches', before?.id ?? 'nobody'],
+    ['Labels', node.labels.join(', ') || 'none'],
     ['Tasks ended', own === undefined ? '–' : number(own.endedTasks)],
     ['Failed attempts', own === undefined ? '–' : number(own.failedTasks)],
     ['Memory', own === undefined ? '–' : `${number(own.memoryBytes / 2 ** 20)} MB`],

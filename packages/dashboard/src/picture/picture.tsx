@@ -144,7 +144,15 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
   const { id, state, place, slots } = node
   const isLeader = node.role === 'leader' && state !== 'dead'
   const isNext = place === 2 && state === 'up'
-  const says = isLeader ? 'leader' : state !== 'up' ? state : isNext ? 'next in line' : ''
+  const says = isLeader
+    ? 'leader'
+    : state !== 'up'
+      ? state
+      : node.isSick
+        ? 'sick'
+        : isNext
+          ? 'next in line'
+          : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {
     const { key, currentTarget } = event
     if (key === 'Enter' || key === ' ') onOpen(id)

@@ -29,6 +29,10 @@ export const Node = z
       'Its place in the line for leadership. 1 leads, and each node watches the one before it.',
     ),
     slots: Count.describe('How many tasks it runs at a time.'),
+    labels: z.array(z.string()).readonly().describe('The labels that jobs can ask for with `needs`.'),
+    isSick: z
+      .boolean()
+      .describe('The node fails tasks that succeed elsewhere. It gets only probes until one succeeds.'),
     startedAtMs: TimeMs.nullable(),
     fencingToken: z.string().nullable().describe('The term of a leader, in decimal.'),
   })

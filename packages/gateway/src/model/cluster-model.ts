@@ -34,6 +34,7 @@ export class ClusterModel {
   #terms: Term[] = []
   #failover: Failover | undefined
   #runTimes: number[] = []
+  #sickWorkers: ReadonlySet<string> = new Set()
   /** The progress of running jobs, and its speed. */
   readonly #progress = new Map<
     string,
@@ -71,6 +72,7 @@ export class ClusterModel {
     if (report.role === 'leader') {
       if (!wasLeader) this.#takeOver(report.nodeId, nowMs)
       this.#takeProgress(report.jobs, nowMs)
+      this.#sickWorkers = new Set(report.sickWorkers)
     }
     for (const { runMs } of report.recentTasks) this.#runTimes.push(runMs)
     if (this.#runTimes.length > 2 * MAX_RUN_TIMES) this.#runTimes = this.#runTimes.slice(-MAX_RUN_TIMES)
@@ -206,7 +208,12 @@ export class ClusterModel {
       atMs: nowMs,
       nodes: [...this.#nodes.values()]
         .toSorted((a, b) => a.seat - b.seat)
-        .map(node => node.describe(nowMs, places.get(node.id) ?? null)),
+        .map(node =>
+          node.describe(nowMs, {
+            place: places.get(node.id) ?? null,
+            isSick: this.#sickWorkers.has(node.id),
+          }),
+        ),
       jobs: (this.#status?.jobs ?? []).map(job => this.#describeJob(job)).toReversed(),
       terms: this.#terms,
       events: this.#events,

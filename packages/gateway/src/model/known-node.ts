@@ -64,8 +64,8 @@ export class KnownNode {
     return nowMs - this.reportedAtMs > FROZEN_AFTER_MS ? 'frozen' : 'up'
   }
 
-  describe(nowMs: number, place: number | null): Node {
-    const { nodeId: id, host, pid, role, slots, fencingToken } = this.report
+  describe(nowMs: number, { place, isSick }: Pick<Node, 'place' | 'isSick'>): Node {
+    const { nodeId: id, host, pid, role, slots, labels, fencingToken } = this.report
     const state = this.stateAt(nowMs)
     return {
       id,
@@ -76,6 +76,8 @@ export class KnownNode {
       state,
       place,
       slots,
+      labels,
+      isSick,
       startedAtMs: this.startedAtMs,
       fencingToken,
     }
