@@ -85,9 +85,15 @@ test('schedules - they are set, listed, paused and removed', async () => {
     '5',
     '--retention',
     '7min',
+    '--backoff=1s',
+    '--max-backoff=9s',
   )
   expect(set.stderr).toMatch(/^Schedule nightly runs next at \S+T03:00:00.000Z.\n$/)
-  expect((await cluster.schedules.list())[0]?.options).toEqual({ attempts: 5, retentionMs: 420_000 })
+  expect((await cluster.schedules.list())[0]?.options).toEqual({
+    attempts: 5,
+    retentionMs: 420_000,
+    backoff: { delayMs: 1_000, maxDelayMs: 9_000 },
+  })
   expect((await conclave('schedules', 'pause', 'nightly')).stderr).toBe('Schedule nightly is paused.\n')
   expect((await conclave('schedules', 'list')).lines[1]).toMatch(
     /^nightly +0 3 \* \* \* +UTC +double +paused/,

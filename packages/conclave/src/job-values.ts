@@ -6,6 +6,7 @@ import { duration, positiveDuration, wholeNumber } from './options.ts'
 export interface JobValues {
   readonly attempts: number
   readonly backoff?: number
+  readonly maxBackoff?: number
   readonly timeout?: number
   readonly deadline?: number
   readonly delay?: number
@@ -28,6 +29,7 @@ export function addJobOptions(command: Command): Command {
     'how long a task waits before its second attempt; the wait doubles each time (default: not at all)',
     positiveDuration,
   )
+  add('--max-backoff <duration>', 'the limit for the waits of --backoff (default: 1h)', positiveDuration)
   add(
     '--timeout <duration>',
     'how long a task may run before it is ended and tried again (default: as long as it wants)',
@@ -71,7 +73,7 @@ export function jobOptionsOf(values: JobValues): SubmitOptions {
   const { attempts, backoff, timeout, deadline, delay, priority, concurrency, rate, needs } = values
   return {
     attempts,
-    backoff: backoff === undefined ? undefined : { delayMs: backoff },
+    backoff: backoff === undefined ? undefined : { delayMs: backoff, maxDelayMs: values.maxBackoff },
     timeoutMs: timeout,
     deadlineMs: deadline,
     delayMs: delay,

@@ -19,6 +19,7 @@ export const NewJobOptions = z.object({
   backoffMs: Positive.describe(
     'The longest wait of a task before its second attempt; it doubles each time. Default: none.',
   ),
+  maxBackoffMs: Positive.describe('The limit for the waits of `backoffMs`. Default one hour.'),
   timeoutMs: Positive.describe('How long each attempt may take. Default: no limit.'),
   deadlineMs: Positive.describe('After this time, all tasks without a result fail. Default: never.'),
   delayMs: Whole.min(0).optional().describe('How long the job waits before its first task. Default 0.'),

@@ -4,6 +4,7 @@ import type { NewJobOptions } from '../contract/jobs.ts'
 /** Returns the options of a job as the cluster takes them. */
 export function jobOptionsOf({
   backoffMs,
+  maxBackoffMs,
   rateMax,
   rateDurationMs,
   needs,
@@ -11,7 +12,7 @@ export function jobOptionsOf({
 }: NewJobOptions): Omit<SubmitOptions, 'jobId' | 'budgetBytes' | 'signal'> {
   return {
     ...options,
-    backoff: backoffMs === undefined ? undefined : { delayMs: backoffMs },
+    backoff: backoffMs === undefined ? undefined : { delayMs: backoffMs, maxDelayMs: maxBackoffMs },
     rateLimit: rateMax === undefined ? undefined : { max: rateMax, durationMs: rateDurationMs },
     needs: needs?.split(','),
   }
