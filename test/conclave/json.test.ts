@@ -70,6 +70,11 @@ const commands: Readonly<Record<string, () => readonly string[]>> = {
   'jobs show': () => [jobId],
   'jobs results': () => [jobId],
   'jobs logs': () => [toldJobId],
+  'jobs pause': () => [toldJobId],
+  'jobs resume': () => [toldJobId],
+  'jobs retry': () => [toldJobId],
+  'jobs cancel': () => [toldJobId],
+  'jobs remove': () => [toldJobId],
   'schedules list': () => [],
   status: () => [],
   nodes: () => [],
@@ -122,9 +127,6 @@ const endless: Readonly<Record<string, readonly string[]>> = {
 /** An embedded server has no ensemble to change, and a single command has no watches to remove. */
 const impossible = ['zk reconfig', 'zk removewatches']
 
-/** Commands whose whole output is a value for programs, without an option. */
-const alwaysJson = ['jobs results']
-
 function checkOutput(name: string, output: string): void {
   const isOneValue = /^[[{]\n/.test(output)
   const values = isOneValue ? [output] : output.trim().split('\n')
@@ -138,7 +140,7 @@ test('json - every command with --json has a schema and is tested here', () => {
   const withJson = commandsBelow(makeProgram())
     .filter(command => command.options.some(({ long }) => long === '--json') && command.name() !== 'zk')
     .map(command => fullNameOf(command).replace('conclave ', ''))
-  expect(Object.keys(outputSchemas).toSorted()).toEqual([...withJson, ...alwaysJson].toSorted())
+  expect(Object.keys(outputSchemas).toSorted()).toEqual(withJson.toSorted())
   const tested = [...Object.keys(commands), ...Object.keys(endless), ...impossible]
   expect(tested.toSorted()).toEqual(Object.keys(outputSchemas).toSorted())
 })
@@ -151,9 +153,8 @@ test.each(Object.keys(commands))('json - conclave %s prints what its schema says
     if (done !== undefined) setImmediate(done)
     return true
   })
-  const options = alwaysJson.includes(name) ? [] : ['--json']
   try {
-    await main(['node', 'conclave', ...name.split(' '), ...options, ...commands[name]!()])
+    await main(['node', 'conclave', ...name.split(' '), '--json', ...commands[name]!()])
   } finally {
     spy.mockRestore()
   }

@@ -52,13 +52,15 @@ export function jobsCommand(): Command {
   const change = (name: ChangeName, description: string, done: string): Command =>
     part(name, description)
       .argument('<job>')
+      .option('--json', 'as JSON, for programs')
       .action((id: string, options: JobValues, command: Command) =>
         withCluster(options, command, async cluster => {
           const job = await cluster.job(id)
           const reason = whyUnchanged(name, await job.record())
-          if (reason !== undefined) return say(`Nothing has changed: job ${id} ${reason}.`)
-          await job[name]()
-          say(`Job ${id} ${done}.`)
+          const isApplied = reason === undefined
+          if (isApplied) await job[name]()
+          if (options.json === true) return print(JSON.stringify({ id, isApplied, reason }))
+          say(isApplied ? `Job ${id} ${done}.` : `Nothing has changed: job ${id} ${reason}.`)
         }),
       )
   return new Command('jobs')
@@ -69,6 +71,7 @@ export function jobsCommand(): Command {
     .addCommand(
       part('results', 'follow how the tasks end, as lines of JSON, until the last one')
         .argument('<job>', 'the id of the job')
+        .option('--json', 'as lines of JSON, which is also the default')
         .action(results),
     )
     .addCommand(

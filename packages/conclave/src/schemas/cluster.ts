@@ -147,3 +147,10 @@ export const ConfigNames = Configs.shape.configs
 
 /** `conclave config` */
 export const ConfigValue = ConfigVersion
+
+/** `conclave jobs pause`, `resume`, `retry`, `cancel` and `remove` */
+export const JobChange = z.object({
+  id: z.string(),
+  isApplied: z.boolean(),
+  reason: z.string().optional().describe('Why the change does not apply to this job.'),
+})
