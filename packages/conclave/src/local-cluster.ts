@@ -7,9 +7,10 @@ import { readClientConfig } from './client-config.ts'
 import { resolveTarget } from './connect.ts'
 import { EmbeddedEngine } from './embedded-engine.ts'
 import { builtModule } from './built-module.ts'
+import type { NodeExports } from './node-exports.ts'
 import type { NodeArguments } from './node-main.ts'
 
-export interface LocalClusterOptions {
+export interface LocalClusterOptions extends NodeExports {
   /** How many nodes to keep alive on this machine. Default 4. */
   readonly nodes?: number | undefined
   /** Default: the embedded server on `dataDir`. */
@@ -97,6 +98,8 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     host: options.host,
     advertisedHost: options.advertisedHost,
     valuesFolder: options.valuesFolder,
+    valueStore: options.valueStore,
+    partitions: options.partitions,
     clientConfig,
   }
   const stopped = new AbortController()

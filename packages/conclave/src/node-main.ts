@@ -1,14 +1,15 @@
 // The process of one node of a local cluster: an agent starts it with its options as JSON in the first argument.
 
 import { agentChannel, TaskModuleError, USAGE_EXIT_CODE } from '@conclave/cluster'
-import { messageOf, nodePlatform, tlsNetwork, UsageError } from '@conclave/core'
+import { messageOf, nodePlatform, orAborted, tlsNetwork, UsageError } from '@conclave/core'
 import { Cable } from './cable.ts'
 import { readClientConfig } from './client-config.ts'
 import { joinCluster } from './connect.ts'
+import { loadNodeExports, type NodeExports } from './node-exports.ts'
 import { nodeLogger } from './node-log.ts'
 
 /** What `startLocalCluster` passes to each node. */
-export interface NodeArguments {
+export interface NodeArguments extends NodeExports {
   readonly connect: string
   readonly cluster: string
   /** URLs of task modules. */
@@ -51,13 +52,20 @@ process.exitCode = await run(JSON.parse(process.argv[2] ?? '') as NodeArguments)
 // Exit explicitly: the thread of a task can keep the event loop alive for as long as the task runs.
 process.exit()
 
-async function run({ tasks, clientConfig, ...options }: NodeArguments): Promise<number> {
+async function run({
+  tasks,
+  clientConfig,
+  partitions,
+  valueStore,
+  ...options
+}: NodeArguments): Promise<number> {
   try {
     const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
     const network = config.tls === undefined ? nodePlatform.network : tlsNetwork(config.tls)
     await using node = await joinCluster({
       ...config,
       ...options,
+      ...(await orAborted(loadNodeExports({ partitions, valueStore }), ending.signal)),
       platform: cable.through({ ...nodePlatform, network }),
       tasks: tasks.map(url => new URL(url)),
       ...nodeLogger(),

@@ -63,6 +63,20 @@ export function valuesFolderOption(): Option {
   ).argParser(folderPath)
 }
 
+export function valueStoreOption(): Option {
+  return new Option(
+    '--value-store <file#name>',
+    'an exported { put, get, delete } that keeps large values outside the cluster',
+  )
+}
+
+export function partitionsOption(): Option {
+  return new Option(
+    '--partitions <file#name>',
+    'an exported { count, run }; each partition runs on exactly one node',
+  )
+}
+
 /** Returns the absolute path of a folder, which need not exist. */
 function folderPath(text: string): string {
   const path = resolve(text)

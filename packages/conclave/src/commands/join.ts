@@ -1,6 +1,8 @@
+import { orAborted } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../connection-options.ts'
 import { aborted, interruptSignal } from '../interrupt.ts'
+import { loadNodeExports, type NodeExports } from '../node-exports.ts'
 import {
   advertisedHostOption,
   clusterOption,
@@ -8,9 +10,11 @@ import {
   hostOption,
   labelsOption,
   maxTaskHeapOption,
+  partitionsOption,
   slotsOption,
   tasksOption,
   valuesFolderOption,
+  valueStoreOption,
   verboseLogger,
   wholeNumber,
 } from '../options.ts'
@@ -18,7 +22,7 @@ import { hex, say } from '../output.ts'
 import { checkTaskModules, parseTaskModules } from '../task-modules.ts'
 import { checkName } from '../znode-path.ts'
 
-interface JoinOptions extends ConnectionValues {
+interface JoinOptions extends ConnectionValues, NodeExports {
   readonly cluster: string
   readonly tasks: readonly string[]
   readonly slots?: number
@@ -52,6 +56,8 @@ export function joinCommand(): Command {
         .argParser(wholeNumber(0, 65_535)),
     )
     .addOption(valuesFolderOption())
+    .addOption(valueStoreOption())
+    .addOption(partitionsOption())
     .addOption(drainTimeoutOption())
     .addOption(
       new Option(
@@ -75,6 +81,7 @@ async function join(options: JoinOptions, command: Command): Promise<void> {
   const { explainConnecting } = await import('../explain-connecting.ts')
   const joining = joinCluster({
     ...connection,
+    ...(await orAborted(loadNodeExports(options), signal)),
     cluster: options.cluster,
     tasks,
     host: options.host,

@@ -3,6 +3,7 @@ import { messageOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../connection-options.ts'
 import { aborted, interruptSignal } from '../interrupt.ts'
+import type { NodeExports } from '../node-exports.ts'
 import {
   advertisedHostOption,
   clusterOption,
@@ -11,16 +12,18 @@ import {
   labelsOption,
   maxTaskHeapOption,
   nodesOption,
+  partitionsOption,
   slotsOption,
   tasksOption,
   valuesFolderOption,
+  valueStoreOption,
   verboseLogger,
 } from '../options.ts'
 import { hex, say } from '../output.ts'
 import { reportOutages } from '../report-outages.ts'
 import { checkTaskModules, parseTaskModules } from '../task-modules.ts'
 
-interface UpOptions extends ConnectionValues {
+interface UpOptions extends ConnectionValues, NodeExports {
   readonly dataDir?: string
   readonly cluster: string
   readonly nodes: number
@@ -51,6 +54,8 @@ export function upCommand(): Command {
     .addOption(hostOption())
     .addOption(advertisedHostOption())
     .addOption(valuesFolderOption())
+    .addOption(valueStoreOption())
+    .addOption(partitionsOption())
     .addOption(drainTimeoutOption())
     .addHelpText('after', '\nExample:\n  $ conclave up --nodes 4 --tasks ./tasks.js --cluster words')
     .action(up)
