@@ -74,15 +74,40 @@ test('configuration - an edit replaces a newer value only after the user has see
   await page.getByText('users: 2 -> 3').waitFor()
 })
 
-test('jobs - the results can be downloaded', async () => {
+test('jobs - the form submits a job with options, creates a schedule, and makes a durable call', async () => {
   const { page, url } = dashboard
-  await fetch(`${url}api/v1/jobs?task=double`, { method: 'POST', body: '21' })
+  const fill = (name: string, text: string): Promise<void> =>
+    page.getByRole('textbox', { name, exact: true }).fill(text)
+  const mode = page.getByRole('combobox', { name: 'As a' })
   await page.goto(`${url}#jobs`)
+  await fill('Task', 'double')
+  await fill('Input', '21')
+  await mode.selectOption('job')
+  await page.getByText('Options').click()
+  await fill('Job id', 'answer')
+  await fill('Backoff, ms', '100')
+  await fill('Backoff limit, ms', '750')
+  await click('Submit')
+  await page.waitForURL(`${url}#jobs/answer`)
+  await page.getByRole('definition').getByText('750 ms').waitFor()
   const [download] = await Promise.all([
     page.waitForEvent('download'),
     page.getByRole('link', { name: 'Results' }).click(),
   ])
   expect(JSON.parse(readFileSync(await download.path(), 'utf8'))).toMatchObject({ index: 0, value: 42 })
+
+  await mode.selectOption('schedule')
+  await fill('Name', 'yearly')
+  await fill('Cron', '0 3 1 1 *')
+  await click('Schedule')
+  await page.getByRole('button', { name: 'Pause yearly' }).waitFor()
+  expect(await (await fetch(`${url}api/v1/schedules`)).json()).toMatchObject([
+    { task: 'double', input: 21, options: { backoff: { delayMs: 100, maxDelayMs: 750 } } },
+  ])
+
+  await mode.selectOption('durable call')
+  await Promise.all([page.waitForRequest(/calls\/double\?durable=true/), click('Call')])
+  await page.getByRole('status').getByText('42').waitFor()
 })
 
 test('lessons - a lesson that another window has taken over can start again', async () => {

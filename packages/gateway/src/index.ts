@@ -8,7 +8,7 @@ export type {
   WayView,
 } from './contract/lessons.ts'
 export type { Fleet } from './contract/fleet.ts'
-export type { EventDetails, JobFailures } from './contract/jobs.ts'
+export type { EventDetails, JobDetails, JobFailures } from './contract/jobs.ts'
 export type { NodeTasks, RecentTask } from './contract/recent-tasks.ts'
 export type { Lock, LockContender, Locks } from './contract/locks.ts'
 export type { Access } from './contract/access.ts'

@@ -1,10 +1,11 @@
-import type { ClusterView, Figures, JobFailures, JobView } from '@conclave/gateway'
+import type { ClusterView, Figures, JobDetails as JobRecord, JobFailures, JobView } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { count, number } from '../frame/format.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
 import { isRunning, summaryOf, titleOf } from './describe-job.ts'
 import { FailureList } from './failure-list.tsx'
+import { JobOptionFacts } from './job-options.tsx'
 import { TaskLog } from './task-log.tsx'
 import { TaskMap } from './task-map.tsx'
 import { ThreadRows } from './thread-rows.tsx'
@@ -19,6 +20,7 @@ export interface JobDetailsProps {
 export function JobDetails({ job, view, figures }: JobDetailsProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const path = `/jobs/${encodeURIComponent(job.id)}`
+  const { result: record } = useRead<JobRecord>(job.state === 'removing' ? undefined : path)
   const hasFailures = job.failed > 0 && job.state !== 'removing'
   const { result: failures } = useRead<JobFailures>(hasFailures ? `${path}/failures` : undefined, {
     revision: job.state,
@@ -59,6 +61,7 @@ export function JobDetails({ job, view, figures }: JobDetailsProps): JSX.Element
         <dd class="mono">{job.id}</dd>
         <dt>Submitted</dt>
         <dd>{new Date(job.submittedAtMs).toLocaleString('en-GB')}</dd>
+        {record !== undefined && <JobOptionFacts job={record} />}
         {job.reason !== undefined && (
           <>
             <dt>Reason</dt>

@@ -1,10 +1,11 @@
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import { number } from '../frame/format.ts'
 import type { LiveState } from '../live/live-cluster.ts'
 import { Connecting } from '../overview/no-cluster.tsx'
-import { CallTask } from './call-task.tsx'
 import { isRunning, percent, summaryOf } from './describe-job.ts'
-import { JobDetails } from './job-details.tsx'
+import { JobDetails, type JobDetailsProps } from './job-details.tsx'
+import { RunTask } from './run-task.tsx'
 import { ScheduleList } from './schedule-list.tsx'
 
 /** All jobs with the details of one, the schedules, and calls. */
@@ -16,10 +17,14 @@ export function Jobs({
   readonly selected: string
 }): JSX.Element {
   const { view, figures } = state
+  const [revision, setRevision] = useState(0)
   if (view === undefined) return <Connecting />
-  if (view.jobs.length === 0) {
-    return (
-      <>
+  const job = view.jobs.find(({ id }) => id === selected) ?? view.jobs[0]
+  const onWritten = (): void => setRevision(last => last + 1)
+  // The form stays mounted when the first job appears, so it keeps what the user has typed.
+  return (
+    <>
+      {job === undefined && (
         <div class="head">
           <div>
             <h1>No jobs yet</h1>
@@ -29,48 +34,48 @@ export function Jobs({
             </p>
           </div>
         </div>
-        <div class="split">
-          <div>
-            <ScheduleList />
-            <CallTask />
-          </div>
+      )}
+      <div class="split">
+        <div>
+          {job !== undefined && <JobList job={job} view={view} figures={figures} />}
+          <ScheduleList revision={revision} onWritten={onWritten} />
+          <RunTask onScheduled={onWritten} />
         </div>
-      </>
-    )
-  }
-  const job = view.jobs.find(({ id }) => id === selected) ?? view.jobs[0]!
+        {job !== undefined && <JobDetails key={job.id} job={job} view={view} figures={figures} />}
+      </div>
+    </>
+  )
+}
+
+function JobList({ job, view, figures }: JobDetailsProps): JSX.Element {
   const running = view.jobs.filter(isRunning).length
   return (
-    <div class="split">
-      <div>
-        <div class="section-head">
-          <h2>Jobs</h2>
-          <span class="note">{running} running</span>
-        </div>
-        <div class="list">
-          {view.jobs.map(each => (
-            <a
-              key={each.id}
-              href={`#jobs/${each.id}`}
-              class={isRunning(each) ? 'running' : ''}
-              aria-current={each === job ? true : undefined}
-            >
-              <b>{each.task}</b>
-              <span class="end">{isRunning(each) && `${percent(each)} %`}</span>
-              {isRunning(each) && (
-                <div class="bar">
-                  <i style={{ width: `${percent(each)}%` }} />
-                </div>
-              )}
-              <span>{summaryOf(each, view, figures)}</span>
-              <span class="end bad">{each.failed > 0 && `${number(each.failed)} failed`}</span>
-            </a>
-          ))}
-        </div>
-        <ScheduleList />
-        <CallTask />
+    <>
+      {' '}
+      <div class="section-head">
+        <h2>Jobs</h2>
+        <span class="note">{running} running</span>
       </div>
-      <JobDetails key={job.id} job={job} view={view} figures={figures} />
-    </div>
+      <div class="list">
+        {view.jobs.map(each => (
+          <a
+            key={each.id}
+            href={`#jobs/${each.id}`}
+            class={isRunning(each) ? 'running' : ''}
+            aria-current={each === job ? true : undefined}
+          >
+            <b>{each.task}</b>
+            <span class="end">{isRunning(each) && `${percent(each)} %`}</span>
+            {isRunning(each) && (
+              <div class="bar">
+                <i style={{ width: `${percent(each)}%` }} />
+              </div>
+            )}
+            <span>{summaryOf(each, view, figures)}</span>
+            <span class="end bad">{each.failed > 0 && `${number(each.failed)} failed`}</span>
+          </a>
+        ))}
+      </div>
+    </>
   )
 }

@@ -1,15 +1,19 @@
 import type { Schedule } from '@conclave/gateway'
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
 
 const TIME = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'short' })
 
+interface ScheduleListProps {
+  /** The list is read again when this number changes. */
+  readonly revision: number
+  readonly onWritten: () => void
+}
+
 /** The tasks that run at certain times. */
-export function ScheduleList(): JSX.Element | null {
-  const [revision, setRevision] = useState(0)
+export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.Element | null {
   const { result: schedules = [], failure } = useRead<readonly Schedule[]>('/schedules', {
     everyMs: 5_000,
     revision: String(revision),
@@ -18,7 +22,7 @@ export function ScheduleList(): JSX.Element | null {
   if (schedules.length === 0) return null
   const act = (method: string, { name }: Schedule, operation = ''): void =>
     action.act(method, `/schedules/${encodeURIComponent(name)}${operation}`, {
-      onDone: () => setRevision(last => last + 1),
+      onDone: onWritten,
     })
   return (
     <section aria-labelledby="h-schedules">
