@@ -1,6 +1,7 @@
 // @module-tag browser
 
 import { readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
 import type { ClusterView } from '@conclave/gateway'
 import { Config } from 'conclave'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
@@ -35,6 +36,19 @@ test('overview - a node can be added, killed from its card, and frozen', async (
   const { nodes } = (await (await fetch(`${url}api/v1/cluster`)).json()) as ClusterView
   for (const { pid, state } of nodes) if (state === 'frozen') process.kill(pid, 'SIGCONT')
   await complete.waitFor()
+})
+
+test('overview - the secret can be rotated, and a host drained', async () => {
+  const { page, url, zk } = dashboard
+  const secret = async (): Promise<unknown> => (await zk.getData('/conclave/default/secret')).data
+  const before = await secret()
+  await page.goto(url)
+  await click('Rotate the secret')
+  await page.getByText('The nodes have a new secret').waitFor()
+  expect(await secret()).not.toEqual(before)
+  await click(`Drain host ${hostname()}`)
+  await click(`Let ${hostname()} work again`)
+  await page.getByRole('button', { name: 'Drain host' }).waitFor()
 })
 
 test('znodes - a discarded edit and a refused deletion change nothing', async () => {

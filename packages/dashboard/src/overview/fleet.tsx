@@ -5,6 +5,7 @@ import { Failure } from '../frame/failure.tsx'
 import { count, number } from '../frame/format.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
+import { RotateSecret } from './rotate-secret.tsx'
 
 /** How many nodes the agents keep alive, on which hosts, and who owns the partitions. */
 export function Fleet({ view }: { readonly view: ClusterView }): JSX.Element | null {
@@ -12,7 +13,7 @@ export function Fleet({ view }: { readonly view: ClusterView }): JSX.Element | n
   const live = { everyMs: 5_000, revision: String(revision) }
   const { result: fleet } = useRead<FleetState>('/fleet', live)
   const { result: partitions = [] } = useRead<readonly Partition[]>('/partitions', live)
-  if (fleet === undefined || (fleet.agents.length === 0 && partitions.length === 0)) return null
+  if (fleet === undefined) return null
   const { agents, drained } = fleet
   const onWritten = (): void => setRevision(last => last + 1)
   return (
@@ -22,43 +23,90 @@ export function Fleet({ view }: { readonly view: ClusterView }): JSX.Element | n
           <h2 id="h-agents">Agents</h2>
           <span class="note">they replace nodes that die</span>
         </div>
-        <table>
-          <thead>
-            <tr>
-              <th>Host</th>
-              <th>Process</th>
-              <th class="right">Processors</th>
-              <th class="right">Nodes</th>
-            </tr>
-          </thead>
-          <tbody>
-            {agents.map(agent => (
-              <tr key={agent.agentId}>
-                <td>{agent.host}</td>
-                <td class="mono">{agent.pid}</td>
-                <td class="right">{number(agent.capacity)}</td>
-                <td class="right">{number(agent.nodes.length)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-        <Target key={JSON.stringify(fleet.target)} fleet={fleet} onWritten={onWritten} />
+        {agents.length === 0 ? (
+          <p class="note">
+            No agent runs. <code>conclave up</code> starts nodes with an agent.
+          </p>
+        ) : (
+          <Agents fleet={fleet} onWritten={onWritten} />
+        )}
         {drained.map(each => (
           <Drained key={each.name} {...each} onWritten={onWritten} />
         ))}
+        <RotateSecret />
       </section>
       {partitions.length > 0 && <Partitions partitions={partitions} view={view} />}
     </div>
   )
 }
 
-interface TargetProps {
+interface FleetProps {
   readonly fleet: FleetState
   readonly onWritten: () => void
 }
 
+function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
+  const { agents, drained } = fleet
+  return (
+    <>
+      {' '}
+      <table>
+        <thead>
+          <tr>
+            <th>Host</th>
+            <th>Process</th>
+            <th class="right">Processors</th>
+            <th class="right">Nodes</th>
+            <td class="writes" />
+          </tr>
+        </thead>
+        <tbody>
+          {agents.map(agent => (
+            <tr key={agent.agentId}>
+              <td>{agent.host}</td>
+              <td class="mono">{agent.pid}</td>
+              <td class="right">{number(agent.capacity)}</td>
+              <td class="right">{number(agent.nodes.length)}</td>
+              <td class="right writes">
+                {!drained.some(({ name }) => name === agent.host) && (
+                  <DrainHost host={agent.host} onWritten={onWritten} />
+                )}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <Target key={JSON.stringify(fleet.target)} fleet={fleet} onWritten={onWritten} />
+    </>
+  )
+}
+
+function DrainHost({
+  host,
+  onWritten,
+}: {
+  readonly host: string
+  readonly onWritten: () => void
+}): JSX.Element {
+  const { isBusy, failure, act } = useAction()
+  return (
+    <>
+      <button
+        class="btn small"
+        disabled={isBusy}
+        aria-label={`Drain host ${host}`}
+        title="Give the nodes of this host no more work"
+        onClick={() => act('PUT', `/fleet/drained/${encodeURIComponent(host)}`, { onDone: onWritten })}
+      >
+        Drain host
+      </button>
+      <Failure reason={failure} />
+    </>
+  )
+}
+
 /** Sets how many nodes all agents together keep alive. */
-function Target({ fleet: { target, agents }, onWritten }: TargetProps): JSX.Element {
+function Target({ fleet: { target, agents }, onWritten }: FleetProps): JSX.Element {
   const present = agents.reduce((sum, { nodes }) => sum + nodes.length, 0)
   const [min, setMin] = useState(target?.min ?? present)
   const [max, setMax] = useState(target?.max ?? present)
