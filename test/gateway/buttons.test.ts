@@ -71,6 +71,24 @@ test('znodes - a discarded edit and a refused deletion change nothing', async ()
   expect(await zk.getData('/notes')).toMatchObject({ data: Buffer.from('3'), stat: { version: 1 } })
 })
 
+test('znodes - a search result opens its znode, which can be deleted with its children', async () => {
+  const { page, url, zk } = dashboard
+  await zk.create('/forest', 'green')
+  await zk.create('/forest/oak')
+  await page.goto(`${url}#znodes`)
+  await click('Create')
+  await click('Cancel')
+  await page.getByRole('textbox', { name: 'Path' }).waitFor({ state: 'detached' })
+  await page.getByRole('searchbox').fill('green')
+  await page.keyboard.press('Enter')
+  await click('/forest')
+  await page.getByRole('heading', { name: '/forest' }).waitFor()
+  await click('Delete')
+  await click('Delete with all below it')
+  await page.getByRole('heading', { name: '/forest' }).waitFor({ state: 'detached' })
+  expect(await zk.exists('/forest')).toBeNull()
+})
+
 test('configuration - an edit replaces a newer value only after the user has seen it', async () => {
   const { page, url, zk } = dashboard
   const config = new Config(zk, 'limits', { author: 'ann' })
@@ -150,4 +168,20 @@ test('page - the header fits into narrow windows, and its buttons work', async (
   await page.getByRole('textbox', { name: 'A node, job or view' }).press('Escape')
   await click('Full screen')
   await page.getByRole('navigation', { name: 'Views' }).waitFor({ state: 'hidden' })
+})
+
+test.each([
+  { button: 'Freeze', result: 'is frozen' },
+  { button: 'Isolate', result: 'cannot be reached' },
+])('overview - the card of a node can $button it', async ({ button, result }) => {
+  const { page, url } = dashboard
+  await page.goto(url)
+  await page.locator('.node.worker').last().click()
+  const nodeId = await page.getByRole('dialog').getByRole('heading').textContent()
+  const pid = Number(await page.getByRole('dialog').getByRole('definition').last().textContent())
+  await click(button)
+  await page.locator('main .more').getByText(`${nodeId} ${result}`).waitFor()
+  // An isolated or frozen node would delay the end of the cluster.
+  process.kill(pid, 'SIGKILL')
+  await page.getByText(`replaces ${nodeId}`).waitFor()
 })
