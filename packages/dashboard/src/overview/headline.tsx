@@ -79,7 +79,7 @@ function attentionTo(troubled: readonly Node[]): string {
 
 function attention({ id, state, reason }: Node): string {
   const words: Readonly<Partial<Record<Node['state'], string>>> = {
-    up: 'is sick: it fails tasks that succeed elsewhere, so it gets only probes',
+    up: 'is sick: tasks fail only there',
     dead: 'has died, and its tasks go to others',
     frozen: 'is frozen',
     isolated: `cannot be reached${reason === undefined ? '' : ` (${reason})`}`,

@@ -22,12 +22,13 @@ const SYMBOLS: Readonly<Partial<Record<Node['state'], string>>> = {
 }
 
 /** The classes of the design. */
-const CLASSES: Readonly<Record<Node['state'], string>> = {
+const CLASSES: Readonly<Record<Node['state'] | 'sick', string>> = {
   up: 'worker',
   leaving: 'worker',
   starting: 'starting',
   frozen: 'frozen',
   isolated: 'sick',
+  sick: 'sick',
   dead: 'dead',
 }
 
@@ -143,16 +144,9 @@ function focusBeside(node: SVGGElement, step: 1 | -1): void {
 function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps): JSX.Element {
   const { id, state, place, slots } = node
   const isLeader = node.role === 'leader' && state !== 'dead'
-  const isNext = place === 2 && state === 'up'
-  const says = isLeader
-    ? 'leader'
-    : state !== 'up'
-      ? state
-      : node.isSick
-        ? 'sick'
-        : isNext
-          ? 'next in line'
-          : ''
+  const condition = state === 'up' && node.isSick ? 'sick' : state
+  const isNext = place === 2 && condition === 'up'
+  const says = isLeader ? 'leader' : condition !== 'up' ? condition : isNext ? 'next in line' : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {
     const { key, currentTarget } = event
     if (key === 'Enter' || key === ' ') onOpen(id)
@@ -163,7 +157,7 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
   }
   return (
     <g
-      class={`node ${isLeader ? 'leader' : CLASSES[state]}${isNext ? ' next' : ''}`}
+      class={`node ${isLeader ? 'leader' : CLASSES[condition]}${isNext ? ' next' : ''}`}
       role="button"
       // In SVG, the name of this attribute is in lower case.
       tabindex={isLeader ? 0 : -1}
