@@ -18,6 +18,7 @@ export function count(value: number, noun: string): string {
 
 /** `12 ms`, `4.0 s`, `1 min 6 s`, `2 h 5 min`: a short time with its unit. */
 export function duration(ms: number): string {
+  if (ms > 0 && ms < 0.1) return `${Math.ceil(ms * 1_000)} µs`
   if (ms < 1_000) return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`
   if (ms < 10_000) return `${(ms / 1_000).toFixed(1)} s`
   const seconds = Math.round(ms / 1_000)
