@@ -259,6 +259,13 @@ test('read-only - the gateway says so, and refuses every change', async () => {
   expect(new Set(statuses)).toEqual(new Set([403]))
 })
 
+test('errors - a wrong parameter is named in one line', async () => {
+  const response = await api('/jobs?task=double&attempts=0', { method: 'POST', body: '1' })
+  expect(await response.json()).toMatchObject({
+    detail: expect.stringMatching(/^attempts: .*>=1$/) as string,
+  })
+})
+
 test.each(commandsIn('docs/guides/http-api.md'))('docs - the commands at $document:$line', async example => {
   await using runner = new CommandRunner()
   await runner.run(example, { API: `${gateway.url}/api/v1` })

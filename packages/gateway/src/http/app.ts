@@ -42,9 +42,7 @@ export function createApp({ routes, tokens, readOnly, clock, logger }: AppOption
     context.header('Cross-Origin-Resource-Policy', 'same-origin')
   })
   app.onError((error, context) => {
-    const problem = problemOf(
-      error instanceof z.ZodError ? new HttpError(400, z.prettifyError(error)) : error,
-    )
+    const problem = problemOf(error instanceof z.ZodError ? new HttpError(400, describeIssues(error)) : error)
     if (problem.status === 500)
       logger.log('error', 'a request has failed', { path: context.req.path, reason: error.message })
     const headers = { 'Content-Type': 'application/problem+json' }
@@ -104,4 +102,9 @@ async function readJson(request: Request): Promise<unknown> {
   } catch {
     throw new HttpError(400, 'the body is not JSON')
   }
+}
+
+/** Names each wrong parameter, in one line. */
+function describeIssues({ issues }: z.ZodError): string {
+  return issues.map(({ path, message }) => `${path.join('.') || 'body'}: ${message}`).join('; ')
 }
