@@ -37,7 +37,7 @@ export async function* walk(
     if (unread <= 0) return options.onLimit?.()
     const window = ahead.splice(-Math.min(WINDOW, unread))
     unread -= window.length
-    const found = await Promise.all(window.map(each => look(zk, each, options)))
+    const found = await Promise.all(window.map(each => readZnode(zk, each, options)))
     for (const znode of found) {
       if (znode === undefined) continue
       yield znode
@@ -46,7 +46,7 @@ export async function* walk(
   }
 }
 
-async function look(
+async function readZnode(
   zk: Pick<Operations, 'getChildren'>,
   path: string,
   { signal, onHidden }: WalkOptions,

@@ -10,7 +10,7 @@ import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from './fleet-records.ts'
 import type { FleetAgent } from './spread.ts'
 
-const LOOK_MS = 1_000
+const SAMPLE_MS = 1_000
 
 /** What the leader knows about the work of the nodes. */
 export interface FleetWork {
@@ -46,7 +46,7 @@ export class Fleet {
   /** The host of each registered worker. */
   readonly #hosts = new Map<string, string>()
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
-  #looking: Timer | undefined
+  #sampling: Timer | undefined
   #isClosed = false
 
   constructor(options: FleetOptions) {
@@ -78,13 +78,13 @@ export class Fleet {
     }
     this.#onSettings()
     this.#onAgents()
-    this.#look()
+    this.#sampleLoad()
   }
 
   close(): void {
     this.#isClosed = true
     this.#runner.close()
-    this.#looking?.cancel()
+    this.#sampling?.cancel()
     void this.#settings.close()
     void this.#agents.close()
   }
@@ -128,7 +128,7 @@ export class Fleet {
     })
   }
 
-  #look(): void {
+  #sampleLoad(): void {
     const { clock, nodeId, work, isLinked, onResign } = this.#options
     const { pending, inFlight } = work()
     const occupied = new Set([nodeId, hostname()])
@@ -141,6 +141,6 @@ export class Fleet {
     this.#runner.step({ type: 'load', isWaiting: pending > 0, isIdle, occupied })
     const canOtherLead = [...this.#hosts.keys()].some(each => isLinked(each) && !this.#isDrained(each))
     if (this.#isDrained(nodeId) && canOtherLead) return onResign()
-    this.#looking = clock.setTimer(LOOK_MS, () => this.#look(), { unref: true })
+    this.#sampling = clock.setTimer(SAMPLE_MS, () => this.#sampleLoad(), { unref: true })
   }
 }

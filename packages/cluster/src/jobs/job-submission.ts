@@ -66,7 +66,7 @@ export async function submitJob(
   let taskCount = 0
   try {
     for await (const input of abortable(inputs, context.signal)) {
-      const full = segment.add(await upload.keep(encodeInput(input, taskCount), taskCount))
+      const full = segment.add(await upload.storeIfLarge(encodeInput(input, taskCount), taskCount))
       taskCount++
       if (full !== undefined) await upload.writeSegment(full)
     }
@@ -181,7 +181,7 @@ class JobUpload {
   }
 
   /** Returns the text for the segment. Nodes keep a large input, and the segment refers to it. */
-  async keep(json: string, index: number): Promise<string> {
+  async storeIfLarge(json: string, index: number): Promise<string> {
     if (json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES) return json
     // Nodes remove the values of jobs that do not exist.
     if (!this.#isCreated) await this.#begin()

@@ -22,7 +22,7 @@ export interface Tree {
   readonly isOpen: (path: string) => boolean
   readonly toggle: (path: string) => void
   /** Reads the stats of these rows, unless they are up to date. */
-  readonly look: (rows: readonly Row[]) => void
+  readonly setVisible: (rows: readonly Row[]) => void
 }
 
 /**
@@ -97,7 +97,7 @@ export function useTree(selected: string, at: string, revision: number): Tree {
         () => wanted.current.delete(path),
       )
     },
-    look(visible) {
+    setVisible(visible) {
       const first = visible.find(
         ({ path, more }) => more === undefined && path !== '/' && stats.get(path)?.reading !== latest.current,
       )

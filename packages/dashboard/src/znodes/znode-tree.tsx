@@ -18,13 +18,13 @@ interface ZnodeTreeProps {
 
 /** The tree of znodes. It draws only the visible rows, so it stays fast with 100,000 znodes. */
 export function ZnodeTree({ tree, selected, onSelect }: ZnodeTreeProps): JSX.Element {
-  const { rows, statOf, isOpen, toggle, look } = tree
+  const { rows, statOf, isOpen, toggle, setVisible } = tree
   const box = useRef<HTMLDivElement>(null)
   const [view, setView] = useState({ top: 0, height: 800 })
   const [active, setActive] = useState(selected)
   const first = Math.max(0, Math.floor(view.top / ROW_HEIGHT) - SPARE_ROWS)
   const visible = rows.slice(first, Math.ceil((view.top + view.height) / ROW_HEIGHT) + SPARE_ROWS)
-  useEffect(() => look(visible))
+  useEffect(() => setVisible(visible))
   useEffect(() => setActive(selected), [selected])
   const onScroll = (): void => setView({ top: box.current!.scrollTop, height: box.current!.clientHeight })
   // The height is known after the first layout.

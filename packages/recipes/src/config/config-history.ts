@@ -58,7 +58,7 @@ export class ConfigHistory {
   }
 
   /** Stores a version if it is missing, and deletes the oldest ones beyond the limits. */
-  async keep(stored: StoredVersion, acl: readonly Acl[], options: RequestOptions): Promise<void> {
+  async append(stored: StoredVersion, acl: readonly Acl[], options: RequestOptions): Promise<void> {
     const names = await this.#names(options)
     const name = stored.version.toString(16).padStart(16, '0')
     if (names.includes(name)) return

@@ -53,7 +53,7 @@ export class ConfigWriter {
     const backoff = new Backoff(random)
     const unanswered: UnansweredWrite[] = []
     for (let delayMs = 0; ; delayMs = backoff.nextDelayMs()) {
-      const { state, written } = await this.#look(unanswered, { delayMs, signal })
+      const { state, written } = await this.#readState(unanswered, { delayMs, signal })
       if (written !== undefined) return written
       const next = await decide(state.current)
       if (next === undefined) return state.current
@@ -68,7 +68,7 @@ export class ConfigWriter {
   }
 
   /** Reads the state. `written` is the version of an unanswered write that has succeeded. */
-  async #look(
+  async #readState(
     unanswered: readonly UnansweredWrite[],
     { delayMs, signal }: { readonly delayMs: number; readonly signal: AbortSignal },
   ): Promise<{ readonly state: ConfigState; readonly written?: StoredVersion | null | undefined }> {
@@ -112,7 +112,7 @@ export class ConfigWriter {
     if (lastWrite === null) await this.#history.create(acl, { signal })
     else if (whole.length === found.length) await this.#history.protect(acl, { signal })
     // Usually the writer of this value has done so. But it may have died before, or be a program that does not use `Config`.
-    if (current?.value !== undefined) await this.#history.keep(current, acl, { signal })
+    if (current?.value !== undefined) await this.#history.append(current, acl, { signal })
     if (stat === null) await this.#zk.ensurePath(parentPath(this.#path), { signal })
     const author = this.#author
     const results = await this.#zk.multi(
@@ -130,7 +130,7 @@ export class ConfigWriter {
     const { mzxid: version, mtime: timeMs } = (results[1] as { readonly stat: Stat }).stat
     const written = { value: next?.value, version, timeMs, author, writeId }
     // The value is stored. If this fails, the next writer repeats it.
-    await this.#history.keep(written, acl, { signal }).catch(() => {})
+    await this.#history.append(written, acl, { signal }).catch(() => {})
     return next && written
   }
 

@@ -101,8 +101,8 @@ export class Partitioner implements AsyncDisposable {
   async start(options: WaitOptions = {}): Promise<void> {
     this.#lifecycle.start()
     await this.#membership.start(options)
-    this.#keep(this.#repeat(this.#closing.signal, () => this.#followAssignment()))
-    this.#keep(this.#repeat(this.#closing.signal, () => this.#shareOut()))
+    this.#track(this.#repeat(this.#closing.signal, () => this.#followAssignment()))
+    this.#track(this.#repeat(this.#closing.signal, () => this.#shareOut()))
   }
 
   /** Aborts the signals of all partitions, waits for their work, and leaves the partitions to the other members. */
@@ -119,7 +119,7 @@ export class Partitioner implements AsyncDisposable {
   }
 
   /** Lets `close` wait for this work. */
-  #keep(work: Promise<void>): void {
+  #track(work: Promise<void>): void {
     this.#working.add(work)
     void work.finally(() => this.#working.delete(work))
   }
@@ -153,7 +153,7 @@ export class Partitioner implements AsyncDisposable {
         if (member !== this.#member || this.#assigned.has(partition)) return
         const controller = new AbortController()
         this.#assigned.set(partition, controller)
-        this.#keep(this.#repeat(controller.signal, () => this.#own(partition, controller.signal)))
+        this.#track(this.#repeat(controller.signal, () => this.#own(partition, controller.signal)))
       })
     }
     return 'ended'
