@@ -2,9 +2,9 @@
 // highest memory of the leaders and of this process, which submits the job and reads its results. Needs Linux.
 
 import { readFileSync } from 'node:fs'
-import { ApacheZooKeeper, EmbeddedServerProcess, findZooKeeper } from '@conclave/testing'
+import { ApacheZooKeeper, EmbeddedServerProcess, eventually, findZooKeeper } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.ts'
-import { startBenchCluster } from './bench-cluster.ts'
+import { startBenchCluster, type BenchCluster } from './bench-cluster.ts'
 
 const SERVERS = {
   embedded: () => EmbeddedServerProcess.start(),
@@ -28,21 +28,13 @@ async function measureOn(name: keyof typeof SERVERS): Promise<void> {
   const job = await cluster.submit('nothing', inputs())
   const submittedMs = performance.now()
   let count = 0
-  /** When the last result came, after the death of the leader. */
-  let lastMs: number | undefined
-  let pauseMs = 0
+  let takeover: Promise<number> | undefined
   let leaderMb = 0
   for await (const _result of job.results()) {
-    if (lastMs !== undefined) {
-      const nowMs = performance.now()
-      pauseMs = Math.max(pauseMs, nowMs - lastMs)
-      lastMs = nowMs
-    }
     if (++count !== taskCount >> 1) continue
     const { pid } = (await cluster.status()).leader!
     leaderMb = peakMb(pid)
-    process.kill(pid, 'SIGKILL')
-    lastMs = performance.now()
+    takeover = killLeader(cluster, pid, job.id)
   }
   const seconds = (performance.now() - submittedMs) / 1000
   leaderMb = Math.max(leaderMb, peakMb((await cluster.status()).leader!.pid))
@@ -51,10 +43,21 @@ async function measureOn(name: keyof typeof SERVERS): Promise<void> {
     `${name}: ${taskCount} tasks, submitted in ${((submittedMs - startedMs) / 1000).toFixed(0)} s, done ${seconds.toFixed(0)} s later`,
   )
   console.log(`  memory: leader ${leaderMb} MB, submitter ${peakMb(process.pid)} MB`)
-  console.log(
-    `  the longest pause between two results after the death of the leader: ${pauseMs.toFixed(0)} ms`,
-  )
+  console.log(`  from the death of the leader to the next durable result: ${(await takeover!).toFixed(0)} ms`)
   await job.remove()
+}
+
+/** Returns the time until the next leader has written a result. A reader that lags behind would not notice this pause. */
+async function killLeader(cluster: BenchCluster['cluster'], pid: number, jobId: string): Promise<number> {
+  const killedAtMs = performance.now()
+  process.kill(pid, 'SIGKILL')
+  for await (const leader of cluster.observeLeader()) {
+    if (leader === null || leader.pid === pid) continue
+    const results = `/conclave/bench/jobs/${jobId}/results`
+    await eventually(async () => (await cluster.zk.exists(results))!.pzxid > leader.fencingToken)
+    break
+  }
+  return performance.now() - killedAtMs
 }
 
 function* inputs(): Generator<never> {
