@@ -29,7 +29,7 @@ async function ensureRoot(zk: ZooKeeper, root: string): Promise<readonly Acl[]> 
       }
       if (!(error instanceof NoNodeError)) throw error
     }
-    // Clusters of different owners have their roots side by side.
+    // The parent is open to all, because clusters with different owners share it.
     await zk.ensurePath(parentPath(root), { acl: OPEN_ACL })
     await zk.ensurePath(root)
   }

@@ -21,8 +21,8 @@ import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from './task.ts'
 
 export interface SubmitOptions extends Optional<JobOptions> {
   /**
-   * The id of the job, and its idempotency key: if a job with this id exists, `submit` returns that job and reads no inputs. So
-   * a program can submit a job again when it does not know whether it has. Default: a random id.
+   * The id of the job, and its idempotency key: if a job with this id exists, `submit` returns that job and reads no
+   * inputs. So a program can safely retry a submission with an unknown outcome. Default: a random id.
    */
   readonly jobId?: string | undefined
   /** The submission waits while all jobs together hold more than this on the servers. Default 256 MiB. */
@@ -71,13 +71,13 @@ export interface Cluster<Tasks = AnyTaskModule> {
   job<Output = unknown>(id: string): Promise<Job<Output>>
   status(): Promise<ClusterStatus>
   /**
-   * Sets how many nodes all agents together keep alive. With a minimum and a maximum, the number follows the work. `null`: each
-   * agent keeps its own number. Nodes without an agent are not counted.
+   * Sets how many nodes all agents together keep alive. With a minimum and a maximum, the number scales with the load.
+   * `null`: each agent keeps its own number. Nodes without an agent are not counted.
    */
   scale(target: number | FleetTarget | null): Promise<void>
   /**
-   * Lets a node, or all nodes of a host, get no more tasks and not lead. Resolves when no work is left there. If `signal` aborts
-   * the wait, the node stays drained.
+   * Drains a node, or all nodes of a host. A drained node gets no new tasks and does not lead. Resolves when no work is
+   * left there. If `signal` aborts the wait, the node stays drained.
    */
   drain(name: string, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
   /** Lets a drained node or host work again. */

@@ -11,7 +11,7 @@ export interface CandidateData {
   readonly endpoint: Endpoint
   /** Distinguishes this process from a later one with the same node id. */
   readonly incarnation: string
-  /** How often the session of this process has entered the election, now included. */
+  /** How many times this process's session has entered the election, including this entry. */
   readonly entries: number
 }
 

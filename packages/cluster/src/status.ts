@@ -43,7 +43,7 @@ export interface ClusterStatus {
   readonly partitions: readonly string[]
   /** How many nodes all agents together keep alive. `null`: each agent keeps its own number. */
   readonly target: FleetTarget | null
-  /** The nodes and hosts that get no work. `isEmpty`: they have none left. */
+  /** The nodes and hosts that get no work. `isEmpty`: no work is left there. */
   readonly drained: readonly { readonly name: string; readonly isEmpty: boolean }[]
   /** The oldest first. */
   readonly jobs: readonly JobInfo[]
@@ -79,7 +79,7 @@ export function statusOf(
     return []
   }
   const candidates = childrenOf(layout.election)
-    // A znode without a session is no candidate.
+    // Only ephemeral znodes are candidates.
     .filter(({ stat }) => stat.ephemeralOwner !== 0n)
     .sort((a, b) => (a.stat.czxid < b.stat.czxid ? -1 : 1))
   const leader = leaderOf(candidates[0], cache.current.get(layout.election))

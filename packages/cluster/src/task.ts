@@ -4,14 +4,14 @@ import { ConclaveError } from '@conclave/core'
 export interface TaskContext {
   /** The id of the job, or of the call. It is the same in every attempt. */
   readonly jobId: string
-  /** The task's place among the job's inputs. */
+  /** The task's index among the job's inputs. */
   readonly index: number
   /**
    * The number of the attempt, from 1. A task may run more than once, because its worker can die. So its side effects
    * should be idempotent.
    */
   readonly attempt: number
-  /** The node that runs it. */
+  /** The node that runs the task. */
   readonly workerId: string
   /**
    * The term of the leader that assigned the task. Each new leader has a higher number. Pass it with every write to an
@@ -24,13 +24,13 @@ export interface TaskContext {
    * later, its thread is terminated.
    */
   readonly signal: AbortSignal
-  /** Tells everybody who follows the job how far the task is. `value` can be any JSON of up to 8,192 characters. */
+  /** Reports the task's progress as an event of the job. `value` can be any JSON of up to 8,192 characters. */
   readonly progress: (value: unknown) => void
-  /** Tells everybody who follows the job something, formatted like the arguments of `console.log`. */
+  /** Logs a message as an event of the job. Formats the arguments like `console.log`. */
   readonly log: (...values: readonly unknown[]) => void
 }
 
-/** A task throws this error if another attempt would be useless. It is then recorded as failed at once. */
+/** A task throws this error if another attempt would be useless. The task is then recorded as failed at once. */
 export class UnrecoverableError extends ConclaveError {
   override readonly name = 'UnrecoverableError'
   constructor(message: string, cause?: unknown) {

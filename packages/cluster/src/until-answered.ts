@@ -2,8 +2,8 @@ import { BadVersionError, isTransient, type ZooKeeper } from '@conclave/client'
 import { Backoff, orAborted, sleep } from '@conclave/core'
 
 /**
- * Repeats an action until a server has answered it: after a lost reply, while no server can be reached, and if another client was
- * faster. The action must have no further effect when it is applied twice. Rejects when the client is closed.
+ * Repeats an action until a server has answered it: after a lost reply, while no server can be reached, and if another
+ * client was faster. The action must be idempotent. Rejects when the client is closed.
  */
 export async function untilAnswered<T>(
   zk: ZooKeeper,

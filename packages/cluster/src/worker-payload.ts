@@ -11,7 +11,7 @@ export interface WorkerPayload {
   readonly host: string
 }
 
-/** Whether this is what a worker says about itself in the registry. */
+/** Whether `value` is a worker's registry payload. */
 export function isWorkerPayload(value: unknown): value is WorkerPayload {
   if (!isRecord(value)) return false
   const { slots, tasks, labels, pid, host } = value

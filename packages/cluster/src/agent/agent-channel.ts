@@ -10,14 +10,14 @@ import {
 
 /** The node's side of the channel to its agent. */
 export interface AgentChannel {
-  /** Tells the session that the agent is to close when this process dies. */
+  /** Reports the session that the agent must close when this process dies. */
   session(session: SessionCredentials): void
   role(node: {
     readonly nodeId: string
     readonly role: 'leader' | 'worker'
     readonly fencingToken?: bigint | undefined
   }): void
-  /** Says why this process cannot work as it was started, before it exits with code 2. Resolves when it is sent. */
+  /** Reports a usage error before this process exits with code 2. Resolves when the message is sent. */
   unusable(message: string): Promise<void>
   /**
    * Resolves when the agent has died or disconnected. The node must end too, because nobody would replace or stop it.
@@ -34,7 +34,7 @@ export function agentChannel(): AgentChannel | undefined {
     process.env[AGENT_ENVIRONMENT_VARIABLE] === '1' &&
     process.send !== undefined
   ) {
-    // Programs that this process starts have another parent, and must not take it for an agent.
+    // Child processes must not inherit the variable, or they would mistake this process for an agent.
     delete process.env[AGENT_ENVIRONMENT_VARIABLE]
     channel = openChannel()
   }

@@ -8,7 +8,7 @@ export type AgentMessage =
       readonly type: 'role'
       readonly nodeId: string
       readonly role: 'leader' | 'worker'
-      /** Decimal. Only leaders have one. */
+      /** In decimal. Set only for a leader. */
       readonly fencingToken?: string | undefined
     }
   /** The node's event loop is running. Sent every `ALIVE_MS`. */
@@ -16,7 +16,7 @@ export type AgentMessage =
   /** The node can never work as it was started. It exits with `USAGE_EXIT_CODE` right after this message. */
   | { readonly type: 'unusable'; readonly message: string }
 
-/** The time between two signs of life. */
+/** The heartbeat interval. */
 export const ALIVE_MS = 2_000
 
 /** The exit code of a node that would fail again with the same arguments. */

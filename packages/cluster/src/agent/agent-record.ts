@@ -7,7 +7,7 @@ export interface AgentRecord {
   readonly pid: number
   /** How many processors the machine has. The leader spreads the nodes in this proportion. */
   readonly capacity: number
-  /** The ids of its nodes that are members of the cluster. */
+  /** The ids of the agent's nodes that are members of the cluster. */
   readonly nodes: readonly string[]
 }
 

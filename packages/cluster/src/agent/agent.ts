@@ -32,7 +32,7 @@ import {
 } from './healer-machine.ts'
 import { NodeProcess, type NodeExit, type NodeProgram } from './node-process.ts'
 
-/** The options of a connection are for the agent's own session. */
+/** The connection options apply to the agent's own session. */
 export interface AgentOptions extends NodeProgram, ClusterOptions {
   /** How many nodes to keep alive on this host. */
   readonly nodes: number
@@ -59,7 +59,7 @@ export interface AgentNode {
   readonly pid?: number | undefined
   readonly nodeId?: string | undefined
   readonly role?: 'leader' | 'worker' | undefined
-  /** Only leaders have one. */
+  /** Set only for a leader. */
   readonly fencingToken?: bigint | undefined
   /** How many processes were started at this place after the first one. */
   readonly restarts: number
@@ -114,7 +114,7 @@ interface Place {
 
 /** See `startAgent`. */
 export class Agent {
-  /** The name of its znode. */
+  /** The name of the agent's znode. */
   readonly id: string
   readonly #options: AgentOptions
   readonly #platform: Platform
@@ -166,7 +166,7 @@ export class Agent {
     void this.#followPlan(zk)
   }
 
-  /** An agent without its znode works. Only the status of the cluster is incomplete. */
+  /** The agent keeps working if the registration fails. Only the cluster status is incomplete. */
   async #register(zk: ZooKeeper): Promise<void> {
     const warn = (error: unknown): void =>
       this.#logger.log('warn', 'the agent could not register itself', { error: messageOf(error) })
@@ -200,8 +200,8 @@ export class Agent {
   }
 
   /**
-   * Keeps another number of nodes alive. Surplus nodes leave the cluster in order. If the cluster has a target
-   * (`Cluster.scale`), this number counts only after the target is removed.
+   * Changes how many nodes the agent keeps alive. Surplus nodes leave gracefully. If the cluster has a target
+   * (`Cluster.scale`), `size` applies only after the target is removed.
    */
   scale(size: number): void {
     if (!Number.isSafeInteger(size) || size < 0) throw new UsageError(`an agent cannot run ${size} nodes`)
@@ -308,7 +308,7 @@ export class Agent {
       case 'unusable':
         place.message = message.message
         break
-      // The process itself notices that this is missing.
+      // `NodeProcess` handles heartbeats.
       case 'alive':
     }
   }

@@ -89,14 +89,14 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
         break
       case 'reported': {
         const place = this.#places.get(event.place)
-        // A node reports each change of its role. Only the first report of a process starts the time to stability.
+        // A node reports each change of its role. Only the first report of a process starts the `stableMs` period.
         if (place?.state === 'running' && place.reportedAtMs === undefined) {
           this.#places.set(event.place, { state: 'running', reportedAtMs: event.nowMs })
         }
         break
       }
       case 'silent':
-        // Its end is reported as for any other process.
+        // The usual `exited` event follows the kill.
         effects.push(decided(event.place, 'kill', 'it is frozen'), { type: 'kill', place: event.place })
         break
       case 'exited':

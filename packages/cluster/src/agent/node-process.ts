@@ -20,16 +20,16 @@ export interface NodeProgram {
 
 /** How the process of a node ended. */
 export interface NodeExit {
-  /** `null` when a signal ended it, or when it could not be started. */
+  /** `null` if a signal ended the process, or if the process could not be started. */
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** Only when it could not be started. */
+  /** Set only if the process could not be started. */
   readonly error?: Error | undefined
 }
 
 export interface NodeProcessHandler {
   onMessage(message: AgentMessage): void
-  /** The process has shown no sign of life for `maxSilenceMs`. */
+  /** The process has sent no heartbeat for `maxSilenceMs`. */
   onSilent(): void
   /** The process has ended. Called once. */
   onExit(exit: NodeExit): void
@@ -46,8 +46,8 @@ export class NodeProcess {
   readonly #clock: Clock
   #hasExited = false
   /**
-   * Counts checks, not time: after a suspended machine continues, the agent must first read what the node has sent. Set by the
-   * first sign of life.
+   * The number of checks since the last heartbeat. Elapsed time would mislead: when a suspended machine resumes, the
+   * agent must first read the pending heartbeats.
    */
   #silentChecks = 0
   #check: Timer | undefined
@@ -98,7 +98,7 @@ export class NodeProcess {
     })
   }
 
-  /** Ends a process that does not react. */
+  /** Kills an unresponsive process. */
   kill(): void {
     this.#child.kill('SIGKILL')
   }

@@ -6,7 +6,7 @@ export class CallFailedError extends ConclaveError {
   override readonly name = 'CallFailedError'
   /** What the task threw. */
   readonly error: TaskError
-  /** The node that ran it. */
+  /** The node that ran the task. */
   readonly nodeId: string
   constructor(task: string, nodeId: string, error: TaskError) {
     super(`the call of '${task}' failed on node ${nodeId}: ${error.message}`, {
@@ -30,7 +30,7 @@ export class CallLostError extends ConclaveError {
   }
 }
 
-/** No node that can be reached has the called task. */
+/** No reachable node has the called task. */
 export class NoTaskNodeError extends ConclaveError {
   override readonly name = 'NoTaskNodeError'
   constructor(task: string, tasks: readonly string[], outcome: Outcome) {
@@ -39,7 +39,7 @@ export class NoTaskNodeError extends ConclaveError {
   }
 }
 
-/** The called nodes, or the caller itself, have as many open calls as they accept. */
+/** The called nodes, or the caller itself, have reached their limit of calls in flight. */
 export class OverloadedError extends ConclaveError {
   override readonly name = 'OverloadedError'
   constructor(who: string, outcome: Outcome = 'not-applied') {

@@ -7,8 +7,8 @@ export interface CallOptions {
   /** How long to wait for the answer, in milliseconds. Default 30,000. */
   readonly timeoutMs?: number | undefined
   /**
-   * On how many nodes the call may begin: if a node dies, another one runs the task again. With 1, the task runs at most once.
-   * Default 3.
+   * The maximum number of nodes that may start the call. If a node dies, another node runs the task again. With 1, the
+   * task runs at most once. Default 3.
    */
   readonly attempts?: number | undefined
   /**

@@ -4,7 +4,7 @@ import { TaskRunner, type TaskRunnerOptions } from '../worker/task-runner.ts'
 import type { AttemptOutcome } from '../worker/worker-events.ts'
 import type { CallAnswer, CallerMessage } from './call-messages.ts'
 
-/** More calls are refused at once, so that their callers try other nodes. */
+/** The limit of calls in flight. Further calls are refused, so that their callers try other nodes. */
 const MAX_CALLS = 1_000
 const MAX_INPUT_BYTES = 64 * 1024 * 1024
 
@@ -27,7 +27,7 @@ export class CallServer {
   constructor(options: TaskRunnerOptions) {
     this.#runner = new TaskRunner(options, {
       onResults: (callId, outcomes) => this.#answer(callId, outcomes[0]!),
-      // No leader assigns calls, so nobody else must know.
+      // Calls have no leader to notify, so dismiss the runner at once.
       onLeaving: () => this.#runner.step({ type: 'dismissed' }),
     })
     this.#runner.step({ type: 'linked' })

@@ -1,7 +1,7 @@
 /** A node that runs calls. */
 export interface CallableNode {
   readonly nodeId: string
-  /** The full names of its tasks. Absent: only the node itself can tell. */
+  /** The full names of the node's tasks. If absent, the caller must ask the node. */
   readonly tasks?: readonly string[]
   /** The leader gets calls only while no worker can take them. */
   readonly isLeader: boolean
@@ -11,7 +11,7 @@ export interface CallableNode {
 export interface PendingCall {
   readonly callId: string
   readonly task: string
-  /** On how many nodes the call may begin. */
+  /** The maximum number of nodes that may start the call. */
   readonly attempts: number
 }
 
@@ -42,7 +42,7 @@ export type CallerEffect =
   | { readonly type: 'disconnect'; readonly nodeId: string }
   | { readonly type: 'send'; readonly nodeId: string; readonly callId: string; readonly attempt: number }
   | { readonly type: 'cancel'; readonly nodeId: string; readonly callId: string }
-  /** `attempts`: on how many nodes the call has begun. */
+  /** `attempts`: the number of nodes that have started the call. */
   | {
       readonly type: 'fail'
       readonly callId: string

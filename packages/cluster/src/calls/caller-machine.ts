@@ -2,7 +2,7 @@ import { assert, Backoff, shuffle, type Machine, type Random } from '@conclave/c
 import { isTaskNamed } from '../task.ts'
 import type { CallableNode, CallerEffect, CallerEvent, PendingCall } from './caller-events.ts'
 
-/** To how many nodes with the same task a caller connects. More links would balance the load only a little better. */
+/** The maximum number of nodes that a caller connects to per task. More links would barely improve load balancing. */
 export const MAX_LINKS = 8
 
 /**
@@ -36,21 +36,19 @@ interface KnownNode {
 
 interface CallState extends PendingCall {
   node: KnownNode | undefined
-  /** On how many nodes the call has begun. */
+  /** The number of nodes that have started the call. */
   usedAttempts: number
   /** These nodes have too many calls. */
   readonly full: Set<KnownNode>
   giveUpAtMs: number
 }
 
-/**
- * Chooses a node for each call: the one with fewer open calls of two random ones. When a node dies, its calls go to others.
- */
+/** Routes each call to the less busy of two random nodes. When a node dies, its calls fail over to other nodes. */
 export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   readonly #random: Random
   readonly #nodes = new Map<string, KnownNode>()
   readonly #calls = new Map<string, CallState>()
-  /** The calls that no node has, the oldest first. */
+  /** The unassigned calls, oldest first. */
   readonly #waiting = new Set<CallState>()
   /** The nodes that have a task, by the name that callers use. */
   readonly #byTask = new Map<string, readonly KnownNode[]>()
@@ -228,7 +226,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     for (const node of [...this.#nodes.values()]) {
       if (nowMs < node.goneAtMs) continue
       this.#repeatCallsOf(node, nowMs)
-      // Without calls, it is forgotten already.
+      // The node has no calls left, so it has already been removed from `#nodes`.
     }
     for (const call of [...this.#waiting]) {
       if (nowMs < call.giveUpAtMs) break
@@ -250,7 +248,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     for (const call of [...this.#waiting]) this.#place(call, nowMs)
   }
 
-  /** Sends the call to a node. Without a link to one, connects, and lets the call wait. */
+  /** Sends the call to a node. If no suitable node is linked, connects and queues the call. */
   #place(call: CallState, nowMs: number): void {
     const able = this.#nodesWith(call.task).filter(
       ({ isLeaving, goneAtMs }) => !isLeaving && goneAtMs === Infinity,

@@ -19,7 +19,7 @@ import type { CallerEffect, CallerEvent } from './caller-events.ts'
 import { CallerMachine } from './caller-machine.ts'
 import { ClusterNodes, type ClusterSource } from './cluster-nodes.ts'
 
-/** More calls at a time fail at once, because each holds its input in memory. */
+/** The limit of calls in flight, because each call holds its input in memory. Further calls fail at once. */
 const MAX_CALLS = 10_000
 
 export interface CallerOptions extends ClusterSource {
@@ -40,7 +40,7 @@ interface OpenCall {
   readonly task: string
   readonly input: string
   readonly answer: Deferred<unknown>
-  /** On how many nodes the call has begun. */
+  /** The number of nodes that have started the call. */
   usedAttempts: number
 }
 

@@ -13,12 +13,14 @@ export type DeathEvent =
 export type Verdict = 'dead' | 'alive' | 'unknown'
 
 export type DeathEffect =
-  /** Ask who listens at the address of the process. */
+  /** Probe the address of the process. */
   | { readonly type: 'probe' }
-  /** The case is closed. */
+  /** The verdict is final. */
   | { readonly type: 'concluded'; readonly verdict: Verdict; readonly reason: string }
 
-/** A dying process can close its link before its listener. The delay doubles each time, so this takes 635 ms. */
+/**
+ * A dying process can close its link before its listener. The delay doubles each time, so the delays add up to 635 ms.
+ */
 const MAX_PROBES = 8
 const FIRST_DELAY_MS = 5
 

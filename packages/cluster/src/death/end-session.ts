@@ -28,7 +28,7 @@ export async function endSession(dead: SessionCredentials, context: EndSessionCo
   const { connect, session, platform, logger, zk, signal } = context
   const backoff = new Backoff(platform.random)
   const endMs = platform.clock.nowMs() + (session.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS)
-  // Try the server of the own session first: its address is known, and it was alive a moment ago.
+  // Try this client's server first: its address is known, and it was alive a moment ago.
   const nearest = zk?.endpoint
   let target: ConnectTarget = nearest === undefined ? connect : { resolve: () => Promise.resolve([nearest]) }
   while (platform.clock.nowMs() < endMs) {

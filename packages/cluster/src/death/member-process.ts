@@ -15,7 +15,7 @@ export interface MemberProcess {
   /** Distinguishes this process from a later one with the same node id. */
   readonly incarnation: string
   readonly endpoint: Endpoint
-  /** Absent until the process has told it. */
+  /** Absent until the process has reported its session. */
   readonly session?: SharedSession
 }
 

@@ -4,7 +4,7 @@ import { SharedValue } from '@conclave/recipes'
 import type { ClusterLayout } from '../layout.ts'
 import { decodePlan, decodeSettings, type FleetSettings, type FleetTarget } from './fleet-records.ts'
 
-/** Above this, a typing error is more likely than a cluster. */
+/** A sanity limit: a larger node count is probably a typo. */
 const MAX_NODES = 10_000
 
 /** Changes the settings of the fleet, for `Cluster`. */

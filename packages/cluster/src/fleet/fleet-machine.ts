@@ -4,12 +4,12 @@ import { spread, type FleetAgent } from './spread.ts'
 
 export type FleetEvent =
   | { readonly type: 'settings'; readonly settings: FleetSettings }
-  /** The agents that live now. */
+  /** The live agents. */
   | { readonly type: 'agents'; readonly agents: readonly FleetAgent[] }
-  /** What the leader sees, once per second. */
+  /** The leader's load sample, taken once per second. */
   | {
       readonly type: 'load'
-      /** Tasks wait although every worker has as many as it can take. */
+      /** Tasks are queued because every worker is at capacity. */
       readonly isWaiting: boolean
       /** There is no task at all. */
       readonly isIdle: boolean
@@ -29,12 +29,12 @@ export const SHRINK_AFTER_MS = 60_000
  * its nodes.
  */
 export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
-  /** The `load` events come at regular times. */
+  /** No timer is needed, because `load` events arrive periodically. */
   readonly wakeAtMs = undefined
   #settings: FleetSettings = NO_SETTINGS
   #agents: readonly FleetAgent[] = []
   #occupied: ReadonlySet<string> = new Set()
-  /** The drained names at the time of `#occupied`. Later ones may still have work. */
+  /** The names that were drained when `#occupied` was sampled. Nodes drained since then may still have work. */
   #examined: readonly string[] = []
   /** How many nodes there should be. Set while there is a target. */
   #size: number | undefined

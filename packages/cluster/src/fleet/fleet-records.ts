@@ -1,12 +1,12 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
 
-/** How many nodes all agents together keep alive. The number follows the work between these limits. */
+/** How many nodes all agents together keep alive. The number scales with the load between these limits. */
 export interface FleetTarget {
   readonly min: number
   readonly max: number
 }
 
-/** What people want from the nodes of a cluster. Stored as JSON in the znode `fleet`. */
+/** The desired state of a cluster's nodes. Stored as JSON in the znode `fleet`. */
 export interface FleetSettings {
   /** `null`: each agent keeps its own number of nodes. */
   readonly target: FleetTarget | null

@@ -14,9 +14,9 @@ const SAMPLE_MS = 1_000
 
 /** What the leader knows about the work of the nodes. */
 export interface FleetWork {
-  /** Tasks that no worker has. */
+  /** The number of unassigned tasks. */
   readonly pending: number
-  /** By worker. */
+  /** The number of tasks in flight, by worker id. */
   readonly inFlight: ReadonlyMap<string, number>
 }
 
@@ -55,7 +55,7 @@ export class Fleet {
     const plan = new FencedValue({ zk, logger, path: layout.plan, fence })
     this.#runner = new MachineRunner<FleetEvent, FleetEffect>(new FleetMachine(), clock, {
       run: effect => plan.publish(effect.plan),
-      // The machine never asks for this.
+      // Unused: the machine never sets a wake-up time.
       wakeEvent: () => ({ type: 'agents', agents: this.#readAgents() }),
     })
     this.#settings = new NodeCache(zk, layout.fleet)
@@ -133,7 +133,7 @@ export class Fleet {
     const { pending, inFlight } = work()
     const occupied = new Set([nodeId, hostname()])
     for (const [workerId, host] of this.#hosts) {
-      // Nobody knows the tasks of a worker without a link.
+      // An unlinked worker counts as occupied, because its tasks are unknown.
       if (isLinked(workerId) && (inFlight.get(workerId) ?? 0) === 0) continue
       occupied.add(workerId).add(host)
     }

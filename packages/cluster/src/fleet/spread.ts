@@ -2,7 +2,7 @@
 export interface FleetAgent {
   readonly agentId: string
   readonly host: string
-  /** How many nodes it can run, in proportion to other agents: the number of its processors. */
+  /** The agent's weight when nodes are spread: the number of its processors. */
   readonly capacity: number
   /** How many of its nodes are members of the cluster. */
   readonly nodes: number

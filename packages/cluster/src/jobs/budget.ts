@@ -54,7 +54,7 @@ export class Budget {
       if (isOver(state)) this.#known.set(jobId, size)
       return size
     } catch (error) {
-      // The leader logs what it cannot read.
+      // Skip an unreadable job. The leader logs the error.
       if (isAboutJob(error)) return 0
       throw error
     }

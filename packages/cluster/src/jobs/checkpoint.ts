@@ -12,14 +12,14 @@ export interface Checkpoint {
   /** How many segments it summarizes. */
   readonly segments: number
   readonly resultBytes: number
-  /** Pairs of numbers: how many tasks in a row have ended in the same way, and their `TaskEndCode`. */
+  /** Run-length encoding: pairs of a count of consecutive tasks and their `TaskEndCode`. */
   readonly runs: readonly number[]
 }
 
 /** If tasks end in a very irregular order, there is no checkpoint, and the next leader reads more segments. */
 const MAX_RUNS = 20_000
 
-/** `codes` may contain other states of tasks. They mean that the task has not ended. */
+/** Any state in `codes` other than `succeeded` or `failed` counts as not ended. */
 export function checkpointOf(
   codes: Uint8Array,
   sizes: Pick<Checkpoint, 'segments' | 'resultBytes'>,
@@ -62,7 +62,7 @@ function isCheckpoint(value: unknown): value is Checkpoint {
   return isCount(segments) && isCount(resultBytes) && Array.isArray(runs) && runs.every(isCount)
 }
 
-/** Whether the runs contain each task once, with an end that exists. */
+/** Whether the runs cover each task exactly once, with a valid `TaskEndCode`. */
 function coversTasks({ runs }: Checkpoint, taskCount: number): boolean {
   let covered = 0
   for (let i = 0; i < runs.length; i += 2) {

@@ -14,7 +14,7 @@ export class JobInputs {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #jobId: string
-  /** The index of the first task in each segment, and the number of all tasks. */
+  /** The index of the first task in each segment, followed by the total task count. */
   readonly #bounds: readonly number[]
   /** The last segments that were read, or are being read, the oldest first. */
   readonly #cache = new Map<number, Lines | Promise<Lines>>()

@@ -11,11 +11,11 @@ import { isCount, isRecord, UsageError } from '@conclave/core'
 export type Distribution = (typeof DISTRIBUTIONS)[number]
 const DISTRIBUTIONS = ['static', 'fixed-leader', 'elected'] as const
 
-/** The wait between two attempts at a task. It doubles each time, and is random between half of that and all of it. */
+/** The delay between attempts at a task. It doubles each time, with jitter between 50% and 100% of its value. */
 export interface TaskBackoff {
   /** The longest wait before the second attempt. */
   readonly delayMs: number
-  /** The longest wait of all. Default one hour. */
+  /** The upper limit of the delay. Default one hour. */
   readonly maxDelayMs?: number | undefined
 }
 
@@ -56,7 +56,7 @@ export interface JobOptions {
   readonly needs?: readonly string[] | undefined
   /** How long the servers keep the finished job and its results, in milliseconds. Default one hour. */
   readonly retentionMs: number
-  /** How the tasks find their workers. Default `elected`. */
+  /** How tasks are distributed to workers. Default `elected`. */
   readonly distribution?: Distribution | undefined
 }
 
@@ -67,7 +67,7 @@ interface Rule {
   readonly mustBe: string
 }
 
-/** The leader remembers this many starts. */
+/** The upper limit of `rateLimit.max`, because the leader keeps a timestamp for each start. */
 const MAX_RATE = 1_000_000
 
 const isPositive = (value: unknown): value is number => isCount(value) && value >= 1

@@ -27,7 +27,7 @@ export interface JobRecord extends JobOptions {
   readonly taskCount: number
   /** Bytes in the input segments, counted into the cluster's budget. */
   readonly inputBytes: number
-  /** When it was submitted, by the submitter's clock, in milliseconds since the epoch. */
+  /** When the job was submitted, by the submitter's clock, in milliseconds since the epoch. */
   readonly submittedAtMs: number
   /** Present once the job is finished or cancelled. */
   readonly end?: JobEnd | undefined
@@ -42,11 +42,11 @@ export interface JobRecord extends JobOptions {
   readonly leader?: string | undefined
 }
 
-/** How a job ended: the numbers of its tasks, and the size of its results. */
+/** How a job ended: its task counts, and the size of its results. */
 export interface JobEnd {
   readonly succeeded: number
   readonly failed: number
-  /** When it ended, by the leader's clock, in milliseconds since the epoch. */
+  /** When the job ended, by the leader's clock, in milliseconds since the epoch. */
   readonly finishedAtMs: number
   readonly resultBytes: number
 }

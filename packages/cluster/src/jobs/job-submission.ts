@@ -40,7 +40,7 @@ export interface SubmissionContext extends ValueSource {
 /** One input of a job cannot be submitted. Nothing was submitted. */
 export class JobInputError extends ConclaveError {
   override readonly name = 'JobInputError'
-  /** Which input. */
+  /** The index of the rejected input. */
   readonly index: number
   constructor(index: number, reason: string, cause?: unknown) {
     super(`input ${index} of the job ${reason}`, { code: 'JOB_INPUT', cause })
@@ -170,7 +170,7 @@ class JobUpload {
     const { zk, layout } = this.#context
     try {
       await this.#begin()
-      // After a lost connection, the job can be that of another process.
+      // After a connection loss, the existing job may belong to another process.
       const submitter = await zk.exists(layout.submitter(this.jobId))
       this.#isCreated = submitter?.ephemeralOwner === zk.session.sessionId
     } catch (error) {
@@ -249,7 +249,7 @@ class JobUpload {
     ]
   }
 
-  /** The segment comes after its parent. */
+  /** Creates the folders first, because the segment needs its parent znode. */
   wholeOps(lines: readonly string[]): readonly TransactionOp[] {
     const segment = this.#segmentOps(lines)
     return [...this.#folderOps(this.#record('submitted')), ...segment]

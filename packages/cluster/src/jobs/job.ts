@@ -25,7 +25,7 @@ export interface TaskResult<Output> {
   readonly value: Output
   /** The number of the attempt, from 1. */
   readonly attempt: number
-  /** The node that ran it. */
+  /** The node that ran the task. */
   readonly workerId: string
 }
 
@@ -75,7 +75,10 @@ export class JobStateError extends ConclaveError {
   }
 }
 
-/** The leader abandoned a job because its stored data is corrupt. Results that were recorded earlier were delivered. */
+/**
+ * The leader abandoned a job because its stored data is corrupt, or because its fixed leader no longer leads. Results
+ * that were recorded earlier were delivered.
+ */
 export class JobFailedError extends ConclaveError {
   override readonly name = 'JobFailedError'
   constructor(jobId: string, reason: string) {
@@ -97,7 +100,7 @@ export interface ResultOptions {
 export interface Job<Output> {
   /** Identifies the job in the cluster for as long as the job is kept. */
   readonly id: string
-  /** How many tasks it has: one for each input. */
+  /** The number of tasks: one for each input. */
   readonly taskCount: number
   /**
    * Yields the value of each task once. After the last value, throws `TasksFailedError` if tasks failed, and
@@ -108,8 +111,8 @@ export interface Job<Output> {
   /** Yields how each task ended, including failures. */
   outcomes(options?: ResultOptions): AsyncIterableIterator<TaskOutcome<Output>>
   /**
-   * Yields what the tasks tell while they run: `context.log`, `context.progress`, and what they print. Begins with the last
-   * events that the nodes have kept, and ends with the job. A `dropped` event says how many events are missing.
+   * Yields the events of the running tasks: `context.log`, `context.progress`, and what they print. Begins with the
+   * last events that the nodes have kept, and ends with the job. A `dropped` event says how many events are missing.
    */
   events(options?: EventsOptions): AsyncIterableIterator<TaskEvent>
   /** The job's record as it is now. */
@@ -119,8 +122,8 @@ export interface Job<Output> {
   /** Ends a pause. */
   resume(): Promise<void>
   /**
-   * Runs the tasks of a finished or cancelled job again that have no value: those that failed or were cancelled. Other results
-   * remain. The deadline and the delay of the job do not apply again. Throws `JobStateError` if the job is still active.
+   * Reruns the failed and cancelled tasks of a finished or cancelled job. Other results remain. The deadline and the
+   * delay of the job do not apply again. Throws `JobStateError` if the job is still active.
    */
   retry(): Promise<void>
   /** Asks the leader to cancel the job. Recorded results remain. Has no effect on a job that is over. */

@@ -80,8 +80,8 @@ export class ResultWriter {
   }
 
   /**
-   * Makes this node the only leader of a job, unless another node was that before. Returns that node's id, or `undefined` if
-   * the job is over. Throws `DeposedError`.
+   * Makes this node the job's fixed leader, unless another node has claimed the job. Returns the fixed leader's id, or
+   * `undefined` if the job is over. Throws `DeposedError`.
    */
   async claimJob(jobId: string, leader: string): Promise<string | undefined> {
     return (await this.#changeRecord(jobId, record => ({ leader, ...record })))?.leader

@@ -63,7 +63,7 @@ function isBegun(value: unknown): value is Begun {
   )
 }
 
-/** How a task ended for good. */
+/** The final outcome of a task. */
 export type TaskEnd = 'succeeded' | 'failed'
 
 /** The error that a task threw, as far as JSON can represent it. */
@@ -76,7 +76,7 @@ export interface TaskError {
 /** The limit for each text of an error: enough for people, and little compared to a segment. */
 const MAX_ERROR_CHARS = 8_192
 
-/** Cuts the texts of an error to a length that always fits into a segment. */
+/** Truncates the texts of an error to a length that always fits into a segment. */
 export function shortened(error: TaskError): TaskError {
   const cut = (text: string): string =>
     text.length <= MAX_ERROR_CHARS

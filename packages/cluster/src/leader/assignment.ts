@@ -9,17 +9,18 @@ import type { WorkerLoad } from './worker-load.ts'
  * workers may be about to link. A task that kills its process should not reach the leader first.
  */
 export const SELF_AFTER_MS = 1_000
-/** Until then, workers can link to a new leader, and some may have tasks of an earlier one. */
+/** How long workers get to link to a new leader. Some workers may still hold tasks from an earlier leader. */
 export const FIRST_LINKS_MS = 1_000
 
 /**
- * A suspect waits this long for an idle worker, and then has the worker for itself for this long. After that, other tasks run
- * beside it, because it may never end. The second time doubles whenever the suspect is lost beside others.
+ * A suspect task waits up to this long for an idle worker, and then runs alone for this long. After that, other tasks
+ * share the worker, because the suspect may never end. The exclusive period doubles whenever the suspect is lost
+ * together with other tasks.
  */
 const TRIAL_MS = 10_000
 
 export interface Assigning {
-  /** The most important first. */
+  /** Highest priority first. */
   readonly jobs: readonly JobWork[]
   readonly workers: readonly WorkerLoad[]
   readonly nowMs: number
@@ -73,8 +74,8 @@ export function assignTasks({ jobs, workers, nowMs }: Assigning): LeaderEffect[]
 }
 
 /**
- * Gives each worker its share of the jobs with a static distribution, once and for all. If a part of such a job was
- * handed out before, its other tasks have lost their worker.
+ * Gives each worker its fixed share of every job with a static distribution. If a job was partly assigned before, its
+ * pending tasks have lost their worker, so they fail.
  */
 export function distributeShares({ jobs, workers, nowMs }: Assigning): LeaderEffect[] {
   const effects: LeaderEffect[] = []
@@ -96,7 +97,7 @@ export function distributeShares({ jobs, workers, nowMs }: Assigning): LeaderEff
   return effects
 }
 
-/** Returns those of the `free` workers that can run the tasks of a job. */
+/** Returns the `free` workers that can run the tasks of a job. */
 function ableWorkers(
   work: JobWork,
   free: readonly WorkerLoad[],
@@ -133,7 +134,7 @@ function assignment(
   }
 }
 
-/** The tasks of a job that the leader's own node has. */
+/** Returns the job's tasks that are in flight on the leader's own node. */
 export function begunOf(worker: WorkerLoad, jobId: string): Begun {
   const { workerId, incarnation } = worker
   return { workerId, incarnation, items: [...(worker.inHand(jobId) ?? [])] }

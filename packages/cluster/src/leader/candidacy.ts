@@ -18,13 +18,13 @@ export interface CandidacyOptions {
   /** Connects only to nodes of the same cluster. */
   readonly network: Network
   readonly deathWatch: DeathWatch
-  /** This node, for the other candidates. */
+  /** The data that this node publishes to the other candidates. */
   readonly self: Omit<CandidateData, 'entries'>
 }
 
 /**
- * A node's part in the election. While the node waits, it keeps a link to the candidate before it. If that process dies, the node
- * takes it out of the line, so nobody waits for the session timeout.
+ * A node's part in the election. While the node waits, it keeps a link to its predecessor. If the predecessor dies, the
+ * node expels it from the election, so nobody waits for the session timeout.
  */
 export class Candidacy {
   readonly #options: CandidacyOptions
@@ -78,8 +78,9 @@ export class Candidacy {
     const candidate = candidateOf((await zk.getData(path, { signal })).data)
     if (candidate === undefined) return
     let process: MemberProcess = candidate
-    // Without a link so far, the address may be one that never works from here, and the process may live. It then enters the
-    // election again. So this mistake happens at most once to each session.
+    // Until a link has opened, a `dead` verdict may only mean that the address is unreachable from here. A wrongly
+    // expelled candidate enters the election again. Trust such a verdict only for the first entry, so that each session
+    // is wrongly expelled at most once.
     let isProof = candidate.entries === 1
     const backoff = new Backoff(platform.random, RELINK_BACKOFF)
     while (!signal.aborted) {

@@ -30,9 +30,9 @@ export class JobWork {
   readonly states: TaskStates
   readonly gathered = new GatheredResults()
   readonly retries: RetryQueue
-  /** The time since when only the leader's own worker has been able to run the job's tasks. */
+  /** When the leader's own worker became the only worker that can run the job's tasks. */
   unableSinceMs: number | undefined = undefined
-  /** The time since when no worker has been idle for the job's suspects. */
+  /** When the job's suspects began to wait for an idle worker. */
   crowdedSinceMs: number | undefined = undefined
   readonly #limiter: RateLimiter | undefined
   readonly #startsAtMs: number
@@ -102,13 +102,13 @@ export class JobWork {
     if (this.cancelled) this.gathered.clear()
   }
 
-  /** When time alone changes what the job can do. */
+  /** The job's next wake-up time. */
   dueAtMs(nowMs: number): number {
     const times = [this.retries.nextAtMs, this.#startsAtMs, this.#limiter?.nextAtMs ?? 0, this.#deadlineAtMs]
     return Math.min(...times.filter(atMs => atMs > nowMs))
   }
 
-  /** Acts on the time: ends backoffs, and gives the job up after its deadline. */
+  /** Ends expired backoffs, and gives up the job after its deadline. */
   advance(nowMs: number): void {
     this.retries.advance(nowMs)
     if (nowMs < this.#deadlineAtMs || this.#givenUp !== undefined) return
@@ -121,7 +121,7 @@ export class JobWork {
     ])
   }
 
-  /** Lets all tasks in these states fail. */
+  /** Marks all tasks in these states to fail with `error`. */
   giveUp(error: TaskError, states: readonly TaskState[]): void {
     this.#givenUp = { error, states, cursor: 0 }
   }
@@ -178,8 +178,8 @@ export class JobWork {
   }
 
   /**
-   * The worker process died during this attempt. Tries the task again, or records its failure after the last attempt. If a suspect
-   * did not have the worker for itself, another task may be the cause, so the attempt does not count.
+   * The worker process died during this attempt. Tries the task again, or records its failure after the last attempt.
+   * If a suspect shared the worker, another task may be the cause, so the attempt does not count.
    */
   lose(
     index: number,

@@ -60,7 +60,7 @@ export type LeaderEvent =
     }
   /** The worker is leaving the cluster. It gets no more tasks, and reports or returns the tasks that it has. */
   | { readonly type: 'workerLeaving'; readonly workerId: string }
-  /** These workers get no more tasks. They replace those of the last event. */
+  /** These workers get no more tasks. The set replaces the previous set. */
   | { readonly type: 'workersDrained'; readonly workerIds: ReadonlySet<string> }
   /** The link broke. The worker may come back with all of its tasks. */
   | { readonly type: 'workerUnlinked'; readonly workerId: string }

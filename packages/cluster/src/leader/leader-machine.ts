@@ -9,7 +9,7 @@ import { TaskState } from './task-states.ts'
 import { WorkerHealth } from './worker-health.ts'
 import { WorkerLoad } from './worker-load.ts'
 
-/** How often the leader checks whether one of these times is over. */
+/** How often the leader checks timeouts such as `SELF_AFTER_MS` and `MISSING_MS`. */
 const WAKE_MS = SELF_AFTER_MS / 2
 /** How long an earlier leader has to link as a worker. After that, the tasks that it had begun count as lost. */
 const MISSING_MS = 2_000
@@ -21,7 +21,7 @@ const MAX_GATHERED_BYTES = 8 * MAX_SEGMENT_BYTES
 /** An upper limit for what a job adds to a write besides its results: paths, access lists, its record. */
 const JOB_WRITE_BYTES = 1_024
 
-/** Results that are being written. The workers learn of it once the results are durable. */
+/** Results that are being written. The workers are notified once the results are durable. */
 interface WriteInFlight {
   readonly jobId: string
   readonly entries: readonly GatheredResult[]
@@ -42,13 +42,13 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
   #foundAtMs: number | undefined
   /** Workers that were found at the beginning and are not linked yet. */
   readonly #awaited = new Set<string>()
-  /** The time since when the leader's own node has been the only worker. A new job need not wait for others again. */
+  /** When the leader's own node became the only worker. A new job need not wait for other workers again. */
   #aloneSinceMs: number | undefined
   #wokenAtMs = -Infinity
   /** Workers that get no more tasks. */
   #drained: ReadonlySet<string> = new Set()
   readonly #health = new WorkerHealth()
-  /** When a delay, a backoff, a period of a rate limit or a deadline ends next. */
+  /** The next time that a delay, a backoff, a rate-limit window or a deadline expires. */
   #dueAtMs = Infinity
 
   constructor(random: Random) {
@@ -287,7 +287,8 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     if (end !== 'returned') work.observeRun(runMs)
     const state = work.states.of(index)
     const isOpen = state === TaskState.pending || state === TaskState.setAside || state === TaskState.assigned
-    // Otherwise, another worker's result came first. That worker keeps it until it is durable.
+    // If the task is no longer open, another worker's result came first. That worker holds its result until the result
+    // is durable.
     if (!isOpen) return false
     const isFinal = end !== 'returned' && !(end === 'failed' && attempt < work.attempts)
     if (isFinal) {
@@ -361,7 +362,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     }
   }
 
-  /** Returns the workers that may get tasks. A sick one gets a single task after its rest. */
+  /** Returns the workers that may get tasks. A sick worker gets a single task after its cooldown. */
   #usableWorkers(nowMs: number): WorkerLoad[] {
     return [...this.#workers.values()].filter(worker => {
       const { workerId } = worker

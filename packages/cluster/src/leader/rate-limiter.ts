@@ -3,7 +3,7 @@ import type { RateLimit } from '../jobs/job-options.ts'
 /** Allows at most `max` starts in any period of `durationMs`. */
 export class RateLimiter {
   readonly #limit: RateLimit
-  /** The times of the last starts: a ring. */
+  /** A ring buffer of the latest start times. */
   readonly #starts: Float64Array
   /** The place of the next start in the ring. */
   #next = 0
@@ -26,7 +26,7 @@ export class RateLimiter {
     return this.#recent === this.#limit.max ? this.#freeAtMs : -Infinity
   }
 
-  /** When the oldest recent start ceases to count. */
+  /** When the oldest start leaves the sliding window. */
   get #freeAtMs(): number {
     const { max, durationMs } = this.#limit
     return this.#starts[(this.#next - this.#recent + max) % max]! + durationMs
@@ -38,7 +38,7 @@ export class RateLimiter {
     this.#recent++
   }
 
-  /** Assumes that as many tasks as possible have just started. A new leader does not know when they did. */
+  /** Uses up the current window's quota, because a new leader does not know when earlier tasks started. */
   exhaust(nowMs: number): void {
     this.#starts.fill(nowMs)
     this.#recent = this.#limit.max

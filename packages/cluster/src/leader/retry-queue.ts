@@ -5,7 +5,7 @@ import { TimeQueue } from './time-queue.ts'
 
 const MAX_DELAY_MS = 3_600_000
 
-/** The tasks of a job that need another attempt, and when each may get it. */
+/** The tasks of a job that need another attempt, and when each attempt is due. */
 export class RetryQueue {
   readonly #states: TaskStates
   readonly #random: Random
@@ -50,7 +50,7 @@ export class RetryQueue {
     return this.#lost.has(index)
   }
 
-  /** How often the task was lost in its last attempt, beside other tasks. */
+  /** How many times the task was lost in its last attempt while it shared the worker with other tasks. */
   doubtsAbout(index: number): number {
     return this.#lost.get(index) ?? 0
   }

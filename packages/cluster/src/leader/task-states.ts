@@ -41,7 +41,7 @@ export class TaskStates {
     return this.#counts[state]!
   }
 
-  /** How many tasks no worker has, and have no result. */
+  /** The number of tasks that have neither a worker nor a result. */
   get unassigned(): number {
     return this.count(TaskState.pending) + this.count(TaskState.setAside)
   }

@@ -1,4 +1,4 @@
-/** Tasks that wait for a time, the earliest first: a binary heap. */
+/** A binary min-heap of delayed tasks, ordered by due time. */
 export class TimeQueue {
   readonly #heap: { readonly atMs: number; readonly index: number }[] = []
 

@@ -1,6 +1,6 @@
 /** A worker can be sick when this many different tasks of a job have failed there, one after another. */
 const MIN_FAILED_TASKS = 5
-/** The first rest of a sick worker. It doubles after each probe that fails. */
+/** The first cooldown of a sick worker. It doubles after each probe that fails. */
 const FIRST_REST_MS = 1_000
 const MAX_REST_MS = 60_000
 
@@ -43,7 +43,7 @@ export class WorkerHealth {
     }
     all.failed++
     if (streak.restMs > 0) {
-      // Tasks that were in flight when the rest began are no probes.
+      // Tasks that were in flight when the cooldown began do not count as probes.
       if (nowMs < streak.restUntilMs) return
       streak.restMs = Math.min(2 * streak.restMs, MAX_REST_MS)
     } else {

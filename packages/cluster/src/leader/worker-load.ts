@@ -10,8 +10,8 @@ const WINDOW_TARGET_MS = 40
 const MAX_WINDOW_TASKS = 2048
 
 /**
- * What the leader knows about a worker: the tasks that it can run, and the tasks that it has. It knows only the name of
- * a worker that has not linked yet.
+ * What the leader knows about a worker: the tasks that it can run, and the tasks that it has. Until the worker links,
+ * only its id is known.
  */
 export class WorkerLoad {
   readonly workerId: string
@@ -27,7 +27,7 @@ export class WorkerLoad {
   exclusiveUntilMs = 0
   /** Set while the leader knows the worker only as an earlier leader that had begun tasks. */
   missingSinceMs: number | undefined = undefined
-  /** The tasks that the worker has not answered yet: by job and index, the number of the attempt. */
+  /** The attempt number of each task in flight, by job id and task index. */
   readonly #inFlight = new Map<string, Map<number, number>>()
   #inFlightCount = 0
 
@@ -42,8 +42,8 @@ export class WorkerLoad {
 
   /**
    * How many more tasks of this run time the worker can get. Its limit is one task per slot, plus the tasks that its
-   * threads finish in `WINDOW_TARGET_MS`. Only tasks of `earlier` jobs take room. Otherwise, many short tasks would keep a
-   * more important job with long tasks away.
+   * threads finish in `WINDOW_TARGET_MS`. Only tasks of `earlier` jobs take room. Otherwise, many short tasks would
+   * starve a higher-priority job with long tasks.
    */
   roomFor(averageRunMs: number, earlier: ReadonlySet<string>): number {
     if (this.isSick) return 1 - this.#inFlightCount

@@ -7,7 +7,7 @@ interface Queue {
 
 /** Sends messages to each worker in order, although some must wait for data. */
 export class WorkerOutbox {
-  /** The workers with messages that wait. */
+  /** The queued messages, by worker id. */
   readonly #queues = new Map<string, Queue>()
 
   /** Calls `send` after the earlier messages to this worker: usually at once. */
@@ -16,7 +16,7 @@ export class WorkerOutbox {
     else send()
   }
 
-  /** Calls `send` with the data when the data is there. If it never comes, the message is left out. */
+  /** Calls `send` once `data` resolves. Skips the message if `data` rejects. */
   postWhen<T>(workerId: string, data: Promise<T>, send: (data: T) => void): void {
     const queue = this.#queues.get(workerId) ?? { tail: Promise.resolve(), isLost: false }
     this.#queues.set(workerId, queue)
@@ -28,7 +28,7 @@ export class WorkerOutbox {
     queue.tail = tail
   }
 
-  /** Forgets the messages that wait, because the link is broken. */
+  /** Drops the queued messages, because the link is broken. */
   drop(workerId: string): void {
     const queue = this.#queues.get(workerId)
     if (queue !== undefined) queue.isLost = true

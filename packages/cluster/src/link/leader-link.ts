@@ -63,7 +63,7 @@ export class LeaderLink {
       case 'leaving':
       case 'session':
         return this.#handler.onMessage(message, lines)
-      // These answer other greetings.
+      // These messages answer greetings that a leader never sends.
       case 'identity':
       case 'ready':
       case 'report':

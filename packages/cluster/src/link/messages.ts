@@ -47,12 +47,12 @@ export type Greeting =
   | { readonly type: 'identify' }
   /** Asks for reports until the end of the connection. */
   | { readonly type: 'observe' }
-  /** Opens a link to a service. All further messages belong to it. */
+  /** Opens a link to a service. All further messages go to the service. */
   | { readonly type: 'use'; readonly service: NodeService; readonly nodeId: string }
 
 /**
- * What a node offers to other processes of the cluster. `calls`: it runs tasks for them, and answers directly. `events`: it
- * repeats what the tasks of a job tell. `values`: they read and write large inputs and results on its disk.
+ * The services that a node offers to other processes of the cluster. `calls` runs tasks and answers directly. `events`
+ * relays the events of a job's tasks. `values` reads and writes large inputs and results on the node's disk.
  */
 export type NodeService = 'calls' | 'events' | 'values'
 

@@ -5,7 +5,7 @@ import type { Greeting, GreetingAnswer } from './messages.ts'
 /** A live process on the same host or network answers much sooner. */
 const PROBE_TIMEOUT_MS = 1_000
 
-/** Who listens at an address. */
+/** The result of probing an address. */
 export type ProbeAnswer =
   | { readonly type: 'node'; readonly nodeId: string; readonly incarnation: string }
   /** The host is alive, and no process listens. */

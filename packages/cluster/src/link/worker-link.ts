@@ -37,7 +37,7 @@ export interface OfferedService extends ServiceHandler {
 export interface WorkerLinkHandler {
   /** A leader wants to hand out work. Throw a `LinkError` to refuse it: the leader receives the message. */
   onLeader(leader: { readonly leaderId: string; readonly fencingToken: bigint }): WorkerIntroduction
-  /** Somebody wants reports about this node. Returns a function that ends them. */
+  /** An observer subscribes to this node's reports. Returns a function that unsubscribes. */
   onObserver(send: (report: NodeReport) => void): () => void
   /** A process wants to use a service of this node. */
   onVisitor(service: NodeService, send: ServiceSender): OfferedService

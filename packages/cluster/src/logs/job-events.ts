@@ -18,7 +18,7 @@ export interface EventsSource extends ClusterSource {
   readonly network: ClusterNetwork
 }
 
-/** How far the events of a node have been read. */
+/** The read position in a node's events. */
 interface Position {
   journal: string
   after: number
@@ -40,10 +40,10 @@ interface Batch {
   readonly next: () => void
 }
 
-/** More nodes than a cluster has. */
+/** Effectively unbounded: the queue holds at most one batch per node. */
 const MAX_BATCHES = 100_000
 
-/** Yields what the tasks of a job tell. Gets it directly from the nodes. */
+/** Yields the events of a job's tasks, read directly from the nodes. */
 export async function* jobEvents(
   source: EventsSource,
   jobId: string,
@@ -93,7 +93,7 @@ class JobReading {
     this.#connect()
   }
 
-  /** Reads what the nodes have, and waits for nothing more. */
+  /** Reads the remaining events from the nodes, without waiting for new events. */
   finish(): void {
     this.#isFinishing = true
     for (const [nodeId, reader] of this.#readers) this.#ask(nodeId, reader)

@@ -9,7 +9,7 @@ export interface TaskPlace {
 }
 
 /**
- * What a running task tells. `log` and `progress` are calls of its context, and `stdout` and `stderr` what it prints.
+ * An event of a running task. `log` and `progress` come from the task's context. `stdout` and `stderr` are its output.
  * `dropped`: a node had more events than it keeps or sends.
  */
 export type TaskEvent =
@@ -20,7 +20,7 @@ export type TaskEvent =
 /** The limit for the text of an event, or for its value as JSON. */
 export const MAX_EVENT_CHARS = 8_192
 
-/** Asks a node for the events of a job. A later question replaces an earlier one that waits. */
+/** Asks a node for the events of a job. A new question replaces a pending question. */
 export interface EventsQuestion {
   readonly jobId: string
   /** The `journal` and `next` of the last answer. A new process has another journal, and starts at 0. */
@@ -31,7 +31,7 @@ export interface EventsQuestion {
 }
 
 export interface EventsAnswer {
-  /** That of the question. The answer to a question that was replaced is recognized by it. */
+  /** Echoes the question's `after`, so that the reader can recognize a stale answer. */
   readonly after: number
   readonly journal: string
   readonly next: number

@@ -25,7 +25,7 @@ function closeAll(): void {
   void Promise.allSettled([...closers].map(close => close())).then(() => process.exit())
 }
 
-/** Ctrl-C reaches the nodes of an agent, too, but the agent ends them one after the other, with SIGTERM. */
+/** Ctrl-C reaches the nodes of an agent, too, but the agent stops its nodes in sequence, with SIGTERM. */
 function onAgentSignal(): () => void {
   const ignore = (): void => {}
   process.on('SIGINT', ignore).on('SIGHUP', ignore).on('SIGTERM', closeAll)

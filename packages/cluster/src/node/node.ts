@@ -61,8 +61,8 @@ export interface ClusterNode<Tasks = AnyTaskModule> {
   /** Settles when the node has left the cluster. Rejects with the reason if the program did not call `close`. */
   readonly closed: Promise<void>
   /**
-   * Leaves the cluster in order: another node leads at once, the running tasks finish within `drainTimeoutMs`, and all
-   * other tasks go to other nodes.
+   * Leaves the cluster gracefully: another node leads at once, the running tasks finish within `drainTimeoutMs`, and
+   * all other tasks go to other nodes.
    */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -243,7 +243,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     }
     await this.#register()
     await this.#takePartitions(zk)
-    // For the agent, a node is a member of the cluster from its first role on.
+    // The agent counts the node as a cluster member once the node reports its first role.
     agentChannel()?.role({ nodeId, role: 'worker' })
     this.#campaigning = this.#campaign().catch((error: unknown) => this.#fail(error))
   }
@@ -273,7 +273,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     await this.#partitioner.start()
   }
 
-  /** Resolves when other nodes can have all partitions of this node, or when its time is over. */
+  /** Resolves when this node has released all its partitions, or after the drain timeout. */
   async #givePartitions(): Promise<void> {
     const { platform, drainTimeoutMs: timeoutMs } = this.#options
     const limits = { timeoutMs, signal: this.#hurry.signal }
@@ -288,7 +288,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     }
   }
 
-  /** Resolves when no work is left on this node, or when its time is over. */
+  /** Resolves when no work is left on this node, or after the drain timeout. */
   async #leave(worker: Worker): Promise<void> {
     const given = this.#givePartitions()
     const left = orAborted(worker.leave(this.#options.drainTimeoutMs), this.#hurry.signal).catch(() => {})

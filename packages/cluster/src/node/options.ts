@@ -70,7 +70,10 @@ export interface JoinOptions extends ClusterOptions {
    * Buffers do not count. Default: the limit of Node.js, which is 2,000 to 4,000 MB on most machines.
    */
   readonly maxTaskHeapMb?: number | undefined
-  /** What this node offers, such as `['gpu']`. Jobs with `needs` run only on nodes with all of these labels. Default none. */
+  /**
+   * This node's capabilities, such as `['gpu']`. Jobs with `needs` run only on nodes with all of these labels. Default
+   * none.
+   */
   readonly labels?: readonly string[] | undefined
   /**
    * The address to listen on for leaders. Default: the local address of this node's own connection to the servers, so
@@ -87,12 +90,12 @@ export interface JoinOptions extends ClusterOptions {
    * `/var/tmp`, or the system's folder for temporary files if this node cannot write there.
    */
   readonly valuesFolder?: string | undefined
-  /** Parts of a continuous work that the nodes share out among themselves. Default none. */
+  /** The partitions of a continuous workload, which the nodes divide among themselves. Default none. */
   readonly partitions?: PartitionOptions | undefined
   /** How long a node that leaves the cluster lets its running tasks finish, in milliseconds. Default 10,000 ms. */
   readonly drainTimeoutMs?: number | undefined
   /**
-   * On SIGTERM, SIGHUP and Ctrl-C, the node leaves the cluster in order, and then the process exits. A second signal
+   * On SIGTERM, SIGHUP and Ctrl-C, the node leaves the cluster gracefully, and then the process exits. A second signal
    * ends the process at once. Default `false`: unless the program calls `close`, the tasks of this node are lost, and
    * run again on other nodes.
    */

@@ -3,7 +3,7 @@ import { parseJson, UsageError, type Logger, messageOf } from '@conclave/core'
 import { Partitioner, type Lease } from '@conclave/recipes'
 import type { ClusterLayout } from '../layout.ts'
 
-/** What the owner of a partition gets. */
+/** The context that the owner of a partition receives. */
 export interface PartitionContext {
   /** Aborts when the partition moves to another node, or when this node can no longer prove that it owns the partition. */
   readonly signal: AbortSignal
@@ -12,13 +12,15 @@ export interface PartitionContext {
    * number than it has seen.
    */
   readonly fencingToken: bigint
-  /** The right to the partition. Put its `check` into transactions, and nobody but the owner can make them. */
+  /**
+   * The lease on the partition. Add its `check` to a transaction, so that only the owner can commit the transaction.
+   */
   readonly lease: Lease
   /** The session of the node. */
   readonly zk: ZooKeeper
 }
 
-/** Parts of a continuous work, such as the partitions of a stream. Each part runs on exactly one node. */
+/** Parts of a continuous workload, such as the partitions of a stream. Each part runs on exactly one node. */
 export interface PartitionOptions {
   /** The number of partitions, the same on every node. */
   readonly count: number
@@ -40,7 +42,7 @@ export function checkPartitions({ count, run, ...unknown }: PartitionOptions): v
 /** The znode with the owners must stay far below the limit of the servers. */
 const MAX_PARTITIONS = 10_000
 
-/** Lets a node take its share of the partitions. Call `start`. */
+/** Creates the partitioner that claims a node's share of the partitions. The caller must call `start`. */
 export function partitionerOf(
   zk: ZooKeeper,
   layout: ClusterLayout,

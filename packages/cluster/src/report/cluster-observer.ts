@@ -18,7 +18,7 @@ import { STATUS_DEPTH, statusOf, type ClusterStatus } from '../status.ts'
 import type { NodeReport } from './node-report.ts'
 import { ReportLink } from './report-link.ts'
 
-/** What an observer tells. */
+/** The events of a `ClusterObserver`. */
 export interface ClusterObserverEvents {
   /** Nodes, agents or jobs have changed on the servers. */
   status: ClusterStatus
@@ -28,7 +28,7 @@ export interface ClusterObserverEvents {
   lost: { readonly nodeId: string }
 }
 
-/** Changes within this time become one event. */
+/** Changes within this time are coalesced into one event. */
 const GATHER_MS = 20
 
 export interface ClusterObserverOptions {

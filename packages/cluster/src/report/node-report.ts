@@ -1,7 +1,7 @@
 /** The role of a node: one node leads, and the others work. */
 export type NodeRole = 'worker' | 'leader'
 
-/** What a node tells about itself, once per second and at each change of its role. */
+/** A node's status report, sent once per second and at each change of its role. */
 export interface NodeReport {
   readonly nodeId: string
   /** The name of the machine. */
@@ -11,7 +11,7 @@ export interface NodeReport {
   /** The term of a leader. */
   readonly fencingToken: string | null
   readonly uptimeMs: number
-  /** Whether the node is leaving the cluster in order. */
+  /** Whether the node is leaving the cluster gracefully. */
   readonly isLeaving: boolean
   /** How many tasks can run at a time. */
   readonly slots: number
@@ -23,13 +23,13 @@ export interface NodeReport {
   readonly queuedTasks: number
   /** Attempts that ended since the start of the process. */
   readonly endedTasks: number
-  /** How many of them failed. */
+  /** How many of `endedTasks` failed. */
   readonly failedTasks: number
   /** The attempts that ended since the last report: the newest `MAX_RECENT_TASKS` of them. */
   readonly recentTasks: readonly RecentTask[]
-  /** The processor time of this process since the last report, as a part of one core. */
+  /** The processor time of this process since the last report, as a fraction of one core. */
   readonly cpu: number
-  /** The load of the whole machine since the last report, as a part of all cores. */
+  /** The load of the whole machine since the last report, as a fraction of all cores. */
   readonly hostCpu: number
   readonly memoryBytes: number
   /** Only from the leader: the jobs that it works on. */
@@ -41,7 +41,7 @@ export interface NodeReport {
 /** An attempt at a task. */
 export interface RecentTask {
   readonly thread: number
-  /** How long before the report it ended. */
+  /** How long before the report the attempt ended. */
   readonly endedAgoMs: number
   readonly runMs: number
   readonly hasFailed: boolean
@@ -50,7 +50,7 @@ export interface RecentTask {
 /** The progress of a job, as its leader knows it. */
 export interface JobProgress {
   readonly jobId: string
-  /** Tasks that no worker has. */
+  /** The number of unassigned tasks. */
   readonly pending: number
   /** Tasks with a durable result, the failed ones included. */
   readonly recorded: number

@@ -7,7 +7,7 @@ import { MAX_RECENT_TASKS, type NodeReport } from './node-report.ts'
 /** The time between two reports. */
 const REPORT_MS = 1_000
 
-/** What the reporter does not measure itself. */
+/** The report fields that the node supplies to the reporter. */
 export type NodeState = Pick<
   NodeReport,
   | 'nodeId'
@@ -64,7 +64,7 @@ export class NodeReporter {
   /** Calls the observer at once, and then with each report. Returns a function that removes the observer. */
   observe(observer: (report: NodeReport) => void): () => void {
     this.#observers.add(observer)
-    // The recent tasks belong to the next report to all observers.
+    // Omit the recent tasks: the next broadcast to all observers includes them.
     observer({ ...this.#report(), recentTasks: [] })
     this.#timer ??= this.#schedule()
     return () => {
@@ -98,7 +98,7 @@ export class NodeReporter {
     const nowMs = this.#clock.nowMs()
     const last = this.#measured
     const now = measure(nowMs)
-    // A report right after another one would divide by almost nothing.
+    // Back-to-back reports would divide by a near-zero interval.
     const passedMs = nowMs - last.atMs
     if (passedMs >= REPORT_MS / 2) this.#measured = now
     const recentTasks = this.#recent.slice(-MAX_RECENT_TASKS).map(({ endedAtMs, ...task }) => ({

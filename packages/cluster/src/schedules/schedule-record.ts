@@ -19,7 +19,9 @@ export interface StoredSchedule {
   /** How many missed runs to make up for. */
   readonly maxMissed: number
   readonly isPaused: boolean
-  /** Only later times run. It is the time of the newest run, or when the schedule was created or resumed. */
+  /**
+   * Only runs after this time are due. This is the time of the latest run, or when the schedule was created or resumed.
+   */
   readonly after: string
   /** The job of the newest run. */
   readonly lastJobId?: string | undefined

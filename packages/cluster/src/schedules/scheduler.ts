@@ -7,7 +7,7 @@ import { encodeInput, wholeJobOps } from '../jobs/job-submission.ts'
 import type { ValueSource } from '../values/value-client.ts'
 import { decodeSchedule, encodeSchedule, type CronParser, type StoredSchedule } from './schedule-record.ts'
 
-/** The wall clock can be set while the scheduler waits, so it looks at least this often. */
+/** The wall clock can jump, so the scheduler wakes at least this often. */
 const MAX_SLEEP_MS = 30_000
 
 /** The time before a schedule that has failed is tried again. */
@@ -22,8 +22,8 @@ export interface SchedulerOptions extends ValueSource {
 }
 
 /**
- * Submits the jobs of the schedules while its node leads. The transaction that submits a job also records its time, and fails if
- * the leader has been deposed. So each time runs once.
+ * Submits the jobs of the schedules while its node leads. The transaction that submits a job also records its time, and
+ * fails if the leader has been deposed. So each scheduled run is submitted once.
  */
 export class Scheduler {
   readonly #options: SchedulerOptions
@@ -107,7 +107,7 @@ export class Scheduler {
     logger.log('info', 'a scheduled job is submitted', { jobId })
   }
 
-  /** Whether the job of the last run is not over. Then a watch wakes the scheduler when the job changes. */
+  /** Whether the last run's job is still active. If so, a watch wakes the scheduler when the job changes. */
   async #isRunning(jobId: string | undefined): Promise<boolean> {
     if (jobId === undefined) return false
     const { zk, layout } = this.#options

@@ -32,7 +32,7 @@ export interface ScheduleDefinition extends ScheduleTaskOptions {
 /** A schedule, with its name and its next run. */
 export interface ScheduleInfo extends StoredSchedule {
   readonly name: string
-  /** When it runs next. Absent while it is paused. */
+  /** The time of the next run. Absent while the schedule is paused. */
   readonly next?: string | undefined
 }
 
@@ -44,7 +44,7 @@ export class ScheduleNotFoundError extends ConclaveError {
   }
 }
 
-/** The schedules of a cluster. They are stored on the servers, and the leader submits a job at each time. */
+/** The schedules of a cluster. They are stored on the servers, and the leader submits a job for each run. */
 export class Schedules {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
@@ -57,7 +57,7 @@ export class Schedules {
     this.#parse = parse
   }
 
-  /** Creates a schedule, or replaces the one of that name. A replaced schedule runs no time twice. Throws `UsageError`. */
+  /** Creates or replaces the named schedule. Replacing a schedule never repeats a run. Throws `UsageError`. */
   async set(name: string, definition: ScheduleDefinition): Promise<void> {
     const { times, task, input = null, maxMissed = 1, ...rest } = definition
     const { timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone, ...jobOptions } = rest
@@ -121,7 +121,7 @@ export class Schedules {
     await this.#change(name, schedule => ({ ...schedule, isPaused: true }))
   }
 
-  /** Continues with the next time. Runs of the pause are not made up for. Throws `ScheduleNotFoundError`. */
+  /** Resumes at the next scheduled time. Skips the runs missed during the pause. Throws `ScheduleNotFoundError`. */
   async resume(name: string): Promise<void> {
     await this.#change(name, schedule =>
       schedule.isPaused ? { ...schedule, isPaused: false, after: this.#now() } : schedule,

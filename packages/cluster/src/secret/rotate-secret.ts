@@ -6,7 +6,7 @@ import type { ClusterNetworkOptions } from './cluster-network.ts'
 import { decodeKeys, KEY_BYTES } from './secret.ts'
 
 /**
- * How long to wait for a node that does not accept the new key. Others learn of it in milliseconds. The node may be unreachable
+ * How long to wait for a node to accept the new key. That normally takes milliseconds, but the node may be unreachable
  * from here.
  */
 const MAX_WAIT_MS = 10_000

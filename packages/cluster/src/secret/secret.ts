@@ -15,7 +15,7 @@ export async function clusterKeys(zk: ZooKeeper, { secret }: ClusterLayout): Pro
   return decodeKeys(secret, await readOrCreate(zk, secret, KEY_BYTES))
 }
 
-/** Throws `UsageError` if the data are not a secret: others could guess them. */
+/** Throws `UsageError` if the data is not a valid secret, because such keys could be guessed. */
 export function decodeKeys(path: string, data: Uint8Array): readonly Uint8Array[] {
   const count = data.length / KEY_BYTES
   if (!Number.isInteger(count) || count < 1 || count > MAX_KEYS) {

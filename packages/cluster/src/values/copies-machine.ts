@@ -9,7 +9,7 @@ export type CopiesEvent =
   /** The node that has the new copy. `undefined`: no node could take one. */
   | { readonly type: 'copied'; readonly nodeId: string | undefined }
 
-/** Only one effect is under way at a time, so a lost host never causes a burst of copies. */
+/** Only one effect is in flight at a time, so a lost host never causes a burst of copies. */
 export type CopiesEffect =
   | { readonly type: 'list' }
   /** Ask a node which of these values it has. */
@@ -17,10 +17,10 @@ export type CopiesEffect =
   /** Copy a value to any other host. */
   | { readonly type: 'copy'; readonly value: string }
 
-/** How often a node looks after its values. */
+/** How often a node checks that its values have copies. */
 export const LOOK_MS = 60_000
 
-/** A host that was only restarted is back by then, with its copies. */
+/** The grace period before a value is copied again. A restarted host is back with its copies within this time. */
 export const ALONE_MS = 5 * 60_000
 
 /**
@@ -32,12 +32,12 @@ export class CopiesMachine implements Machine<CopiesEvent, CopiesEffect> {
   wakeAtMs: number | undefined
   /** The node on another host that has the value, by value. */
   readonly #copies = new Map<string, string>()
-  /** Since when no copy is known, by value, the oldest first. No value is also in `#copies`. */
+  /** When each value was first seen without a known copy, oldest first. Disjoint from `#copies`. */
   readonly #alone = new Map<string, number>()
   /** The nodes that this round has not asked yet. */
   #unasked: string[] = []
   #hasOtherHosts = false
-  /** What the effect under way is about. */
+  /** The node that is being asked, and the value that is being copied. */
   #asked = ''
   #copying = ''
 
@@ -56,7 +56,7 @@ export class CopiesMachine implements Machine<CopiesEvent, CopiesEffect> {
         for (const value of event.values) this.#found(value, this.#asked)
         break
       case 'copied':
-        // After a failure, the other values come first.
+        // After a failed copy, the value moves to the back of the queue.
         this.#alone.delete(this.#copying)
         if (event.nodeId === undefined) this.#alone.set(this.#copying, nowMs)
         else this.#copies.set(this.#copying, event.nodeId)

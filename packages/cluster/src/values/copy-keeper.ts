@@ -21,13 +21,13 @@ const NOTHING: CopiesEvent = { type: 'listed', values: [], nodeIds: [] }
 
 /** The results of effects that have failed. */
 const FAILED: Readonly<Record<CopiesEffect['type'], CopiesEvent>> = {
-  // The machine goes on with what it knows.
+  // An empty answer lets the machine continue with its previous listing.
   list: { type: 'answered', values: [] },
   ask: { type: 'answered', values: [] },
   copy: { type: 'copied', nodeId: undefined },
 }
 
-/** Looks after the values on a host: removes those of old jobs, and copies those that no other host has any more. */
+/** Maintains a host's values: removes the values of old jobs, and replicates values that no other host has. */
 export class CopyKeeper {
   readonly #options: CopyKeeperOptions
   readonly #runner: MachineRunner<CopiesEvent, CopiesEffect>
@@ -87,7 +87,7 @@ export class CopyKeeper {
     if (values.length === 0 || store !== undefined) return NOTHING
     const { host, nodeId } = self()
     const nodes = [...(await client.nodes())].sort((a, b) => (a.nodeId < b.nodeId ? 1 : -1))
-    // The nodes of a host share its values. The first one looks after them.
+    // The nodes of a host share its values. The node with the lowest id maintains the values.
     if (nodes.some(node => node.host === host && node.nodeId < nodeId)) return NOTHING
     const firstNodes = new Map(nodes.map(node => [node.host, node]))
     firstNodes.delete(host)

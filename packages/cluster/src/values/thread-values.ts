@@ -39,7 +39,7 @@ export class ThreadValues {
     return encodeReference((await this.#question({ type: 'share', jobId, key })).reference!)
   }
 
-  /** Returns the text for which a reference stands. */
+  /** Resolves a reference to the text of its value. */
   async load(jobId: string, text: string): Promise<string> {
     const reference = JSON.parse(text) as ValueReference
     await this.#question({ type: 'obtain', jobId, reference })

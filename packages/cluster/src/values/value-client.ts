@@ -23,11 +23,11 @@ import type { ValueStore } from './value-store.ts'
 /** A name has about 100 bytes. */
 const NAMES_PER_REQUEST = 1_000
 
-/** How long readers wait for a host that has the only copy. Until then, its nodes or its network may have been restarted. */
+/** How long readers wait for a host that has the only copy. This allows for a restart of its nodes or its network. */
 const MAX_ABSENCE_MS = 60_000
 const LOOK_AGAIN_MS = 1_000
 
-/** Nobody has a large value any more. */
+/** No copy of a large value is available any more. */
 export class ValueLostError extends ConclaveError {
   override readonly name = 'ValueLostError'
   constructor(jobId: string, { bytes, places }: ValueReference) {
@@ -44,7 +44,7 @@ export interface ValueSource {
   readonly zk: ZooKeeper
   readonly layout: ClusterLayout
   readonly network: ClusterNetwork
-  /** Replaces the copies on other hosts. */
+  /** If set, values go to this store instead of being copied to other hosts. */
   readonly valueStore?: ValueStore | undefined
 }
 
@@ -104,8 +104,8 @@ export class ValueClient {
   }
 
   /**
-   * Writes a value to the store. Without a store, writes copies to as many hosts, if there are so many, and leaves out the given
-   * hosts. Returns a reference to the copies, or `undefined` if no node has taken one.
+   * Writes a value to the store. Without a store, copies the value to up to `copies` hosts that are not in `except`.
+   * Returns a reference to the copies, or `undefined` if no node has accepted a copy.
    */
   async copy(
     jobId: string,

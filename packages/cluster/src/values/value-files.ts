@@ -167,7 +167,7 @@ export function nameOf(jobId: string, hash: string): string {
   return `${jobId}.${hash}`
 }
 
-/** The id of a job can contain dots. A file that is still being written has something else instead of the hash. */
+/** Splits at the last dot, because job ids can contain dots. An unfinished file has a temporary suffix as `hash`. */
 export function splitName(name: string): { readonly jobId: string; readonly hash: string } {
   const dot = name.lastIndexOf('.')
   return { jobId: name.slice(0, dot), hash: name.slice(dot + 1) }

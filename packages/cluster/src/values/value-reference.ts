@@ -3,7 +3,7 @@ import type { Endpoint } from '@conclave/core'
 /** Larger values stay on the disks of the nodes. The servers store a reference to them. */
 export const MAX_INLINE_BYTES = 256 * 1024
 
-/** Identifies a value among those of its job. */
+/** Identifies a value within its job. */
 export interface ValueKey {
   /** The SHA-256 of the JSON text, in hexadecimal. */
   readonly hash: string
@@ -33,6 +33,6 @@ export function isReference(text: string): boolean {
 
 /** Whether the text is too large for the servers. */
 export function isLarge(text: string): boolean {
-  // No character has more than 3 bytes per unit of length.
+  // A UTF-16 code unit takes at most 3 bytes in UTF-8.
   return text.length * 3 > MAX_INLINE_BYTES && Buffer.byteLength(text) > MAX_INLINE_BYTES
 }

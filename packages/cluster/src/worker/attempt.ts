@@ -7,7 +7,7 @@ import type { TaskOutput } from './task-output.ts'
 import type { ThreadChunk } from './thread-messages.ts'
 import type { AttemptOutcome } from './worker-events.ts'
 
-/** One attempt at a task, in the thread that runs it. The task gets it as its context. */
+/** One attempt at a task, in the thread that runs it. The task receives this object as its context. */
 export class Attempt implements TaskContext {
   readonly jobId: string
   readonly index: number

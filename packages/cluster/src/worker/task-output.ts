@@ -1,16 +1,16 @@
 import { nodeClock, type Timer } from '@conclave/core'
 import { MAX_EVENT_CHARS, type TaskEvent, type TaskPlace } from '../logs/task-event.ts'
 
-/** Events are sent after this time, many at once, in milliseconds. */
+/** How long events are batched before a flush, in milliseconds. */
 const FLUSH_AFTER_MS = 50
-/** More events within this time are dropped, so that a task that prints in a loop does not flood its node. */
+/** The limit per batch. Further events are dropped, so that a task that prints in a loop cannot flood its node. */
 const MAX_EVENTS = 500
 
 type NewEvent =
   | { readonly type: 'log' | 'stdout' | 'stderr'; readonly text: string }
   | { readonly type: 'progress'; readonly value: unknown }
 
-/** Collects what the tasks of a thread tell. */
+/** Collects the events of a thread's tasks. */
 export class TaskOutput {
   readonly #send: (jobId: string, events: readonly TaskEvent[]) => void
   readonly #workerId: string

@@ -24,7 +24,7 @@ export interface TaskRunnerHandler {
   onResults(jobId: string, outcomes: readonly AttemptOutcome[]): void
   /** The runner takes no more tasks. It expects `dismissed` when no more will come. */
   onLeaving(): void
-  /** What tasks of a job have told. */
+  /** The tasks of a job have emitted events. */
   onEvents?(jobId: string, events: readonly TaskEvent[]): void
   /** A thread has reported attempts that have ended. */
   onEnded?(thread: number, outcomes: readonly AttemptOutcome[]): void
@@ -74,7 +74,7 @@ export class TaskRunner {
     this.#runner.step(event)
   }
 
-  /** Resolves when the runner has nothing left to do or to report, or when the time for that is over. */
+  /** Resolves when the runner has nothing left to do or to report, or on timeout. */
   leave(withinMs: number): Promise<void> {
     this.#runner.step({ type: 'leave', withinMs })
     return this.#left.promise

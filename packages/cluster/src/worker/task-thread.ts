@@ -90,7 +90,7 @@ async function runTask(chunk: ThreadChunk, at: number): Promise<AttemptOutcome> 
     return attempt.end('succeeded', isLarge(json) ? await storeResult(chunk.jobId, json) : json)
   } catch (error) {
     const described = describe(error)
-    // Compare the name: the task module may have another copy of the class, or that of BullMQ.
+    // Compare the name: the task module may have another copy of the class, or BullMQ's class.
     const end = described.name === 'UnrecoverableError' ? 'unrecoverable' : 'failed'
     return attempt.end(end, JSON.stringify(described))
   } finally {
@@ -127,7 +127,7 @@ async function runChunk(chunk: ThreadChunk, progress: ChunkProgress): Promise<vo
   flush()
 }
 
-/** Also tells those who follow the job what its tasks print. */
+/** Also emits the output of tasks as job events. */
 function listenTo(type: 'stdout' | 'stderr'): void {
   const stream = process[type]
   const write = stream.write.bind(stream) as (...args: unknown[]) => boolean

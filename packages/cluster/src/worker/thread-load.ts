@@ -12,7 +12,7 @@ const LATE_MS = 100
 
 /** The load of one task thread, as the worker's machine sees it: its tasks, and when the machine must act. */
 export class ThreadLoad {
-  /** The tasks of the thread's chunk, in order, without those that it has reported. */
+  /** The unreported tasks of the thread's chunk, in order. */
   tasks: WorkerTask[] = []
   /**
    * `loading`: the thread is loading its modules, and begins its tasks afterwards. `ending`: the thread was terminated,
@@ -32,7 +32,7 @@ export class ThreadLoad {
     return this.#aborted?.reason
   }
 
-  /** When the running task has taken too long. */
+  /** When the running task times out. */
   get timeoutAtMs(): number {
     return this.#sinceMs + (this.tasks[0]?.timeoutMs ?? Infinity)
   }
@@ -61,7 +61,7 @@ export class ThreadLoad {
   /** Removes and returns the tasks that the thread has reported. */
   report(count: number, nowMs: number): readonly WorkerTask[] {
     this.#sinceMs = nowMs
-    // The task that took too long is among these tasks. The other reasons concern the whole chunk.
+    // A timeout applies only to one task, which is now reported. Other abort reasons apply to the whole chunk.
     if (this.aborted === 'timeout') this.#aborted = undefined
     return this.tasks.splice(0, count)
   }

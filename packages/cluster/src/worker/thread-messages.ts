@@ -7,7 +7,7 @@ import type { AttemptOutcome } from './worker-events.ts'
 export interface ThreadData {
   /** Task modules, as URLs. */
   readonly modules: readonly string[]
-  /** Modules to import before them. */
+  /** Modules to import before the task modules. */
   readonly imports: readonly string[]
   readonly workerId: string
   /** Where large values are. Absent in the threads for calls, whose values go directly to the caller. */
@@ -43,5 +43,5 @@ export type ThreadMessage =
   /** The running task has a large input or result. */
   | { readonly type: 'value'; readonly question: ValueQuestion }
   | { readonly type: 'outcomes'; readonly outcomes: readonly AttemptOutcome[] }
-  /** What tasks of a job have told. */
+  /** The events of a job's tasks. */
   | { readonly type: 'events'; readonly jobId: string; readonly events: readonly TaskEvent[] }

@@ -45,7 +45,7 @@ export interface ThreadPoolHandler {
   /** The thread has loaded its modules. */
   onReady(thread: number): void
   onOutcomes(thread: number, outcomes: readonly AttemptOutcome[]): void
-  /** What tasks of a job have told. */
+  /** The tasks of a job have emitted events. */
   onEvents(jobId: string, events: readonly TaskEvent[]): void
   /** `crashed` is the outcome of the task that the thread was running. Call `restart` to replace the thread. */
   onThreadDied(thread: number, crashed: AttemptOutcome | undefined): void

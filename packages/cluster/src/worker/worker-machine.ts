@@ -233,8 +233,8 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
   }
 
   /**
-   * Aborts all running tasks, because their time to finish is over. The tasks can still end in order, and the leader
-   * can take them back.
+   * Aborts all running tasks after the drain timeout. The tasks can still end cleanly, and the leader can take them
+   * back.
    */
   #abortAll(nowMs: number): void {
     let isBusy = false

@@ -19,7 +19,7 @@ import type { NodeValues } from '../values/node-values.ts'
 import { TaskRunner } from './task-runner.ts'
 import type { AttemptOutcome, WorkerTask } from './worker-events.ts'
 
-/** Many calls only wait for something, so a node with one slot can run several. */
+/** Many calls are I/O-bound, so even a node with one slot runs several calls at a time. */
 const MIN_CALL_THREADS = 4
 
 export interface WorkerOptions {
@@ -32,7 +32,7 @@ export interface WorkerOptions {
   readonly network: Network
   readonly slots: number
   readonly maxTaskHeapMb?: number | undefined
-  /** What this worker offers to jobs that need it. */
+  /** This worker's capabilities, matched against the `needs` of jobs. */
   readonly labels: readonly string[]
   readonly modules: readonly URL[]
   readonly imports: readonly string[]
@@ -121,7 +121,7 @@ export class Worker {
 
   /**
    * Takes no more tasks, and lets the running tasks finish within this time. Resolves when the leader has recorded or
-   * taken back everything, or when the time for that is over.
+   * taken back everything, or on timeout.
    */
   async leave(withinMs: number): Promise<void> {
     const left = [this.#runner.leave(withinMs), this.#calls.leave(withinMs)]
@@ -129,7 +129,7 @@ export class Worker {
     await Promise.all(left)
   }
 
-  /** Sends a report to those who observe this node, because its role has changed. */
+  /** Sends a report to this node's observers, because its role has changed. */
   reportRole(): void {
     this.#reporter.tell()
   }
