@@ -4,9 +4,12 @@ import type { NodeTasks } from './contract/recent-tasks.ts'
 import type { ClusterView, Figures } from './contract/view.ts'
 import { ClusterModel } from './model/cluster-model.ts'
 
-/** Changes within this time become one new view. */
+/** Changes within this time are coalesced into one new view. */
 const GATHER_MS = 50
-/** Views of large clusters are rarer, so that browsers can draw them. With 1,000 nodes, there are about four per second. */
+/**
+ * Throttles the views of large clusters, so that browsers can keep up. With 1,000 nodes, this allows about four views
+ * per second.
+ */
 const MAX_VIEW_CHARACTERS_PER_MS = 1_000
 const FIGURES_MS = 1_000
 

@@ -48,7 +48,7 @@ export interface GatewayOptions {
   readonly port?: number | undefined
   /** The tokens that allow clients to read, or to read and write. Default none: everybody on this machine may do both. */
   readonly tokens?: Tokens | undefined
-  /** What an embedded server on this machine has stored before. Default: clients see only the present tree. */
+  /** The tree history of an embedded server on this machine. Default: clients see only the present tree. */
   readonly history?: TreeHistory | undefined
   /** Refuses everything that changes something. Default: false. */
   readonly readOnly?: boolean | undefined
@@ -124,7 +124,7 @@ export class Gateway {
     this.#server = createAdaptorServer({ fetch: app.fetch }) as Server
   }
 
-  /** Where it listens. */
+  /** The address that the gateway listens on. */
   get endpoint(): Endpoint {
     const { address, port } = this.#server.address() as AddressInfo
     return { host: address, port }
@@ -140,7 +140,7 @@ export class Gateway {
     return this.#events.clients
   }
 
-  /** Resolves when it listens. */
+  /** Resolves when the gateway listens. */
   async start(): Promise<void> {
     this.#lifecycle.start()
     await this.#monitor.start()

@@ -8,7 +8,7 @@ export const FleetTarget = z
   })
   .refine(({ min, max }) => min <= max, 'the minimum is above the maximum')
 
-/** The agents of a cluster, and what people want from its nodes. */
+/** The agents of a cluster, and the desired state of its nodes. */
 export const Fleet = z.object({
   target: FleetTarget.nullable().describe('`null`: each agent keeps its own number of nodes.'),
   drained: z.array(

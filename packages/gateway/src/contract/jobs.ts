@@ -87,7 +87,7 @@ export type JobDetails = z.infer<typeof JobDetails>
 
 const TaskPlace = { index: Count, attempt: Count, workerId: z.string(), atMs: z.number() }
 
-/** What a running task tells. */
+/** An event of a running task. */
 export const EventDetails = z
   .discriminatedUnion('type', [
     z.object({ type: z.enum(['log', 'stdout', 'stderr']), text: z.string(), ...TaskPlace }),

@@ -2,7 +2,7 @@ import { z } from 'zod'
 
 const Count = z.int().min(0)
 
-/** What the end of a leader has caused. Each figure is measured. */
+/** The measured effects of a leader's death. */
 export const LeaderEnd = z.object({
   notified: Count.describe('Candidates that a watch has woken.'),
   requests: Count.describe('Requests that the candidates then sent.'),
@@ -20,7 +20,7 @@ export const ElectionView = z.object({
 })
 export type ElectionView = z.infer<typeof ElectionView>
 
-/** Two elections with equally many candidates, by what each candidate watches. */
+/** Two elections with the same number of candidates, keyed by what each candidate watches. */
 export const HerdView = z
   .object({
     all: ElectionView.describe('Each candidate watches the list of candidates.'),

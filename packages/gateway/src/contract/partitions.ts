@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-/** A partition of a continuous work. */
+/** A partition of a continuous workload. */
 export const Partition = z
   .object({
     partition: z.int().min(0),

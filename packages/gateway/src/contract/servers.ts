@@ -51,7 +51,7 @@ export const Servers = z
   .meta({ id: 'Servers' })
 export type Servers = z.infer<typeof Servers>
 
-/** A session with what belongs to it. */
+/** A session with its ephemeral znodes and watches. */
 export const ServerSession = z
   .object({
     id: z.string().describe('Hexadecimal, with 0x.'),

@@ -77,7 +77,7 @@ export const TimelineEvent = z
   .meta({ id: 'TimelineEvent' })
 export type TimelineEvent = z.infer<typeof TimelineEvent>
 
-/** The time in which one node led. */
+/** The period during which one node was the leader. */
 export const Term = z
   .object({
     nodeId: z.string(),
@@ -123,7 +123,7 @@ export const ClusterView = z
   .meta({ id: 'ClusterView' })
 export type ClusterView = z.infer<typeof ClusterView>
 
-/** What changes every second. */
+/** The live metrics, updated every second. */
 export const Figures = z
   .object({
     atMs: TimeMs,

@@ -2,7 +2,7 @@ import { z } from 'zod'
 
 const Zxid = z.string().describe('Hexadecimal, with 0x.')
 
-/** What ZooKeeper knows about a znode, apart from its data. */
+/** The metadata of a znode. */
 export const Stat = z
   .object({
     czxid: Zxid,
@@ -101,7 +101,7 @@ export const FoundZnodes = z
   .meta({ id: 'FoundZnodes' })
 export type FoundZnodes = z.infer<typeof FoundZnodes>
 
-/** What an import has done. */
+/** The result of an import. */
 export const Imported = z
   .object({ created: z.int(), existing: z.int().describe('Znodes that existed already.') })
   .meta({ id: 'Imported' })

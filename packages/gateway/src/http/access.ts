@@ -15,7 +15,7 @@ export interface Tokens {
 /** The cookie that a browser gets after it has opened the address with the token. */
 export const TOKEN_COOKIE = 'conclave_token'
 
-/** The part of a request that decides about access. The names of headers are in lower case. */
+/** The part of a request that the access check reads. The names of headers are in lower case. */
 export interface RequestOrigin {
   readonly headers: Readonly<Record<string, string | undefined>>
 }
@@ -30,7 +30,7 @@ export function checkAccess(tokens: Tokens, request: RequestOrigin, needed: Perm
   const { headers } = request
   const isProtected = tokens.read !== undefined || tokens.write !== undefined
   const host = nameOf(headers['host'])
-  // A name such as `127.example.org` can lead anywhere.
+  // A name such as `127.example.org` can resolve to any address.
   const isLocal = host === 'localhost' || (isIP(host) !== 0 && isLoopback(host))
   if (!isProtected && !isLocal) {
     throw new HttpError(
@@ -66,7 +66,7 @@ function tokenOf(headers: RequestOrigin['headers']): string | undefined {
   return cookies.find(cookie => cookie.startsWith(`${TOKEN_COOKIE}=`))?.slice(TOKEN_COOKIE.length + 1)
 }
 
-/** Takes the same time for every wrong token of the same length. */
+/** Compares tokens of the same length in constant time. */
 export function isEqual(given: string, expected: string | undefined): boolean {
   if (expected === undefined) return false
   const [a, b] = [Buffer.from(given), Buffer.from(expected)]

@@ -37,7 +37,7 @@ export function createApp({ routes, tokens, readOnly, clock, logger }: AppOption
     if (readOnly && needed === 'write') throw new HttpError(403, 'this gateway is read-only (--read-only)')
     context.set('mayWrite', permission === 'write' && !readOnly)
     await next()
-    // Nobody else may put these answers into a frame, or take them for another type.
+    // Forbid MIME sniffing and cross-origin embedding of these responses.
     context.header('X-Content-Type-Options', 'nosniff')
     context.header('Cross-Origin-Resource-Policy', 'same-origin')
   })

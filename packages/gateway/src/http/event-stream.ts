@@ -1,4 +1,4 @@
-/** The maximum of unsent events for one client. A slower client is disconnected. It reconnects and gets the present state. */
+/** The limit of unsent bytes per client. A slower client is disconnected, reconnects, and gets the current state. */
 const MAX_WAITING_BYTES = 4 * 1024 * 1024
 
 /** Server-sent events for any number of clients. Each event is encoded once. */

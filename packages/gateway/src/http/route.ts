@@ -22,7 +22,7 @@ export interface ValidRequest<Schemas extends RequestSchemas> {
 
 type Parsed<Schema> = Schema extends z.ZodType ? z.infer<Schema> : undefined
 
-/** One operation of the API. The document of the API is made from these definitions. */
+/** One operation of the API. The OpenAPI document is generated from these definitions. */
 export interface Route<Schemas extends RequestSchemas = RequestSchemas> {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
   /** Below `/api/v1`. Parameters are in braces: `/jobs/{id}`. */

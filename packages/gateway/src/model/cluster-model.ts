@@ -13,9 +13,9 @@ import { KnownNode } from './known-node.ts'
 
 /** How far the timeline goes back. */
 const HISTORY_MS = 600_000
-/** The timeline has no room for more, and every client gets all of them after each change. */
+/** The timeline has no room for more events, and every client gets the whole list after each change. */
 const MAX_EVENTS = 200
-/** Nodes that report this soon after the start of the gateway joined before it. */
+/** A node that reports this soon after the gateway starts is assumed to have joined earlier. */
 const FIRST_REPORTS_MS = 2_000
 /** How long a dead node stays in the picture if nothing replaces it. */
 const DEAD_MS = 30_000
@@ -23,8 +23,8 @@ const DEAD_MS = 30_000
 const MAX_RUN_TIMES = 1_000
 
 /**
- * What a gateway knows about a cluster. It joins what the servers say (who belongs to the cluster) and what the nodes say
- * (what they are doing), and keeps the history that nobody else has. Times are those of the gateway.
+ * The gateway's model of a cluster. It combines the membership from the servers with the activity that the nodes
+ * report, and keeps the only history. Times use the gateway's clock.
  */
 export class ClusterModel {
   readonly #startedAtMs: number
@@ -135,7 +135,7 @@ export class ClusterModel {
     if (tasks > 0) this.#step({ kind: 'tasksContinue', nodeId, tasks }, nowMs)
   }
 
-  /** How long a leader that is still alive sent no report before another node took over. */
+  /** How long a deposed but live leader was silent before another node took over. */
   #silenceOf({ nodeId }: Term, nowMs: number): number {
     const node = this.#nodes.get(nodeId)
     return node === undefined || node.report.role !== 'leader' ? 0 : nowMs - node.reportedAtMs
@@ -164,7 +164,7 @@ export class ClusterModel {
     this.#events.push({ atMs: nowMs, kind, nodeId: node.id, host, replacedAfterMs: null })
   }
 
-  /** Removes nodes that left in order, and dead ones that nothing has replaced. */
+  /** Removes nodes that left gracefully, and dead nodes that were not replaced. */
   #forgetLeft(nowMs: number): void {
     for (const node of this.#nodes.values()) {
       if (node.isLinked || node.isRegistered) continue
@@ -198,7 +198,7 @@ export class ClusterModel {
     this.#recordSilence(nowMs)
     const isRecent = (atMs: number): boolean => nowMs - atMs < HISTORY_MS
     this.#events = this.#events.filter(({ atMs }) => isRecent(atMs)).slice(-MAX_EVENTS)
-    // Keep the term that was the present one at the beginning of the history.
+    // Keep the term that was current at the start of the history.
     const first = this.#terms.findLastIndex(({ fromMs }) => !isRecent(fromMs))
     this.#terms = this.#terms.slice(Math.max(0, first)).slice(-MAX_EVENTS)
     const line = this.#status?.candidates ?? []

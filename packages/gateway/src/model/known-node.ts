@@ -5,7 +5,7 @@ import { ThreadHistory } from './thread-history.ts'
 /** A node that says nothing for this long is frozen. It should report every second. */
 const FROZEN_AFTER_MS = 3_500
 
-/** Reports that were on their way arrive within this time after the network of a node was cut. */
+/** Reports in flight can still arrive this long after a node's network is cut. */
 const LAST_REPORTS_MS = 1_000
 
 /** The rate is measured over at least this time, because a shorter time would make it too inexact. */
@@ -23,11 +23,11 @@ export class KnownNode {
   isLinked = true
   /** Whether the servers know the node. */
   isRegistered = true
-  /** Set when the process has ended without saying goodbye. */
+  /** Set when the process has ended without leaving gracefully. */
   diedAtMs: number | undefined
   /** Set while the network of the node is cut on purpose. */
   isolatedAtMs: number | undefined
-  /** The state that the timeline knows. */
+  /** The node's state at the last update of the timeline. */
   toldState: NodeState = 'up'
   tasksPerSecond = 0
   /** The report at which the measurement of the present rate began. */

@@ -1,7 +1,7 @@
 import { Access } from '../contract/access.ts'
 import { route, type Route } from '../http/route.ts'
 
-/** Tells clients what they can do, so that they offer nothing else. */
+/** Reports a client's permissions, so that the client offers only the allowed actions. */
 export function accessRoutes(): readonly Route[] {
   return [
     route({

@@ -5,7 +5,7 @@ import { route, type Route } from '../http/route.ts'
 
 const Name = z.object({ name: z.string().min(1).describe('The id of a node, or the name of a host.') })
 
-/** Operations on the number of nodes, and on nodes that shall get no work. */
+/** Operations that scale the cluster and drain nodes. */
 export function fleetRoutes(cluster: Cluster): readonly Route[] {
   return [
     route({

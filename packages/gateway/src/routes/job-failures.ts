@@ -1,7 +1,7 @@
 import type { Job } from '@conclave/cluster'
 import type { JobFailures } from '../contract/jobs.ts'
 
-/** The tasks whose outcomes are read at most, so that a huge job does not load the servers. */
+/** The maximum number of outcomes to read, so that a huge job does not overload the servers. */
 const MAX_OUTCOMES = 200_000
 const MAX_KINDS = 20
 const MAX_INDEXES = 1_000

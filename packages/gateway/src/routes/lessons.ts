@@ -57,7 +57,7 @@ function kill(lesson: Pick<Lesson<unknown, unknown>, 'kill'>): void {
   if (!lesson.kill()) throw new HttpError(409, 'the lesson is not ready: start it, and wait for its leaders')
 }
 
-/** A lesson needs much of a machine, so a new run ends the last one. */
+/** A lesson is resource-intensive, so a new run aborts the previous run. */
 function oneAtATime<Options, View>(lesson: Lesson<Options, View>): Lesson<Options, View>['run'] {
   let last: AbortController | undefined
   return (options, signal) => {

@@ -3,7 +3,7 @@ import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { HttpError } from '../http/problem.ts'
 import { route, type Route } from '../http/route.ts'
 
-/** Controls the nodes that an agent in the gateway's own process keeps alive. People use it to see what happens. */
+/** Controls the nodes that an agent in the gateway's own process keeps alive. Used for fault injection. */
 export interface NodeControls {
   /** Ends the process without a warning, as a crash does. Returns `false` if this agent has no such node. */
   kill(nodeId: string): boolean

@@ -161,7 +161,7 @@ async function readZnode(tree: TreeReader, path: string): Promise<z.infer<typeof
   return { path, ...encodeData(isSecret ? null : data), isSecret, stat: encodeStat(stat) }
 }
 
-/** The answer encodes each value again. */
+/** Parses the lines, because the response encodes each value as JSON again. */
 async function* parseEach(lines: AsyncIterable<string>): AsyncGenerator<unknown> {
   for await (const line of lines) yield JSON.parse(line) as unknown
 }

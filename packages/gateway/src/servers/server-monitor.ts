@@ -117,7 +117,7 @@ export class ServerMonitor {
   }
 }
 
-/** A server that has restarted begins to count again. */
+/** A restart resets the server's request counter. */
 function rateOf(before: Sample | undefined, now: Sample): number | null {
   if (before === undefined || now.received < before.received) return null
   return ((now.received - before.received) / (now.atMs - before.atMs)) * 1_000

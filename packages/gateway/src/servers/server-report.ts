@@ -53,7 +53,7 @@ function stateOf(text: string): Server['state'] {
   return /^(ro|Mode: read-only)$/m.test(text) ? 'readOnly' : 'serving'
 }
 
-/** ZooKeeper says `leader`, which is the leader of a cluster in Conclave. */
+/** Renames ZooKeeper's `leader` to `quorumLeader`, because Conclave uses `leader` for the leader of a cluster. */
 function roleOf(mode: string | null): Server['role'] {
   switch (mode) {
     case 'leader':
@@ -67,14 +67,14 @@ function roleOf(mode: string | null): Server['role'] {
   }
 }
 
-/** The four-letter words that these answers refuse. */
+/** The four-letter words that the server has refused. */
 export function refusedWords(text: string): string[] {
   return Array.from(text.matchAll(/^(\w{4}) is not executed/gm), ([, word]) => word!)
 }
 
 /**
- * Returns how many transactions are between two zxids. In another epoch the number is not known. A server can also be ahead, because
- * the servers do not answer at the same moment.
+ * Returns how many transactions are between two zxids. The number is unknown if the epochs differ. A server can also be
+ * ahead, because the servers do not answer at the same moment.
  */
 export function lagBetween(leader: string | null, other: string | null): number | null {
   if (leader === null || other === null) return null

@@ -20,7 +20,9 @@ interface KnownSession {
   watchedPaths: readonly string[]
 }
 
-/** Joins the answers of all servers. Sessions with ephemeral znodes come first: others depend on these. */
+/**
+ * Joins the answers of all servers. Sessions with ephemeral znodes come first: other clients depend on these znodes.
+ */
 export function readSessions(answers: readonly SessionAnswers[], ownId: string): ServerSession[] {
   const sessions = new Map<string, KnownSession>()
   const sessionOf = (id: string): KnownSession => {
@@ -37,7 +39,7 @@ export function readSessions(answers: readonly SessionAnswers[], ownId: string):
     )) {
       Object.assign(sessionOf(id!), { server: address, client, timeoutMs: Number(timeoutMs) })
     }
-    // Every server lists the ephemeral znodes of all sessions, but only the watches of its own ones.
+    // Every server lists the ephemeral znodes of all sessions, but only the watches of its own sessions.
     for (const [id, paths] of pathsById(ephemerals)) sessionOf(id).ephemerals = paths
     for (const [id, paths] of pathsById(watches)) {
       const session = sessionOf(id)

@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
 
-/** How long a result is new enough for other clients. */
+/** How long a result is cached. */
 const FRESH_MS = 1_000
 
 /** Shares an expensive result between all requests within a second. */
@@ -17,7 +17,7 @@ export class Shared<Result> {
 
   get(): Promise<Result> {
     if (this.#result !== undefined && this.#clock.nowMs() < this.#untilMs) return this.#result
-    // Until the result is there, everybody waits for it.
+    // Concurrent requests share the read in flight.
     this.#untilMs = Infinity
     const result = this.#read()
     const onEnd = (): void => void (this.#untilMs = this.#clock.nowMs() + FRESH_MS)

@@ -5,7 +5,7 @@ import type { ReadZnode, TreeReader } from './tree-reader.ts'
 const MAX_LISTS = 8
 
 interface KnownList {
-  /** The last change of the children. */
+  /** The zxid of the last change to the children. */
   readonly pzxid: bigint
   readonly names: readonly string[]
 }
@@ -13,7 +13,7 @@ interface KnownList {
 /** The znodes as the servers have them now. */
 export class LiveTree implements TreeReader {
   readonly #zk: ZooKeeper
-  /** The lists that were used last are at the end. */
+  /** An LRU cache, with the most recently used list last. */
   readonly #lists = new Map<string, KnownList>()
 
   constructor(zk: ZooKeeper) {

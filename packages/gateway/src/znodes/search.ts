@@ -14,7 +14,7 @@ export interface Search {
   readonly signal: AbortSignal
 }
 
-/** Finds znodes whose path or data contain a text, in upper or lower case. Reads every znode below the path. */
+/** Finds znodes whose path or data contain a text, ignoring case. Reads every znode below the path. */
 export async function searchTree(
   zk: Pick<ZooKeeper, 'walk' | 'getData'>,
   { path: root, text, signal }: Search,

@@ -10,7 +10,7 @@ export interface Moment {
   readonly changes: number
 }
 
-/** What an embedded server on this machine has stored before. */
+/** The tree history of an embedded server on this machine. */
 export interface TreeHistory {
   /** The minutes to which the gateway can go back, the oldest first. */
   moments(): Promise<readonly Moment[]>

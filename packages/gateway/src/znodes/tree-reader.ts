@@ -10,7 +10,7 @@ export interface ReadZnode {
 export interface TreeReader {
   /** Throws `NoNodeError` and `NoAuthError`. */
   read(path: string): Promise<ReadZnode>
-  /** The names of the children in their order. Throws like `read`. */
+  /** The sorted names of the children. Throws like `read`. */
   children(path: string): Promise<readonly string[]>
   /** Returns `null` if there is no such znode, or if the gateway may not read it. */
   stat(path: string): Promise<Stat | null>

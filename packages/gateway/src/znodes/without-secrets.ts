@@ -4,7 +4,7 @@ import { isClusterSecret } from '@conclave/cluster'
 /** What the gateway needs to read znodes. */
 export type Reader = Pick<ZooKeeper, 'getData' | 'getChildren' | 'getAcl' | 'walk'>
 
-/** Reads as if the keys of clusters did not exist. With a key, a client that may only read could run code on the nodes. */
+/** Hides the secrets of clusters. With a secret, a read-only client could run code on the nodes. */
 export function withoutSecrets(zk: ZooKeeper): Reader {
   return {
     getData(path, options) {
