@@ -129,7 +129,7 @@ function App({ cluster }: { readonly cluster: LiveCluster }): JSX.Element {
 
 type Dialog = 'find' | 'shortcuts'
 
-/** Closes a dialog. Browsers report this late, when a key may already have opened the other one. */
+/** Closes only the given dialog. The `close` event can fire after a shortcut has opened the other dialog. */
 function without(closed: Dialog): (open: Dialog | undefined) => Dialog | undefined {
   return open => (open === closed ? undefined : open)
 }
@@ -144,7 +144,7 @@ function isForElement({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): bool
   return isInside || ctrlKey || metaKey || altKey
 }
 
-/** Everything that people can find by its name. */
+/** The destinations that the finder offers. */
 function destinationsOf({ view }: LiveState): readonly Destination[] {
   return [
     ...VIEWS.map(({ id, name }) => ({ name, kind: 'view', href: `#${id}` }) as const),
@@ -153,14 +153,14 @@ function destinationsOf({ view }: LiveState): readonly Destination[] {
   ]
 }
 
-/** Shows only the picture and the figures, or everything again. */
+/** Toggles full screen, which shows only the picture and the figures. */
 function toggleFullScreen(): void {
   if (document.fullscreenElement !== null) return void document.exitFullscreen()
   location.hash = 'overview'
   void document.documentElement.requestFullscreen()
 }
 
-/** People can change the address, so it may be malformed. */
+/** Users can edit the URL, so it may be malformed. */
 function decode(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 
-/** A line through the values, without axes. */
+/** A sparkline of the values. */
 export function Spark({ values }: { readonly values: readonly number[] }): JSX.Element {
   const low = Math.min(...values)
   const span = Math.max(...values) - low || 1

@@ -7,7 +7,7 @@ export interface ModalProps {
   readonly children: ComponentChildren
 }
 
-/** A dialog above the page. Escape or a click beside it closes it, and the focus returns to where it was. */
+/** A modal dialog. Escape or a click on the backdrop closes the dialog and restores the focus. */
 export function Modal({ name, onClose, children }: ModalProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
   useEffect(() => {

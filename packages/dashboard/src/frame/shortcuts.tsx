@@ -11,7 +11,7 @@ const SHORTCUTS: readonly (readonly [what: string, ...keys: string[]])[] = [
   ['Close', 'Esc'],
 ]
 
-/** Lists what the keys do. */
+/** Lists the keyboard shortcuts. */
 export function Shortcuts({ onClose }: { readonly onClose: () => void }): JSX.Element {
   return (
     <Modal name="Keyboard shortcuts" onClose={onClose}>

@@ -5,7 +5,7 @@ interface Size {
   readonly height: number
 }
 
-/** The size of an element, also after the window has changed. Give the first result to the element as its `ref`. */
+/** Tracks the size of an element across resizes. Pass the first result to the element as its `ref`. */
 export function useSize(): [(element: Element | null) => void, Size] {
   const [size, setSize] = useState<Size>({ width: 0, height: 0 })
   const observer = useRef<ResizeObserver>(undefined)

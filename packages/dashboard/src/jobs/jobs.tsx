@@ -8,7 +8,7 @@ import { JobDetails, type JobDetailsProps } from './job-details.tsx'
 import { RunTask } from './run-task.tsx'
 import { ScheduleList } from './schedule-list.tsx'
 
-/** All jobs with the details of one, the schedules, and calls. */
+/** The list of jobs, the details of the selected job, the schedules, and calls. */
 export function Jobs({
   state,
   selected,

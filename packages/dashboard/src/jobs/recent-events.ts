@@ -3,7 +3,7 @@ import type { EventDetails } from '@conclave/gateway'
 /** How many events the page keeps and shows. */
 export const MAX_EVENTS = 500
 
-/** What a task has told or printed. */
+/** A task's log, progress or output event. */
 export type TaskMessage = Exclude<EventDetails, { type: 'dropped' }>
 
 export interface EventsView {
@@ -13,7 +13,7 @@ export interface EventsView {
   readonly dropped: number
 }
 
-/** The last events of a job. Nodes send theirs in batches, so this sorts the events by time. */
+/** The last events of a job. Nodes send events in batches, so this sorts the events by time. */
 export class RecentEvents {
   #messages: TaskMessage[] = []
   #dropped = 0

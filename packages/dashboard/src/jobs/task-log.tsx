@@ -14,7 +14,7 @@ const TIME = new Intl.DateTimeFormat('en-GB', {
   fractionalSecondDigits: 3,
 })
 
-/** What the tasks tell and print. It follows the end, and stands still while somebody reads earlier lines. */
+/** The events and output of the tasks. Scrolls to the end automatically, unless the user has scrolled up. */
 export function TaskLog({ job }: { readonly job: JobView }): JSX.Element | null {
   const { failure, ...events } = useEvents(job)
   const [held, hold] = useState<EventsView>()

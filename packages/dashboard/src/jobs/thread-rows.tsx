@@ -67,7 +67,7 @@ function shadeOf({ hasFailed, runMs }: RecentTask, usualMs: number, longMs: numb
   return runMs > longMs ? 'long' : runMs > usualMs ? 'usual' : 'short'
 }
 
-/** Very short tasks get a width that can be seen. */
+/** Very short tasks get a minimum width, so that they stay visible. */
 function barOf({ thread, endedAgoMs, runMs }: RecentTask): string {
   const to = SPAN_MS - endedAgoMs
   const from = Math.max(0, Math.min(to - 2, to - runMs))

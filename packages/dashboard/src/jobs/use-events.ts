@@ -4,7 +4,7 @@ import { ApiError, follow } from '../live/api.ts'
 import { isRunning } from './describe-job.ts'
 import { RecentEvents, type EventsView } from './recent-events.ts'
 
-/** Tasks can print thousands of lines per second. The page shows them in steps of this time. */
+/** Tasks can print thousands of lines per second. The page throttles updates to this interval. */
 const STEP_MS = 250
 const RETRY_MS = 2_000
 
@@ -13,13 +13,13 @@ interface Events extends EventsView {
   readonly failure: string | undefined
 }
 
-/** Follows what the tasks of a job tell and print, until the end of the job. */
+/** Streams the events and output of a job's tasks until the job ends. */
 export function useEvents(job: JobView): Events {
   const [events, setEvents] = useState<EventsView>({ messages: [], dropped: 0 })
   const [failure, setFailure] = useState<string>()
   const [hasEnded, setEnded] = useState(false)
   const isVisible = usePageVisible()
-  // A job can run again after its end.
+  // A finished job can be retried.
   const mustFollow = isVisible && (!hasEnded || isRunning(job))
   useEffect(() => {
     if (!mustFollow) return
@@ -28,7 +28,7 @@ export function useEvents(job: JobView): Events {
     let timer: ReturnType<typeof setTimeout> | undefined
     const read = async (): Promise<void> => {
       setFailure(undefined)
-      // After an interruption, the nodes send everything again that they have kept.
+      // After an interruption, the nodes resend all the events that they have kept.
       const recent = new RecentEvents()
       const show = (): void => {
         timer = undefined

@@ -13,7 +13,7 @@ const NOT_STARTED: Omit<WayView, 'distribution'> = {
   tasks: Array.from({ length: 72 }, () => 'pending'),
 }
 
-/** The same job with three ways to distribute its tasks, and what the same kill costs. */
+/** Runs the same job with three task distributions, and compares the cost of a crash. */
 export function Distribution(): JSX.Element {
   const { phase, view, failure, start, kill } = useLesson<DistributionView, undefined>(
     '/lessons/distribution',
@@ -75,7 +75,7 @@ export function Distribution(): JSX.Element {
   )
 }
 
-/** Whether all nodes are there, and none of them has replaced another one. */
+/** Whether all nodes are present, and no node is a replacement. */
 function isComplete({ nodes }: WayView): boolean {
   return nodes.every(
     ({ state, isReplacement }) => !isReplacement && (state === 'leader' || state === 'worker'),

@@ -14,7 +14,7 @@ export interface ElectionFigureProps {
   readonly children: string
 }
 
-/** One election: the leader in the middle, and those who wait around it. Each line is a watch. */
+/** One election: the leader in the middle, and the waiting candidates around it. Each line is a watch. */
 export function ElectionFigure({ watch, title, code, election, children }: ElectionFigureProps): JSX.Element {
   const { lastEnd } = election
   const took = lastEnd?.newLeaderAfterMs
@@ -50,7 +50,7 @@ function Candidates({ watch, election }: Pick<ElectionFigureProps, 'watch' | 'el
   const { candidates, lastEnd, isQuiet } = election
   const hasLeader = lastEnd === null ? isQuiet : lastEnd.newLeaderAfterMs !== null
   const isDead = lastEnd !== null && !hasLeader
-  // The dead leader stays in the middle until there is another one.
+  // The dead leader stays in the middle until a new leader is elected.
   const points = spiral(isDead ? candidates + 1 : Math.max(1, candidates), RADIUS)
   const waiting = points.slice(1)
   const woken = wokenOf(lastEnd, hasLeader)
@@ -72,7 +72,7 @@ function Candidates({ watch, election }: Pick<ElectionFigureProps, 'watch' | 'el
   )
 }
 
-/** How many of those who wait were notified. The new leader was one of them. */
+/** How many waiting candidates were notified, not counting the new leader. */
 function wokenOf(lastEnd: LeaderEnd | null, hasLeader: boolean): number {
   return lastEnd === null ? 0 : Math.max(0, lastEnd.notified - (hasLeader ? 1 : 0))
 }

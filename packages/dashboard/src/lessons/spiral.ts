@@ -1,6 +1,6 @@
 export type Point = readonly [x: number, y: number]
 
-/** A few candidates stand in a circle. */
+/** Up to this many candidates form a circle instead of a spiral. */
 const MAX_CIRCLE = 14
 
 /** Places the leader in the middle, and the others around it in their order. The last one is `radius` away. */
@@ -8,7 +8,7 @@ export function spiral(count: number, radius: number): readonly Point[] {
   const others = count - 1
   if (count <= MAX_CIRCLE) {
     const r = 0.8 * radius
-    // One step more than candidates: the gap shows where the line begins.
+    // Leave one position empty: the gap shows where the queue begins.
     const angle = (i: number): number => (2 * Math.PI * i) / (others + 1)
     const circle = Array.from({ length: others }, (_, i): Point => {
       return [r * Math.sin(angle(i)), -r * Math.cos(angle(i))]

@@ -3,12 +3,12 @@ import { ApiError, follow, request } from '../live/api.ts'
 
 /** A lesson that the gateway runs for this page. It ends when the page does not show it any more. */
 export interface RunningLesson<View, Options> {
-  /** `ended`: it has failed, or another window has started it. */
+  /** `ended`: the lesson has failed, or another window has started the same lesson. */
   readonly phase: 'new' | 'running' | 'ended'
-  /** Its last state. Absent while it starts. */
+  /** The lesson's latest state. Absent during startup. */
   readonly view: View | undefined
   readonly failure: string | undefined
-  /** Starts it. If it runs, it starts anew. */
+  /** Starts or restarts the lesson. */
   start(options: Options): void
   kill(): void
 }

@@ -3,7 +3,7 @@ import type { ClusterView, Figures } from '@conclave/gateway'
 /** How many seconds the small charts show. */
 const HISTORY = 60
 
-/** What the page knows. The last state stays visible while the connection is lost. */
+/** The page's copy of the cluster state. The last state stays visible while the connection is lost. */
 export interface LiveState {
   readonly connection: 'connecting' | 'live' | 'lost'
   readonly view: ClusterView | undefined
@@ -39,7 +39,7 @@ export class LiveCluster {
     })
     source.addEventListener('error', () => {
       if (this.state.connection !== 'connecting') this.#set({ connection: 'lost' })
-      // Browsers repeat a broken connection, but give up when a proxy answers for the gateway.
+      // Browsers retry a broken connection, but give up when a proxy answers for the gateway.
       if (source.readyState === EventSource.CLOSED) setTimeout(() => this.#connect(), RETRY_MS)
     })
   }

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks'
 import { ApiError, request } from './api.ts'
 
-/** Requests that people cause with buttons. */
+/** A request that the user triggers with a button. */
 export interface Action {
-  /** Disable the buttons meanwhile. */
+  /** Whether a request is in flight. Disable the buttons while this is set. */
   readonly isBusy: boolean
   /** Why the last request has failed. */
   readonly failure: string | undefined

@@ -11,9 +11,9 @@ export interface Reading<Result> {
 
 /** When to read again. Default: never. */
 interface Repetition {
-  /** After this time or more, while the page is visible. */
+  /** The minimum polling interval while the page is visible. */
   readonly everyMs?: number
-  /** When this value is another. */
+  /** A change of this value triggers a new read. */
   readonly revision?: string
 }
 

@@ -56,7 +56,7 @@ function NoLeader(): JSX.Element {
   )
 }
 
-/** Says for a while that a failover has cost nothing. */
+/** Reports for a while after a failover that no tasks were lost. */
 function wasReplaced({ atMs }: ClusterView, failover: ClusterView['failover']): string {
   const takeover = failover?.steps.find(({ kind }) => kind === 'tookOver')
   if (failover === null || takeover === undefined || atMs - failover.atMs > 60_000)

@@ -2,7 +2,7 @@ import type { Access } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useRead } from '../live/use-read.ts'
 
-/** Shown until the gateway sends the first event. If it refuses the page, this says why. */
+/** Shown until the gateway sends the first event. Shows the reason if the gateway refuses access. */
 export function Connecting(): JSX.Element {
   const { failure } = useRead<Access>('/access')
   return <Sentence title="Connecting" more={failure ?? 'Waiting for the gateway.'} />
@@ -13,7 +13,7 @@ interface SentenceProps {
   readonly more: JSX.Element | string
 }
 
-/** Stands in place of a cluster, above its outline. */
+/** The placeholder text above the outline of a cluster. */
 export function Sentence({ title, more }: SentenceProps): JSX.Element {
   return (
     <>

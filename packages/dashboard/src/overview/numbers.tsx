@@ -15,7 +15,7 @@ export function Numbers({ view, history }: NumbersProps): JSX.Element {
   const slots = view.nodes.reduce((sum, node) => sum + (node.state === 'dead' ? 0 : node.slots), 0)
   const medians = history.flatMap(({ medianRunMs }) => medianRunMs ?? [])
   const failovers = view.terms.flatMap(({ tookOverInMs }) => tookOverInMs ?? [])
-  // With 1,000 nodes, this is too much for each change of the view.
+  // Memoized: with 1,000 nodes, this is too slow to repeat on every change of the view.
   const busy = useMemo(() => history.map(busySlots), [history])
   return (
     <dl class="numbers">
@@ -63,7 +63,7 @@ function Figure({
       <dd>
         {value ?? '–'} {value !== undefined && unit !== undefined && <small>{unit}</small>}
       </dd>
-      {/* Lists of definitions contain nothing but terms and definitions. */}
+      {/* A `<dl>` may contain only terms and definitions. */}
       <dd aria-hidden="true">{value !== undefined && children}</dd>
     </div>
   )

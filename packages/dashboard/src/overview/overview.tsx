@@ -13,7 +13,7 @@ import { Timeline } from './timeline.tsx'
 
 export interface OverviewProps {
   readonly state: LiveState
-  /** The id of the node whose details are open, or an empty text. */
+  /** The id of the node whose details are open, or an empty string. */
   readonly selected: string
 }
 
@@ -69,7 +69,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   )
 }
 
-/** The address of a node's details. */
+/** The URL of a node's details. */
 export function addressOf(nodeId: string): string {
   return `#overview/${encodeURIComponent(nodeId)}`
 }

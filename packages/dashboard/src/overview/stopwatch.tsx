@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { duration } from '../frame/format.ts'
 
-/** A failover takes a few milliseconds. The stopwatch needs this time to count them. */
+/** The duration of the count-up animation. The failover itself takes only a few milliseconds. */
 const COUNT_MS = 1_600
 const STAY_MS = 2_400
 

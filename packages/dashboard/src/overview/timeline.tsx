@@ -157,7 +157,7 @@ interface Label {
   readonly anchor: 'start' | 'end'
 }
 
-/** A label stands to the right of its mark, or else to the left, or nowhere if it would cover something. */
+/** Places each label to the right of its mark, or else to the left. Omits a label that would overlap something. */
 function labels(marks: readonly Mark[], width: number): readonly Label[] {
   const taken: [from: number, to: number][] = []
   return marks.toReversed().flatMap(({ event, at }): Label[] => {

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { pointOnArc, type Arc } from './geometry.ts'
 
-/** A dot stands for this many tasks, so that fast clusters do not fill the picture. */
+/** Caps the rate of new dots across all workers, so that fast clusters do not fill the picture. */
 const MAX_DOTS_PER_SECOND = 40
 /** How long a dot takes from the leader to a worker. A real task takes less than a millisecond. */
 const FLIGHT_MS = 2_400
@@ -18,7 +18,7 @@ export interface DotsProps {
   readonly figures: Figures | undefined
 }
 
-/** Tasks on their way to the workers: as many dots as tasks end there, up to a limit. */
+/** Animates tasks on their way to the workers. The rate of dots follows each worker's throughput, up to a limit. */
 export function Dots({ arcs, figures }: DotsProps): JSX.Element {
   const group = useRef<SVGGElement>(null)
   const latest = useRef({ arcs, figures })
@@ -43,7 +43,7 @@ export function Dots({ arcs, figures }: DotsProps): JSX.Element {
       flights = flights.filter(
         ({ nodeId, startedMs }) => present.has(nodeId) && nowMs - startedMs < FLIGHT_MS,
       )
-      // The effect ends a moment after the element is gone.
+      // The effect's cleanup runs shortly after the element is unmounted.
       if (group.current !== null) place(group.current, flights, present, nowMs)
     })
     return () => cancelAnimationFrame(frame)

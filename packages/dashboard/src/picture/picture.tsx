@@ -13,7 +13,7 @@ export interface PictureProps {
   readonly onOpen: (nodeId: string) => void
 }
 
-/** Symbols for nodes that have no place in the line. */
+/** Symbols for nodes that have no position in the election queue. */
 const SYMBOLS: Readonly<Partial<Record<Node['state'], string>>> = {
   dead: '×',
   starting: '',
@@ -134,7 +134,7 @@ interface NodeMarkProps {
   readonly onHover: (nodeId: string | undefined) => void
 }
 
-/** Moves the focus to the next node on one side, around the ends. */
+/** Moves the focus to the next or previous node, and wraps around at the ends. */
 function focusBeside(node: SVGGElement, step: 1 | -1): void {
   const all = [...node.ownerSVGElement!.querySelectorAll<SVGGElement>('[data-node]')]
   const byPlace = all.toSorted((a, b) => a.getBoundingClientRect().x - b.getBoundingClientRect().x)

@@ -1,6 +1,6 @@
 import { duration } from '../frame/format.ts'
 
-/** A figure that the server may not tell. */
+/** Formats a figure, or returns a dash if the server does not report the figure. */
 export function orDash(value: number | null, format: (value: number) => string): string {
   return value === null ? '–' : format(value)
 }
@@ -10,7 +10,7 @@ export function latency(ms: number): string {
   return ms === 0 ? '0 ms' : duration(ms)
 }
 
-/** What the page says instead of the figures of these words. */
+/** The hint for a server that refuses these four-letter words. */
 export function refusal(words: readonly string[]): string {
   return `It does not answer ${words.join(', ')}. Allow this with 4lw.commands.whitelist in zoo.cfg.`
 }

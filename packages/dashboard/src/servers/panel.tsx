@@ -14,7 +14,7 @@ interface PanelProps {
   readonly children?: ComponentChildren
 }
 
-/** A big number with its recent course, and the facts behind it. */
+/** A big number with a sparkline and related facts. */
 export function Panel({ title, figure, unit, values, facts, isFirst, children }: PanelProps): JSX.Element {
   return (
     <section class={`server ${isFirst === true ? 'first' : ''}`}>

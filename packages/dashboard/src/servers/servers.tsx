@@ -20,7 +20,7 @@ export function Servers(): JSX.Element {
     <>
       <div class="head">
         <div>
-          {/* An old answer is no longer a fact. */}
+          {/* After a failed request, do not base the headline on the stale result. */}
           <h1>{headline(failure === undefined ? result : undefined)}</h1>
           <p class="more">{failure ?? details(result)}</p>
         </div>
@@ -76,7 +76,7 @@ function details(result: AllServers | undefined): string {
   return toleranceOf(servers)
 }
 
-/** An ensemble works while more than half of its voting members do. */
+/** An ensemble works while more than half of its voting members are up. */
 function toleranceOf(servers: readonly Server[]): string {
   const voters = servers.filter(({ role }) => role !== 'observer')
   const up = voters.filter(({ state }) => state === 'serving').length

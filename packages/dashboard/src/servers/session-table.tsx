@@ -78,7 +78,7 @@ export function SessionTable({ total, sessions, refused, hasManyServers }: Sessi
   )
 }
 
-/** Without a name, an ephemeral znode tells most: other software registers its processes there. */
+/** An unnamed session is best identified by an ephemeral znode: other software registers its processes that way. */
 function whoHas({ name, client, ephemeralPaths }: ServerSession): string {
   const [first] = ephemeralPaths
   return name ?? first ?? (client === null || client.endsWith(':0') ? 'a client on this machine' : client)

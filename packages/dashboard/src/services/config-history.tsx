@@ -12,7 +12,7 @@ const MAX_CHANGES = 10
 
 interface ConfigHistoryProps {
   readonly name: string
-  /** The history is read again when there is another version. */
+  /** A change of the version reloads the history. */
   readonly version: string
   readonly onWritten: () => void
 }

@@ -56,7 +56,7 @@ function Circle({ first, second }: CircleProps): JSX.Element {
   )
 }
 
-/** The last part of a name, as far as it fits. */
+/** The last part of a name, truncated to fit. */
 function short(name: string): string {
   const last = name.slice(name.lastIndexOf('/') + 1)
   return last.length > 12 ? `${last.slice(0, 11)}…` : last

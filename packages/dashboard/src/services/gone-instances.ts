@@ -26,7 +26,7 @@ export function withGone(
 ): readonly ShownService[] {
   return now.map(service => {
     const { name, instances, instanceCount } = service
-    // Of a long list, nobody knows whether an instance is gone or only further down.
+    // The list is truncated, so a missing instance may still exist.
     if (instances.length < instanceCount) return service
     const present = new Set(instances.map(({ id }) => id))
     const known = before.find(each => each.name === name)?.instances ?? []

@@ -64,7 +64,7 @@ function LockRow({ lock, atMs }: { readonly lock: Lock; readonly atMs: number })
     <div class="lock">
       <div>
         <b>{path}</b>
-        {/* A holder that had to wait has held the lock for a shorter time. */}
+        {/* An upper bound: the time includes the holder's wait for the lock. */}
         <span class="note">held for at most {duration(Math.max(0, atMs - oldest))}</span>
       </div>
       <div class="queue">

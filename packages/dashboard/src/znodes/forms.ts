@@ -19,19 +19,19 @@ export function bestForm({ data, encoding }: Data): Form {
   return data !== null && /^\s*[{[]/.test(data) && jsonProblem(data) === undefined ? 'JSON' : 'Text'
 }
 
-/** The data in a form, for reading. Data that are no JSON are shown as text. */
+/** Formats the data for display. Invalid JSON is shown as text. */
 export function show(znode: Data, form: Form): string {
   const bytes = bytesOf(znode)
   const text = form === 'Hex' ? hexDump(bytes.subarray(0, MAX_SHOWN_BYTES)) : edit(znode, form)
   return text.slice(0, form === 'Hex' ? undefined : MAX_SHOWN_BYTES)
 }
 
-/** Whether `show` leaves something out. */
+/** Whether `show` truncates the data. */
 export function isCut(znode: Data): boolean {
   return bytesOf(znode).length > MAX_SHOWN_BYTES
 }
 
-/** The data in a form, for editing. */
+/** Formats the data for editing. */
 export function edit(znode: Data, form: Form): string {
   if (form === 'Hex') return hexRows(bytesOf(znode)).join('\n')
   const text = new TextDecoder().decode(bytesOf(znode))

@@ -7,7 +7,7 @@ import { childPath } from './tree.ts'
 
 interface NewZnodeProps {
   readonly parent: string
-  /** Gets the path of the new znode, if there is one. */
+  /** Receives the path of the new znode, or nothing if no znode was created. */
   readonly onEnd: (path?: string) => void
 }
 

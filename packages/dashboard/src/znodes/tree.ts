@@ -1,8 +1,8 @@
 /** The children of an open znode. */
 export interface Branch {
-  /** In their order. */
+  /** Sorted. */
   readonly names: readonly string[]
-  /** More than `names` if the gateway has cut off the list. */
+  /** Exceeds `names.length` if the gateway has truncated the list. */
   readonly total: number
 }
 
@@ -17,7 +17,7 @@ export interface Row {
   /** The index among the siblings. */
   readonly index: number
   readonly depth: number
-  /** How many further siblings are not listed. Then the row is no znode. */
+  /** Set only on a placeholder row: the number of siblings that are not listed. */
   readonly more?: number
 }
 

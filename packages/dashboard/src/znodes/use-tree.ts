@@ -11,7 +11,7 @@ const PAGE = 200
 interface KnownStat {
   /** `null` for a znode that has disappeared. */
   readonly stat: Stat | null
-  /** The reading of the tree to which it belongs. An older stat stays visible until there is a new one. */
+  /** The number of the tree read that fetched this stat. A stale stat stays visible until it is replaced. */
   readonly reading: number
 }
 
@@ -26,14 +26,15 @@ export interface Tree {
 }
 
 /**
- * Reads the tree as far as it is open. `at` is the zxid of an earlier tree, or empty. The tree is read again when `revision` changes.
+ * Reads the expanded part of the tree. `at` is the zxid of an earlier tree, or empty. The tree is read again when
+ * `revision` changes.
  */
 export function useTree(selected: string, at: string, revision: number): Tree {
   const [open, setOpen] = useState<OpenZnodes>(new Map())
   const [stats, setStats] = useState<ReadonlyMap<string, KnownStat>>(new Map())
   const wanted = useRef(new Set(['/']))
   const isReading = useRef(false)
-  /** The number of the latest reading of the tree. Answers to earlier ones are ignored. */
+  /** The number of the latest tree read. Responses to earlier reads are ignored. */
   const latest = useRef(0)
   const query = useCallback(
     (path: string) => `path=${encodeURIComponent(path)}${at === '' ? '' : `&at=${at}`}`,
@@ -54,7 +55,7 @@ export function useTree(selected: string, at: string, revision: number): Tree {
     }
     if (reading === latest.current) setOpen(found)
   }, [query])
-  // The page must not show the present tree as an earlier one.
+  // Clear the tree when `at` changes, so that current znodes never appear as history.
   useEffect(() => setOpen(new Map()), [at])
   useEffect(() => {
     for (const path of ancestorsOf(selected)) wanted.current.add(path)

@@ -21,7 +21,7 @@ export function ZnodeData({ znode, onWritten, onDeleted }: ZnodeDataProps): JSX.
       setEditing(false)
       if (isWritten) onWritten()
     }
-    // Text would change the bytes of binary data.
+    // Editing binary data as text would corrupt it.
     return <ZnodeEditor znode={znode} form={znode.encoding === 'base64' ? 'Hex' : form} onEnd={end} />
   }
   return (

@@ -2,7 +2,7 @@ import type { Znode } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { number } from '../frame/format.ts'
 
-/** The metadata of a znode, with what they mean. */
+/** The stat of a znode, with explanations of the fields. */
 export function ZnodeStat({ stat }: { readonly stat: Znode['stat'] }): JSX.Element {
   const time = (ms: number): string => new Date(ms).toLocaleString('en-GB')
   const isEphemeral = stat.ephemeralOwner !== '0x0'

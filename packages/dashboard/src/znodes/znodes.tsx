@@ -86,7 +86,7 @@ export function Znodes({ selected }: { readonly selected: string }): JSX.Element
   )
 }
 
-/** The address of the page names the znode, so people can share it. */
+/** The URL contains the znode's path, so users can share a link to the znode. */
 function select(path: string): void {
   location.hash = `znodes${path.split('/').map(encodeURIComponent).join('/')}`
 }
