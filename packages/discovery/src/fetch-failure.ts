@@ -12,7 +12,7 @@ export function isFailureToConnect(error: unknown): boolean {
   })
 }
 
-/** Why `fetch` has failed. Its own message does not say it. */
+/** Returns why `fetch` failed. The error's own message omits the cause. */
 export function reasonOf(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error
   return messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)

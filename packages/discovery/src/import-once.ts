@@ -3,8 +3,8 @@ import { childPath } from '@conclave/protocol'
 import { encodeInstance, type ServiceInstance } from './service-instance.ts'
 
 /**
- * Creates persistent znodes for the instances of one service, unless `markerPath` exists. All machines can do this
- * at the same time. Returns whether this call has done it.
+ * Creates persistent znodes for the instances of one service, unless `markerPath` exists. Concurrent calls from several
+ * machines are safe. Returns whether this call created the znodes.
  */
 export async function importOnce(
   zk: ZooKeeper,

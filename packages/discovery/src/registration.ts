@@ -73,7 +73,7 @@ export class Registration<Payload = unknown> {
     })
   }
 
-  /** Publishes another payload. */
+  /** Publishes a new payload. */
   update(payload: Payload): Promise<void> {
     return this.#change({ ...this.#instance, payload })
   }

@@ -13,7 +13,7 @@ export interface ServiceDescription<Payload = null> {
   readonly sslPort?: number | undefined
   /** More data for the users of the service. It must be valid JSON. Default `null`. */
   readonly payload?: Payload | undefined
-  /** Words by which users of the service select instances, such as a version. Default none. */
+  /** Labels that clients use to select instances, such as a version. Default none. */
   readonly tags?: readonly string[] | undefined
   /** Where the instance runs, such as a data centre. Users can prefer their own zone. */
   readonly zone?: string | undefined
@@ -25,7 +25,7 @@ export interface ServiceDescription<Payload = null> {
   readonly status?: ServiceStatus | undefined
 }
 
-/** Fills in what the owner has left out. Throws `UsageError` for an id or a weight that cannot work. */
+/** Applies the defaults. Throws `UsageError` for an id or a weight that cannot work. */
 export function describeInstance<Payload>(
   description: ServiceDescription<Payload>,
   { random, clock }: Pick<Platform, 'random' | 'clock'>,

@@ -14,7 +14,7 @@ export interface ServiceInstance<Payload = unknown> {
   readonly sslPort: number | null
   /** More data for the users of the service. It must be valid JSON. */
   readonly payload: Payload
-  /** Words by which users of the service select instances, such as a version. */
+  /** Labels that clients use to select instances, such as a version. */
   readonly tags: readonly string[]
   /** Where the instance runs, such as a data centre. */
   readonly zone: string | null
@@ -26,8 +26,8 @@ export interface ServiceInstance<Payload = unknown> {
 }
 
 /**
- * The names that Apache Curator's `JsonInstanceSerializer` writes. It ignores further names, so the last four
- * do not disturb programs in Java.
+ * The fields that Apache Curator's `JsonInstanceSerializer` writes. Curator ignores unknown fields, so the last four do
+ * not break Java programs.
  */
 interface InstanceRecord {
   readonly name: string

@@ -78,7 +78,7 @@ export class ServiceRegistry {
       .filter(found => found !== undefined)
   }
 
-  /** The ids of all instances of a service. This is one read, whatever their number. */
+  /** The ids of all instances of a service. Takes a single read for any number of instances. */
   async instanceIds(serviceName: string): Promise<readonly string[]> {
     const { children } = await this.#zk.getChildren(this.#servicePath(serviceName)).catch(emptyIfNoNode)
     return children
@@ -91,9 +91,9 @@ export class ServiceRegistry {
   }
 
   /**
-   * Takes an instance of any program out of service, or puts it back. Users of the service avoid the instance,
-   * and the instance goes on running. This lasts until its registration ends, also in new sessions. Returns
-   * `false` if there is no such instance.
+   * Takes an instance of any program out of service, or puts it back. Users of the service avoid the instance, and the
+   * instance goes on running. This lasts until its registration ends, even across sessions. Returns `false` if there is
+   * no such instance.
    */
   async setMaintenance(serviceName: string, id: string, isInMaintenance: boolean): Promise<boolean> {
     const path = childPath(this.#servicePath(serviceName), id)
@@ -132,7 +132,7 @@ export class ServiceRegistry {
     const imported: string[] = []
     for (const [serviceName, instances] of services) {
       const servicePath = this.#servicePath(serviceName)
-      // Programs in Java take every child of the base path for a service.
+      // Java programs treat every child of the base path as a service.
       const markerPath = `${this.#basePath}.imported/${serviceName}`
       if (await importOnce(this.#zk, { servicePath, markerPath }, instances)) imported.push(serviceName)
     }

@@ -2,7 +2,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { parseJson } from '@conclave/core'
 import { encodeInstance, toInstance, type ServiceInstance } from '../service-instance.ts'
 
-/** Far more than fits into a znode, so that hostile data cannot fill the memory. */
+/** Limits the decompressed size, so that a decompression bomb cannot exhaust the memory. */
 const MAX_LIST_BYTES = 64 << 20
 
 /**

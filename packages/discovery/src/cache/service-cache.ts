@@ -50,7 +50,7 @@ export class ServiceCache {
     return this.#source.start((id, instance) => this.#update(id, instance), options)
   }
 
-  /** Ends all events. */
+  /** Stops the cache. No further events are emitted. */
   close(): Promise<void> {
     return this.#source.close()
   }

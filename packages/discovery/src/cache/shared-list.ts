@@ -14,7 +14,7 @@ import type { InstanceSource, OnInstance } from './instance-source.ts'
 import { decodeList, encodeList } from './list-encoding.ts'
 import { WatchedInstances } from './watched-instances.ts'
 
-/** The pause after each write of the list in milliseconds. Changes that come meanwhile are one change for the readers. */
+/** The pause after each write of the list, in milliseconds. Changes during the pause are coalesced into one write. */
 const PAUSE_MS = 500
 
 /**
@@ -74,7 +74,7 @@ export class SharedList implements InstanceSource {
     return this.#list.close()
   }
 
-  /** Campaigns until the end, and publishes the list while this process leads. */
+  /** Campaigns until `close`, and publishes the list while this process leads. */
   async #lead(): Promise<void> {
     const election = new LeaderElection(this.#zk, this.#path)
     const { signal } = this.#closing
@@ -84,7 +84,7 @@ export class SharedList implements InstanceSource {
         await this.#publish(lease)
       }
     } catch (error) {
-      // Another process may be able to lead. Without a list, the caller of `start` must know.
+      // Another process may still lead. If no list has arrived yet, `start` rejects with this error.
       this.#first.reject(error)
     }
   }
@@ -112,12 +112,12 @@ export class SharedList implements InstanceSource {
       if (!signal.aborted) throw error
     } finally {
       await source.close()
-      // After a lost lease, the list may already be that of the next leader.
+      // After a lost lease, the list may already belong to the next leader.
       if (!lease.signal.aborted) await guaranteedDelete(this.#zk, this.#listPath)
     }
   }
 
-  /** Replaces the list, also that of an earlier leader whose session has not ended yet. */
+  /** Replaces the list, even if it belongs to an earlier leader whose session is still alive. */
   async #write(lease: Lease, data: Buffer, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const path = this.#listPath
@@ -133,7 +133,7 @@ export class SharedList implements InstanceSource {
         ])
         return
       } catch (error) {
-        // The lease is over, and its signal follows.
+        // The lease is lost, and its signal will abort shortly.
         if (error instanceof MultiError && error.index === 0) return
         // The list of the earlier leader may have gone in the meantime.
         if (!(error instanceof MultiError) && !isTransient(error)) throw error

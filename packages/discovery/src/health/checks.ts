@@ -80,7 +80,7 @@ export function eventLoopCheck(maxLagMs: number = 200): HealthCheck {
 
 /** A check that passes while the program calls `renew` often enough. */
 export interface TimeToLive extends HealthCheck {
-  /** Says that the program works. */
+  /** Records a heartbeat of the program. */
   renew(): void
 }
 

@@ -2,7 +2,10 @@
 export interface HealthThresholds {
   /** Failures in a row that remove the instance. Default 3. */
   readonly failuresToRemove?: number | undefined
-  /** Successes in a row that restore it. Each earlier removal within 10 minutes doubles this. Default 2. */
+  /**
+   * Consecutive successes that restore the instance. Each earlier removal within 10 minutes doubles the number. Default
+   * 2.
+   */
   readonly successesToRestore?: number | undefined
 }
 

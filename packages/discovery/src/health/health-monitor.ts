@@ -21,7 +21,7 @@ export interface Health {
 /** The pause after the first check in milliseconds. */
 const FIRST_PAUSE_MS = 100
 
-/** Runs health checks again and again until it is closed. */
+/** Runs health checks periodically until it is closed. */
 export class HealthMonitor {
   readonly #platform: HealthCheckPlatform
   readonly #checks: readonly HealthCheck[]
@@ -44,7 +44,7 @@ export class HealthMonitor {
     this.#machine = new HealthMachine(options)
   }
 
-  /** What is known now. */
+  /** The latest health status. */
   get current(): Health {
     return this.#current
   }

@@ -6,18 +6,18 @@ interface Entry {
   /** Failures since the last success. */
   readonly failures: number
   readonly avoidedUntilMs: number
-  /** One request tries the instance. The others still avoid it for a moment. */
+  /** Half-open: one trial request goes to the instance, while other requests still avoid it briefly. */
   readonly isOnTrial: boolean
 }
 
 /**
- * Remembers which instances have failed. They are avoided for a while. Then one request tries them, and the
- * others follow after a success, or after a second without a failure.
+ * A circuit breaker per instance. A failed instance is avoided for a while, and then gets one trial request. Other
+ * requests follow after a success, or after a second without a failure.
  */
 export class FailureMemory {
   readonly #entries = new Map<string, Entry>()
 
-  /** The instances that should get requests. If all have failed, these are all of them. */
+  /** The instances that should get requests. Returns all instances if all have failed. */
   usable<Instance extends { readonly id: string }>(
     instances: readonly Instance[],
     nowMs: number,

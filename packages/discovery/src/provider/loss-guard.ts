@@ -1,6 +1,6 @@
 import type { ServiceInstance } from '../service-instance.ts'
 
-/** Almost all instances are lost if less than this part of them is left. */
+/** The guard applies when less than this fraction of the instances remains. */
 const MIN_PART = 0.2
 
 /**
@@ -23,7 +23,7 @@ export class LossGuard {
 
   removed(instance: ServiceInstance, nowMs: number): void {
     this.#forgetOld(nowMs)
-    // Nobody uses an instance in maintenance, so it cannot be missed.
+    // An instance in maintenance gets no requests, so its removal does not count as a loss.
     if (this.#keepMs > 0 && instance.status === 'up') this.#lost.set(instance.id, { instance, atMs: nowMs })
   }
 

@@ -5,7 +5,7 @@ import type { ServiceInstance } from '../service-instance.ts'
 
 /** The options of `fetch`, and how to choose an instance and when to try another. */
 export interface ServiceRequestInit extends RequestInit {
-  /** What the request is about, for `consistentHash`. */
+  /** The routing key for `consistentHash`. */
   readonly key?: string | undefined
   /**
    * Whether the service may get the request twice. Default: `true` for GET, HEAD, OPTIONS, TRACE, PUT and
@@ -16,7 +16,7 @@ export interface ServiceRequestInit extends RequestInit {
   readonly attemptTimeoutMs?: number | undefined
 }
 
-/** The part of a `ServiceProvider` that chooses. */
+/** The part of a `ServiceProvider` that chooses instances. */
 interface Chooser {
   pick(options: {
     readonly key: string | undefined
@@ -33,7 +33,7 @@ export interface RequestContext {
   readonly fetch: typeof fetch
 }
 
-/** Limits how much a service in trouble is burdened further. Refused connections do not count. */
+/** Limits the extra load that retries put on a failing service. Refused connections do not count. */
 const MAX_ATTEMPTS = 3
 
 /** See RFC 9110, section 9.2.2. */
@@ -42,7 +42,7 @@ const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'D
 /** Bad Gateway, Service Unavailable and Gateway Timeout: another instance may do better. */
 const FAILURE_STATUSES = new Set([502, 503, 504])
 
-/** Sends a request to an instance, and to others while that is safe and the request fails. */
+/** Sends a request to an instance. After a failure, retries on other instances as long as a retry is safe. */
 export async function fetchFromService(
   context: RequestContext,
   path: string,
@@ -76,7 +76,7 @@ export async function fetchFromService(
       wasSent = !isFailureToConnect(error) || request.redirect === 'follow'
     }
     provider.reportFailure(instance)
-    // The caller's own time is up.
+    // Do not retry if the caller has aborted.
     request.signal?.throwIfAborted()
     if (wasSent) attempts++
     const mayRepeat = !isStream(request.body) && (isIdempotent || !wasSent)

@@ -22,7 +22,7 @@ export interface ServiceProviderOptions extends ServiceCacheOptions {
 }
 
 export interface PickOptions {
-  /** What the request is about, such as the id of a user. `consistentHash` needs it. */
+  /** The routing key, such as the id of a user. `consistentHash` needs it. */
   readonly key?: string | undefined
   /** The ids of instances that must not be chosen, for example because they have just failed. */
   readonly except?: ReadonlySet<string> | undefined

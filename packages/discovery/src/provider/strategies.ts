@@ -3,7 +3,7 @@ import type { ServiceInstance } from '../service-instance.ts'
 
 /** What a strategy may use apart from the instances. */
 export interface PickContext {
-  /** What the request is about, such as the id of a user. Only `consistentHash` needs it. */
+  /** The routing key, such as the id of a user. Only `consistentHash` needs it. */
   readonly key: string | undefined
   readonly random: Random
 }
@@ -67,7 +67,7 @@ function anyOf(instances: readonly ServiceInstance[], random: Random): ServiceIn
   return instances[Math.floor(random.float() * instances.length)]
 }
 
-/** The next instance in the circle of ids. This stays fair while instances come and go. */
+/** The next instance in the ring of ids. This stays fair while instances come and go. */
 function nextAfter(id: string, instances: readonly ServiceInstance[]): ServiceInstance | undefined {
   let first: ServiceInstance | undefined
   let next: ServiceInstance | undefined
