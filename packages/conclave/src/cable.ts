@@ -22,7 +22,7 @@ export class Cable {
     for (const line of this.#lines) line.cut()
   }
 
-  /** Lets everything pass that has waited. */
+  /** Reconnects the cable, and delivers everything that was held back. */
   mend(): void {
     this.#isCut = false
     for (const line of this.#lines) line.mend()
@@ -77,7 +77,7 @@ class Line implements Connection {
     return this.#connection.isSecure === true
   }
 
-  /** Held bytes must not be changed. */
+  /** `undefined` while the cable is cut, so that the caller does not reuse a buffer that is still queued. */
   get heldBytes(): number | undefined {
     return this.#held === undefined ? this.#connection.heldBytes : undefined
   }

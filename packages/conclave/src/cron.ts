@@ -8,9 +8,9 @@ export interface CronOptions {
 }
 
 /**
- * The times of a cron expression, such as `0 3 * * *` for 3:00 every day. With six fields, the first is the second. When
- * clocks go forward, a time that is left out comes directly after the gap. When clocks go back, a fixed time comes once.
- * Throws `UsageError` for an invalid expression, and for one that never comes.
+ * The times of a cron expression, such as `0 3 * * *` for 3:00 every day. With six fields, the first is the second.
+ * When clocks go forward, a skipped time fires directly after the gap. When clocks go back, a fixed time fires once.
+ * Throws `UsageError` for an invalid expression, and for an expression that never fires.
  */
 export function cron(expression: string, { timeZone }: CronOptions = {}): ScheduleTimes {
   let times: Cron

@@ -17,7 +17,7 @@ export function defaultDataFolder(
   return join(userDataFolder(env), `${projectName(project)}-${hash}`)
 }
 
-/** Where this user's data are, those of all projects. */
+/** The folder with this user's data for all projects. */
 export function userDataFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(env.XDG_DATA_HOME || join(homedir(), '.local', 'share'), 'conclave')
 }

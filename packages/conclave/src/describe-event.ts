@@ -1,7 +1,7 @@
 import type { TaskEvent } from '@conclave/cluster'
 import { count } from './output.ts'
 
-/** Describes what a task tells, in one line for each line of its text. */
+/** Formats a task event, with one output line for each line of its text. */
 export function describeEvent(event: TaskEvent): string {
   if (event.type === 'dropped') return `(${count(event.count, 'event')} of ${event.workerId} are missing)`
   const text = event.type === 'progress' ? `progress ${JSON.stringify(event.value)}` : event.text

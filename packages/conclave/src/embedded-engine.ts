@@ -35,7 +35,7 @@ const LOCKED_PAUSE_MS = 100
 /** How often to check whether another process has started the server, in milliseconds. */
 const POLL_MS = 10
 
-/** A server that ran for this long did not end because of how it was started. */
+/** After this uptime, a server counts as stable, and the restart backoff is reset. */
 const STABLE_MS = 10_000
 
 /** A server that does not answer within this time counts as dead or stuck. */
@@ -53,7 +53,7 @@ export class EmbeddedEngine implements HostProvider {
   /** The absolute path of the folder. */
   readonly folder: string
 
-  /** Delays the next start if the last server ended soon. */
+  /** Delays the next start if the last server exited early. */
   readonly #backoff = new Backoff(nodePlatform.random)
   #startedMs = -Infinity
 
@@ -99,7 +99,7 @@ export class EmbeddedEngine implements HostProvider {
     return endpointsOf(servers)
   }
 
-  /** Waits before the next start: a server that ended soon would probably do so again. */
+  /** Backs off before the next start: a server that exited early would probably do so again. */
   async #pause(signal: AbortSignal): Promise<void> {
     if (nodeClock.nowMs() - this.#startedMs > STABLE_MS) this.#backoff.reset()
     else await sleep(nodeClock, this.#backoff.nextDelayMs(), signal)
@@ -136,7 +136,7 @@ export class EmbeddedEngine implements HostProvider {
     while (isStarting(this.folder)) await sleep(nodeClock, POLL_MS)
     const running = await this.#findRunning()
     if (running === undefined) return
-    // Some systems do not tell whether another process has the pid of a dead server. Then only an answer does.
+    // Some systems cannot show whether a pid was reused. There, only an answer proves that the process is the server.
     if (running.incarnation === undefined && !(await answers(running))) return
     await stopServer({ identity: running, address: running })
   }

@@ -1,6 +1,6 @@
 import { ConclaveError } from '@conclave/core'
 
-/** The embedded server could not start. The message is the server's own sentence. */
+/** The embedded server could not start. The message comes from the server. */
 export class EmbeddedServerError extends ConclaveError {
   override readonly name = 'EmbeddedServerError'
   constructor(message: string, cause?: unknown) {

@@ -3,7 +3,9 @@ import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
 import { EmbeddedEngine } from './embedded-engine.ts'
 
-/** Throws a `NO_SERVER` error for an embedded server that does not run. Commands that only look must not start it. */
+/**
+ * Throws a `NO_SERVER` error for an embedded server that does not run. Read-only commands must not start the server.
+ */
 export async function checkServerRuns(connect: ConnectTarget): Promise<void> {
   if (!(connect instanceof EmbeddedEngine) || (await connect.find()) !== undefined) return
   const message = `no embedded server runs on ${connect.folder}: start a cluster with 'conclave up', or name the servers with --connect`

@@ -9,7 +9,7 @@ export const ExitCode = {
   notInTime: 124,
   /** The program had to end because its lease could no longer be proven. */
   leaseLost: 125,
-  /** The program exists, but it cannot run. This code and the next are those of shells. */
+  /** The program exists, but it cannot run. This code and the next follow the convention of shells. */
   notExecutable: 126,
   /** There is no such program. */
   notFound: 127,

@@ -6,22 +6,22 @@ import { EmbeddedEngine } from './embedded-engine.ts'
 import { explainWait } from './explain-wait.ts'
 import { askServer, type Asked } from './server/ask.ts'
 
-/** A server that does not answer within this time, in milliseconds, is named as one without an answer. */
+/** A server that does not answer within this time, in milliseconds, is reported as unresponsive. */
 const ANSWER_TIMEOUT_MS = 500
 
 interface Servers extends Pick<ClientConfig, 'tls'> {
   readonly connect?: string | undefined
 }
 
-/** Why a server gives no session, or `undefined` if it should. */
+/** A server, and why it cannot open a session. `reason` is `undefined` if the server seems healthy. */
 interface Obstacle {
   readonly server: string
   readonly reason: string | undefined
 }
 
 /**
- * Settles like the attempt to connect. If the attempt takes long because no server can give a session, tells the user which
- * servers these are, and why.
+ * Settles like the attempt to connect. If the attempt takes long because no server can open a session, tells the user
+ * which servers these are, and why.
  */
 export function explainConnecting<T>({ connect, tls }: Servers, connecting: Promise<T>): Promise<T> {
   return explainWait(connecting, async () => {
@@ -48,7 +48,7 @@ function obstacleIn(answer: string): string | undefined {
   return answer.includes('not currently serving requests') ? 'no quorum' : undefined
 }
 
-/** Returns `undefined` if one of the servers should give a session, or if there is none yet. */
+/** Returns `undefined` if any server seems healthy, or if no server is known yet. */
 export function describeObstacles(obstacles: readonly Obstacle[]): string | undefined {
   if (obstacles.length === 0 || obstacles.some(({ reason }) => reason === undefined)) return undefined
   return `cannot connect yet to ${obstacles.map(({ server, reason }) => `${server} (${reason})`).join(', ')}`

@@ -12,7 +12,7 @@ export async function explainWait<T>(
 ): Promise<T> {
   let isOver = false
   const explain = async (): Promise<void> => {
-    // If the servers cannot tell, the wait itself reports the problem.
+    // If the reason cannot be read, the wait itself reports the problem.
     const reason = await findReason().catch(() => undefined)
     if (!isOver && reason !== undefined) say(`Waiting: ${reason}.`)
   }
@@ -25,7 +25,7 @@ export async function explainWait<T>(
   }
 }
 
-/** Adds to a reason how long the others can be dead before the wait ends. */
+/** Appends to the reason how long a dead process can keep its place in the queue. */
 export function untilExpiry(reason: string, { session }: ZooKeeper): string {
   const timeout = duration(session.negotiatedTimeoutMs)
   return `${reason}. A dead process keeps its place until its session expires, usually within ${timeout}`

@@ -45,7 +45,9 @@ export class FolderHistory implements TreeHistory {
     return tree
   }
 
-  /** Resolves after the present transactions, and then goes on. Without a readable log, there is no history. */
+  /**
+   * Resolves after catching up with the log, and then keeps following it. Without a readable log, there is no history.
+   */
   async #follow(): Promise<void> {
     const { followLog } = await import('@conclave/server')
     await new Promise<void>(resolve => {

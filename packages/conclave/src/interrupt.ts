@@ -8,8 +8,8 @@ let isListening = false
 let received: NodeJS.Signals | undefined
 
 /**
- * A signal that aborts at the first Ctrl-C, or when the process is asked to end, so that the command can shut down in
- * order. The second Ctrl-C ends the process at once. The nodes then notice that their agent has gone, and end too.
+ * A signal that aborts at the first Ctrl-C, or when the process is asked to end, so that the command can shut down
+ * gracefully. The second Ctrl-C ends the process at once. The nodes then notice that their agent has gone, and end too.
  */
 export function interruptSignal(): AbortSignal {
   if (!isListening) {

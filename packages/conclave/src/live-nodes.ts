@@ -1,13 +1,13 @@
 import type { Cluster, ClusterObserver, ClusterStatus, JobProgress, NodeReport } from '@conclave/cluster'
 import { aborted } from './interrupt.ts'
 
-/** A node sends its figures once per second. */
+/** A node sends its metrics once per second. */
 export const REPORT_MS = 1_000
 
-/** What people read if a cluster has no nodes. */
+/** The message for a cluster without nodes. */
 export const NO_NODES = "The cluster has no nodes: 'conclave join' adds one."
 
-/** The nodes of a cluster, with what they say about themselves. */
+/** The nodes of a cluster, with the metrics that they report. */
 export class LiveNodes implements AsyncDisposable {
   readonly #observer: ClusterObserver
   readonly #reports = new Map<string, NodeReport>()
@@ -16,7 +16,7 @@ export class LiveNodes implements AsyncDisposable {
     this.#observer = observer
   }
 
-  /** Resolves when every node has sent its figures. Does not wait long: a frozen or unreachable node sends nothing. */
+  /** Resolves when every node has sent its metrics. Does not wait long: a frozen or unreachable node sends nothing. */
   static async observe(cluster: Cluster, signal: AbortSignal): Promise<LiveNodes> {
     const observer = await cluster.observe()
     const nodes = new LiveNodes(observer)
@@ -42,12 +42,12 @@ export class LiveNodes implements AsyncDisposable {
     return this.#observer.status
   }
 
-  /** The latest figures of each node that sends some, by id. */
+  /** The latest metrics of each reporting node, sorted by node id. */
   get reports(): readonly NodeReport[] {
     return [...this.#reports.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
   }
 
-  /** The ids of the nodes that belong to the cluster, but send no figures. */
+  /** The ids of the nodes that belong to the cluster, but send no metrics. */
   get silent(): readonly string[] {
     const { candidates, workers } = this.status
     const ids = new Set([...candidates, ...workers.map(({ nodeId }) => nodeId)])

@@ -104,7 +104,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   }
   const stopped = new AbortController()
   const signal = AbortSignal.any([stopped.signal, ...(options.signal === undefined ? [] : [options.signal])])
-  // Ask before the agent does. This reports an unusable folder at once, in the server's own words.
+  // Resolve the server before the agent does. This reports an unusable folder at once, with the server's error message.
   const serverUp = target instanceof EmbeddedEngine ? target.resolve(signal) : undefined
   const agent = new Agent({
     ...config,

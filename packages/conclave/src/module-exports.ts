@@ -39,7 +39,8 @@ async function load(): Promise<ModuleExports> {
 }
 
 /**
- * Describes an error in one line. The message of a syntax error does not contain its place, so this function adds it.
+ * Describes an error in one line. The message of a syntax error does not contain the source location, so this function
+ * adds the location.
  */
 function describe(error: unknown): string {
   const message = oneLine(messageOf(error))
@@ -54,7 +55,10 @@ function firstPlace(text: string): string | undefined {
   return url === undefined ? undefined : `${decodeURIComponent(url)}:${line}`
 }
 
-/** Returns what Node.js says about the module. For some syntax errors, only a separate process reports the place. */
+/**
+ * Returns what Node.js says about the module. For some syntax errors, only a separate process reports the source
+ * location.
+ */
 function checkSyntax(): string {
   return spawnSync(process.execPath, ['--check', fileURLToPath(module)], { encoding: 'utf8' }).stderr
 }

@@ -34,7 +34,8 @@ const GRACE_MS = 5_000
 
 const channel = agentChannel()
 const ending = new AbortController()
-// Ctrl-C and a closing terminal signal this process, too. Ignore them: the agent ends its nodes in order, with SIGTERM.
+// Ctrl-C and a closing terminal signal this process, too. Ignore them: the agent ends its nodes gracefully, with
+// SIGTERM.
 process.on('SIGINT', () => {}).on('SIGHUP', () => {})
 process.once('SIGTERM', () => ending.abort())
 // A dashboard isolates the node in this way.

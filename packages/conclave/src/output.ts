@@ -4,7 +4,7 @@ import { CommanderError } from 'commander'
 import { Exit, ExitCode } from './exit.ts'
 import { interruptedBy } from './interrupt.ts'
 
-/** Prints a line for people. Standard output is for data. */
+/** Prints a message to standard error. Standard output is for data. */
 export function say(line: string): void {
   process.stderr.write(`${line}\n`)
 }
@@ -21,12 +21,12 @@ export function toJson(value: unknown, space: number = 2): string {
   return JSON.stringify(value, asText, space)
 }
 
-/** `1 task`, `2 tasks`. */
+/** Formats a number with its noun: `1 task`, `2 tasks`. */
 export function count(number: number, noun: string): string {
   return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
 }
 
-/** `4 nodes`, `2 to 20 nodes`. */
+/** Formats the target size of a fleet: `4 nodes`, `2 to 20 nodes`. */
 export function describeTarget({ min, max }: FleetTarget): string {
   return min === max ? count(max, 'node') : `${min} to ${count(max, 'node')}`
 }
@@ -37,7 +37,7 @@ export function describeUnreachable({ nodeId, address, port, unreachable }: Work
   return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (start that node with another --host)`
 }
 
-/** `12 s`, `3 min 12 s`, `5 h`, `2 d 5 h`: the two largest units. */
+/** Formats a duration in its two largest units: `12 s`, `3 min 12 s`, `5 h`, `2 d 5 h`. */
 export function duration(durationMs: number): string {
   const seconds = Math.floor(durationMs / 1000)
   const units: [number, string][] = [
@@ -57,7 +57,7 @@ export function duration(durationMs: number): string {
 /** Errors with these codes mean that the user gave a wrong command. */
 const USAGE_CODES = new Set(['USAGE', 'TASK_MODULE', 'JOB_INPUT', 'DATA_FOLDER', 'CONFIG_INVALID'])
 
-/** Advice for errors of the packages below, which do not know the command line. */
+/** Advice for errors from lower-level packages, which do not know the command line. */
 const HINTS: Readonly<Record<string, string>> = {
   CONNECTION_LOSS: 'check that the servers run and that --connect names them',
   SASL_REQUIRED: 'name a file with your credentials by --client-config',
@@ -71,7 +71,7 @@ export function report(error: unknown, verbose: boolean): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.ok : ExitCode.usage
   const signal = interruptedBy()
   if (signal !== undefined) return exitCodeOf(signal)
-  // A reader that closes the pipe early (`| head`) is no failure.
+  // A reader that closes the pipe early (`| head`) is not a failure.
   if (codeOf(error) === 'EPIPE') return ExitCode.ok
   const hint = codeOf(causeOf(error)) === 'EMBEDDED_SERVER' ? undefined : HINTS[codeOf(error) ?? '']
   say(`conclave: ${describe(error, verbose)}${hint === undefined ? '' : `: ${hint}`}`)

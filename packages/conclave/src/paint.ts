@@ -1,11 +1,11 @@
 import { styleText } from 'node:util'
 
-/** What a word tells the reader at a glance. */
+/** The status that the colour of a text conveys. */
 export type Tone = 'good' | 'warning' | 'bad' | 'quiet'
 
 const FORMATS = { good: 'green', warning: 'yellow', bad: 'red', quiet: 'dim' } as const
 
-/** Whether standard output is a terminal with colours. The variable `NO_COLOR` forbids them. */
+/** Whether standard output is a terminal with colours. The variable `NO_COLOR` disables colours. */
 export function hasColors(): boolean {
   return process.stdout.isTTY && process.stdout.hasColors()
 }

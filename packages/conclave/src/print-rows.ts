@@ -5,7 +5,7 @@ import { formatTable, type Column } from './table.ts'
 interface RowsOptions {
   /** Prints the rows as JSON, for programs. */
   readonly json?: true
-  /** What people read if there are no rows. */
+  /** The message to print if there are no rows. */
   readonly whenEmpty: string
 }
 

@@ -15,7 +15,7 @@ export async function showProgress(total: number): Promise<Progress> {
   return process.stderr.isTTY ? bar(total) : lines(total)
 }
 
-/** The width of the figures behind the bar, for jobs with up to 999,999 tasks. */
+/** The width of the numbers after the bar, for jobs with up to 999,999 tasks. */
 const FIGURES_WIDTH = 55
 
 async function bar(total: number): Promise<Progress> {

@@ -119,7 +119,10 @@ async function runOnOwnCluster(options: RunJobOptions): Promise<void> {
   }
 }
 
-/** Resolves when all workers have joined. A static distribution divides the tasks among those that are there. */
+/**
+ * Resolves when all workers have joined. A static distribution divides the tasks only among the workers that have
+ * joined.
+ */
 async function allWorkers(cluster: Cluster, workers: number, signal: AbortSignal): Promise<void> {
   await using observer = await cluster.observe()
   const joined = deferred<void>()
@@ -217,7 +220,7 @@ async function writeOutcomes(
   signal.addEventListener('abort', () => progress.stop(), { once: true })
   const reading = new AbortController()
   if (process.stderr.isTTY) {
-    // The nodes of an own cluster print to this terminal themselves.
+    // If this command started the cluster, its nodes already print to this terminal.
     const isOwn = connection.connect === undefined
     void showEvents(job, progress, isOwn, AbortSignal.any([signal, reading.signal])).catch(() => {})
   }
@@ -246,7 +249,7 @@ async function writeOutcomes(
   return failed
 }
 
-/** Shows what the tasks tell, above the progress bar. */
+/** Shows the events of the tasks above the progress bar. */
 async function showEvents(
   job: Job<unknown>,
   progress: Progress,

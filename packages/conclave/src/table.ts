@@ -1,6 +1,6 @@
 import { hasColors, paint, type Tone } from './paint.ts'
 
-/** A column of a table. Numbers stand on the right. */
+/** A column of a table. Numbers are right-aligned. */
 export interface Column<Row> {
   readonly title: string
   readonly isNumber?: boolean

@@ -4,7 +4,7 @@ import { connectionOf, type ConnectionValues } from './connection-options.ts'
 import { interruptSignal } from './interrupt.ts'
 import { verboseLogger } from './options.ts'
 
-/** The options of commands that look at a running cluster. */
+/** The options of commands that inspect a running cluster. */
 export interface ClusterValues extends ConnectionValues {
   readonly cluster: string
 }

@@ -7,7 +7,7 @@ import { verboseLogger } from './options.ts'
 /** This also limits the wait for servers that do not answer. */
 const SESSION_TIMEOUT_MS = 4_000
 
-/** Connects for commands that only look at what sessions do. Starts no embedded server: it would have no sessions. */
+/** Connects for read-only commands that inspect sessions. Starts no embedded server: it would have no sessions. */
 export async function withRunningServers(
   values: ConnectionValues,
   command: Command,

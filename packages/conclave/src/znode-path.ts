@@ -15,7 +15,7 @@ export function checkName(name: string): string {
   throw new UsageError(`'${name}' cannot be a name here: ${problem}`)
 }
 
-/** Returns the path. Throws `UsageError` if the znode is not one that a user may fill, such as `/zookeeper/config`. */
+/** Returns the path. Throws `UsageError` if the znode is reserved, such as `/` or `/zookeeper/config`. */
 export function checkOwnPath(path: string): string {
   checkPath(path)
   if (path !== '/' && !/^\/zookeeper(?:\/|$)/.test(path)) return path

@@ -12,7 +12,7 @@ interface CallValues extends ClusterValues {
   readonly durable?: true
 }
 
-/** `conclave call`: one task, at once. */
+/** `conclave call`: runs one task immediately. */
 export function callCommand(): Command {
   return addConnectionOptions(new Command('call'))
     .description('run one task of a cluster at once, and write what it returns as JSON')

@@ -5,10 +5,10 @@ import { wantedIn, type Wanted } from '../completion/wanted.ts'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../connection-options.ts'
 import { print } from '../line-writer.ts'
 
-/** The user waits for the answer, so servers must be near. */
+/** A short timeout, because the user is waiting at the prompt. */
 const PATIENCE_MS = 1_500
 
-/** Shells show no longer lists without a question. */
+/** Shells ask for confirmation before they show a longer list. */
 const MAX_OFFERED = 200
 
 /** `conclave completion`: the tab key completes commands, options and names. */
@@ -30,9 +30,9 @@ Example:
     .action((shell: Shell) => print(completionScripts[shell]))
 }
 
-/** `conclave complete`: what the scripts of `conclave completion` ask. */
+/** `conclave complete`: prints the candidates for the scripts of `conclave completion`. */
 export function completeCommand(): Command {
-  // Its own options contain the environment, which commander reads only for the command that runs.
+  // Commander reads environment variables only for the command that runs, so this command needs the options too.
   return addConnectionOptions(new Command('complete'))
     .description('print what can stand at the end of a command line')
     .argument('[word...]', 'the words after conclave; the last one is incomplete')
@@ -56,7 +56,7 @@ async function namesOnServers(
   const { checkServerRuns } = await import('../existing-cluster.ts')
   const { clusterNames } = await import('@conclave/cluster')
   try {
-    // The words before can name the servers and the cluster. An option without its value yet would be an error.
+    // Earlier words can name the servers and the cluster. Skip a trailing option that still lacks its value.
     command.parseOptions(words.slice(0, words.at(-2)?.startsWith('-') === true ? -2 : -1))
     const options = command.optsWithGlobals<ConnectionValues & { cluster?: string }>()
     const { connect, ...connection } = connectionOf({ ...environment, ...options })

@@ -17,7 +17,7 @@ interface DashboardOptions extends ConnectionValues {
 
 /** The write token can come from here, so that it is the same after a restart. */
 const TOKEN_VARIABLE = 'CONCLAVE_DASHBOARD_TOKEN'
-/** Whoever has this token can change nothing. */
+/** The environment variable with the read-only token. */
 const READ_TOKEN_VARIABLE = 'CONCLAVE_DASHBOARD_READ_TOKEN'
 
 /** `conclave dashboard`: a web page and an HTTP API for a cluster. */

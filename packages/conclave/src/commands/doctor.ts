@@ -54,7 +54,7 @@ async function doctor(options: DoctorValues, command: Command): Promise<void> {
   if (found.findings.length > 0) throw new Exit(ExitCode.failure)
 }
 
-/** The place of each problem, and below it the problem and what to do. */
+/** Formats each finding: its location, then the problem and the advice. */
 function describe(findings: readonly Finding[]): string {
   return findings
     .map(({ where, problem, advice }) => `${paint(where, 'bad')}\n  ${problem}\n  ${advice}`)

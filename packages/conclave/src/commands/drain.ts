@@ -38,7 +38,7 @@ async function drain(name: string, options: DrainOptions, command: Command): Pro
   })
 }
 
-/** A typing error would look like an empty node. */
+/** Rejects an unknown name. Otherwise a typo would look like a node that has no work. */
 async function checkName(cluster: Cluster, name: string): Promise<void> {
   const { leader, workers, agents } = await cluster.status()
   const nodes = workers.map(({ nodeId }) => nodeId)

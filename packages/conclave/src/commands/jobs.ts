@@ -18,7 +18,7 @@ interface JobValues extends ClusterValues {
 
 type ChangeName = 'pause' | 'resume' | 'retry' | 'cancel' | 'remove'
 
-/** A job with the number of its tasks that have a result. Nobody knows it while the job has no leader. */
+/** A job with the number of its tasks that have a result. The number is unknown while the job has no leader. */
 interface ListedJob extends JobInfo {
   readonly done?: number | undefined
   readonly failed?: number | undefined
@@ -110,7 +110,7 @@ async function list(options: JobValues, command: Command): Promise<void> {
   })
 }
 
-/** Adds the progress. Only the leader knows that of a running job. */
+/** Adds the progress. Only the leader knows the progress of a running job. */
 async function withProgress(
   jobs: readonly JobInfo[],
   cluster: Cluster,
@@ -158,7 +158,7 @@ async function show(id: string, options: JobValues, command: Command): Promise<v
   })
 }
 
-/** One line for each field. Its unit moves from the name to the value. */
+/** Formats one line per field. A unit suffix (`Ms`, `Bytes`) is dropped from the name and shown with the value. */
 function describeRecord({ end, ...record }: ListedJob): string {
   return Object.entries({ ...record, ...end })
     .filter(([, value]) => value !== undefined)

@@ -16,7 +16,7 @@ interface LockValues extends ProgramValues {
   readonly permits?: number
 }
 
-/** A nested command has the owner of the outer one. So `conclave locks` finds their deadlocks. */
+/** A nested command inherits the lock owner of the outer command, so that `conclave locks` can find deadlocks. */
 const OWNER_VARIABLE = 'CONCLAVE_LOCK_OWNER'
 
 /** `conclave lock`: a program that runs on one machine at a time. */
@@ -72,7 +72,7 @@ async function lock(
     clearTimeout(timer)
     const env = { [OWNER_VARIABLE]: owner }
     const end = await runProgram(zk, lease, { program, signals, env, graceMs: options.killAfter })
-    // The end of the session releases the lock. Do not wait for servers that are away.
+    // The end of the session releases the lock. Do not wait for unreachable servers.
     if (end.lossReason === undefined) throw new Exit(end.exitCode)
     say(`conclave: the program was ended: ${end.lossReason}`)
     throw new Exit(ExitCode.leaseLost)

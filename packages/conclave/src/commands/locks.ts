@@ -56,7 +56,7 @@ function describeContender({ owner, isReader }: LockContender): string {
   return `${owner}${isReader ? ' (shared)' : ''}`
 }
 
-/** The time since the contender came. A holder may have waited for a part of it. */
+/** The time since the contender joined the queue. For a holder, this includes the time spent waiting. */
 function ageOf({ sinceMs }: LockContender): string {
   // The clocks of the servers can be ahead.
   return duration(Math.max(0, Date.now() - sinceMs))

@@ -53,7 +53,10 @@ async function showLog(path: string, options: LogOptions): Promise<void> {
   }
 }
 
-/** Explains why there is no output yet: the folder may be the wrong one. Throws `UsageError` if it is no folder. */
+/**
+ * Explains why there is no output yet: the folder may be the wrong one. Throws `UsageError` if the path is not a
+ * folder.
+ */
 function tellOfWaiting(path: string): void {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw new UsageError(`${path} is no folder: --follow takes a data folder of ZooKeeper`)

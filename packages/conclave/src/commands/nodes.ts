@@ -12,7 +12,7 @@ interface NodesValues extends ClusterValues {
   readonly json?: true
 }
 
-/** A node of the cluster. Only nodes that answer have figures. */
+/** A node of the cluster. Only nodes that answer have metrics. */
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
   readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
 } & Partial<Figures>

@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<NodeReport>[] = [
   { title: 'PID', isNumber: true, text: ({ pid }) => String(pid) },
 ]
 
-/** `conclave top`: the live figures of all nodes. */
+/** `conclave top`: the live metrics of all nodes. */
 export function topCommand(): Command {
   return addConnectionOptions(new Command('top'))
     .description('show what the nodes are doing: live on a terminal, or once')

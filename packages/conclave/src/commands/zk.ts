@@ -62,7 +62,10 @@ Examples:
   return zk
 }
 
-/** Copies an option of `zk` for use after the name of an operation. Omits its letter, which the operation may use itself. */
+/**
+ * Copies an option of `zk` for use after the name of an operation. Omits its short flag, which the operation may use
+ * itself.
+ */
 function afterOperation(option: Option): Option {
   const copy = new Option(option.flags.replace(/^-\w, /, ''), option.description).hideHelp()
   if (option.parseArg !== undefined) copy.argParser(option.parseArg)
@@ -130,7 +133,7 @@ async function connect(command: Command, servers?: string): Promise<ZooKeeper> {
   return explainConnecting({ ...connection, connect: target }, connecting)
 }
 
-/** An option behind the operation wins over one before it, and over the environment. */
+/** An option after the operation overrides the same option before the operation, and the environment. */
 function optionsOf(command: Command): ZkOptions {
   return { ...command.parent?.opts<ZkOptions>(), ...command.opts<ZkOptions>() }
 }

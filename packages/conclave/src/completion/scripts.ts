@@ -1,4 +1,4 @@
-/** What makes each shell ask `conclave complete`. Without an answer, the shell completes the names of files. */
+/** The script for each shell, which calls `conclave complete`. Without candidates, the shell completes file names. */
 export const completionScripts = {
   bash: `_conclave() {
   local IFS=$'\\n'

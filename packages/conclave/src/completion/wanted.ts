@@ -1,6 +1,6 @@
 import type { Command, Option } from 'commander'
 
-/** What can stand at the cursor. `files` leaves it to the shell. */
+/** The kind of word that is expected at the cursor. With `files`, the shell completes file names itself. */
 export type Wanted =
   | { readonly kind: 'words'; readonly words: readonly string[] }
   | { readonly kind: 'clusters' | 'jobs' | 'znodes' | 'files'; readonly command: Command }

@@ -29,7 +29,7 @@ export class Draft {
     await writeFile(this.file, `${header.join('')}${text}`, { mode: 0o600 })
     await runEditor(this.file)
     const content = await readFile(this.file, 'utf8')
-    // Without notes, such lines belong to the text.
+    // Without notes, leading lines with `#` belong to the text.
     const edited = notes.length === 0 ? content : content.replace(/^(?:#.*(?:\r?\n|$))*/, '')
     this.#isChanged ||= edited !== text
     return edited
@@ -43,7 +43,7 @@ export class Draft {
 /** Users can set an editor with arguments, such as `code --wait`. */
 async function runEditor(file: string): Promise<void> {
   const editor = process.env['VISUAL'] || process.env['EDITOR'] || 'vi'
-  // In an editor, Ctrl-C is a key like others.
+  // The editor handles Ctrl-C as an ordinary key.
   const ignore = (): void => {}
   process.on('SIGINT', ignore)
   try {

@@ -5,16 +5,18 @@ import type { Asked } from '../server/ask.ts'
 import { count } from '../output.ts'
 import type { Finding } from './finding.ts'
 
-/** A certificate that ends within this time is reported. Most authorities renew certificates 30 days before their end. */
+/**
+ * A certificate that expires within this time is reported. Most authorities renew certificates 30 days before expiry.
+ */
 const SOON_MS = 14 * 86_400_000
 
-/** Where a certificate is used, and when it ends. */
+/** Where a certificate is used, and when it expires. */
 export interface ObservedCertificate {
   readonly where: string
   readonly endsAtMs: number
 }
 
-/** Finds out when the certificates of the servers and of this client end. Ignores servers that cannot be reached. */
+/** Finds out when the certificates of the servers and of this client expire. Ignores servers that cannot be reached. */
 export async function observeCertificates(
   servers: readonly Asked[],
   timeoutMs: number,
@@ -32,7 +34,7 @@ export async function observeCertificates(
 function observeCertificate(asked: Asked, timeout: number): Promise<ObservedCertificate | undefined> {
   const { host, port, tls } = asked
   return new Promise(resolve => {
-    // An invalid certificate has an end, too.
+    // Accept an invalid certificate too, to read its expiry date.
     const socket = connect({ host, port, timeout, ...tls, rejectUnauthorized: false }, () => {
       resolve({ where: formatEndpoint(asked), ...endOf(socket.getPeerCertificate().valid_to) })
       socket.destroy()

@@ -4,7 +4,7 @@ import type { Finding } from './finding.ts'
 /** Each snapshot contains the whole tree, and the server keeps several. */
 const MIN_FREE_BYTES = 2 ** 30
 
-/** Checks the free space for the data of an embedded server. Other servers do not tell it. */
+/** Checks the free space for the data of an embedded server. Other servers do not report their free space. */
 export async function examineDisk(folder: string): Promise<readonly Finding[]> {
   const { bavail, bsize } = await statfs(folder)
   return spaceFindings(folder, bavail * bsize)

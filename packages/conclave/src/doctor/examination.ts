@@ -14,7 +14,7 @@ export interface Examination {
   readonly notChecked: readonly string[]
 }
 
-/** Adds the findings of another part. Its other fields replace the present ones. */
+/** Concatenates `findings` and `notChecked`. For the other fields, `second` overrides `first`. */
 export function merge(first: Examination, second: Partial<Examination>): Examination {
   const { findings = [], notChecked = [] } = second
   return {

@@ -24,7 +24,7 @@ import { mayHaveHerd, znodeFindings } from './znode-findings.ts'
 
 export interface ExamineOptions extends Pick<ConnectOptions, 'logger'> {
   readonly maxZnodes: number
-  /** Whether to write nothing. */
+  /** Whether to skip the checks that write. */
   readonly readOnly: boolean
   readonly signal: AbortSignal
 }
@@ -134,7 +134,7 @@ function summaryOf(observed: ObservedServer): Examination['servers'][number] {
   return { server, role: roleOf(observed), answerMs: answerMs && Number(answerMs.toFixed(1)) }
 }
 
-/** Compares the clocks with a new znode, which it deletes again. Returns the reason if it cannot create one. */
+/** Measures the clock skew with a temporary znode. Returns the reason if the znode cannot be created. */
 async function observeClock(zk: ZooKeeper, signal: AbortSignal): Promise<ObservedClock | string> {
   const { clock } = zk.platform
   const beforeMs = clock.wallMs()

@@ -23,12 +23,12 @@ export interface Finding {
   readonly advice: string
 }
 
-/** `1,234`. */
+/** Formats a number with thousands separators: `1,234`. */
 export function formatNumber(value: number): string {
   return value.toLocaleString('en')
 }
 
-/** `1.5 s`. */
+/** Formats a duration in seconds: `1.5 s`. */
 export function seconds(durationMs: number): string {
   return `${Number((durationMs / 1_000).toFixed(1))} s`
 }

@@ -3,7 +3,7 @@ import { formatNumber, seconds, type Finding } from './finding.ts'
 /** What a server has answered. */
 export interface ObservedServer {
   readonly server: string
-  /** Why nobody can connect. The other fields are then absent. */
+  /** Why the connection failed. The other fields are then absent. */
   readonly failure?: string
   /** The time to connect and to get an answer, in milliseconds. */
   readonly answerMs?: number
@@ -32,13 +32,13 @@ export interface ObservedClock {
 /** A busy client machine, or TLS with a distant server, can add a few hundred milliseconds to each answer. */
 const SLOW_ANSWER_MS = 500
 
-/** The part of the file descriptors from which a server is reported. Each connection needs one. */
+/** A server is reported above this fraction of its file descriptor limit. Each connection needs a descriptor. */
 const MANY_FILES = 0.8
 
 /** Synchronized clocks differ by much less. */
 const MAX_SKEW_MS = 1_000
 
-/** `standalone`, `leader`, `follower` or `observer`. `undefined` if the server does not tell. */
+/** `standalone`, `leader`, `follower` or `observer`. `undefined` if the server does not report its role. */
 export function roleOf({ report = '' }: ObservedServer): string | undefined {
   return /^Mode: (.+)$/m.exec(report)?.[1]
 }
@@ -122,7 +122,7 @@ function findingsOf(observed: ObservedServer, servers: readonly ObservedServer[]
   return findings
 }
 
-/** Returns a figure of `mntr`, or 0 if the server does not tell it. */
+/** Returns a metric from `mntr`, or 0 if the server does not report the metric. */
 function figureIn(report: string, name: string): number {
   return Number(new RegExp(`^${name}\\t(\\d+)`, 'm').exec(report)?.[1] ?? 0)
 }

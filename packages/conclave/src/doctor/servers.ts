@@ -27,7 +27,7 @@ function endpointsOf(
   signal: AbortSignal,
 ): readonly Endpoint[] | Promise<readonly Endpoint[]> {
   if (typeof target !== 'string') return target.resolve(signal)
-  // Keep the names: a name that nobody can look up is a finding.
+  // Keep the host names: a name that does not resolve is a finding.
   if (!target.startsWith(SRV_SCHEME)) return parseConnectString(target).endpoints
   const [name = ''] = target.slice(SRV_SCHEME.length).split('/')
   return new SrvHostProvider(name, nodePlatform).resolve()
@@ -53,8 +53,8 @@ export async function observeServer(asked: Asked): Promise<ObservedServer> {
 }
 
 /**
- * Asks the servers for their watches on data. `isComplete` is `false` if a server does not tell. `chroot` is the part of the
- * paths that this client does not see.
+ * Asks the servers for their watches on data. `isComplete` is `false` if a server does not list its watches. `chroot`
+ * is the part of the paths that this client does not see.
  */
 export async function observeWatchers(
   servers: readonly Asked[],

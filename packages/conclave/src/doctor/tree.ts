@@ -53,7 +53,7 @@ async function observeZnode(
   const stat = listed?.stat ?? (await zk.exists(path))
   const { acl: entries } = (await acl) ?? {}
   if (stat === null) return undefined
-  // Servers list children in no order, but the findings should always have the same one.
+  // Servers list children in any order. Sort them, so that the order of the findings is stable.
   const children = listed?.children.toSorted() ?? []
   return { path, stat, children, ...(entries !== undefined && { acl: entries }) }
 }

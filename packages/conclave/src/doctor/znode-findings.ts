@@ -22,7 +22,7 @@ export interface ObservedZnode {
 /** The sessions that watch a path, in the form of `ephemeralOwner`. */
 export type Watchers = ReadonlyMap<string, ReadonlySet<bigint>>
 
-/** The part of a limit from which a znode is reported. */
+/** A znode is reported when it passes this fraction of a limit. */
 const NEAR = 0.9
 
 /** Sequence numbers are signed 32-bit numbers. */
@@ -44,7 +44,7 @@ const NO_ROOT: Finding = {
   advice: 'Create it (conclave zk create), or correct --connect.',
 }
 
-/** Whether some queue is long enough for a herd. Servers need much time to list their watches. */
+/** Whether some queue is long enough for a herd. Listing the watches is expensive for servers. */
 export function mayHaveHerd(znodes: readonly ObservedZnode[]): boolean {
   return queuesIn(znodes).some(queue => queue.length >= HERD + 2)
 }
@@ -151,7 +151,7 @@ function doubles(queue: readonly ObservedZnode[]): readonly Finding[] {
   })
 }
 
-/** Finds waiters that watch the first contender, and not the one before them. */
+/** Finds waiters that watch the first contender instead of their predecessor. */
 function herds(queue: readonly ObservedZnode[], watchers: Watchers): readonly Finding[] {
   const [first, , ...later] = queue
   // Candidates of `LeaderElection` may also watch their leader to know who leads.
@@ -173,9 +173,9 @@ function herds(queue: readonly ObservedZnode[], watchers: Watchers): readonly Fi
   ]
 }
 
-/** Reports the tops of open subtrees, and siblings together. */
+/** Reports the roots of world-writable subtrees. Siblings share one finding. */
 function openZnodes(znodes: readonly ObservedZnode[]): readonly Finding[] {
-  // Every server creates the root open.
+  // Every server creates the root with an open access list.
   const open = new Map(
     znodes.filter(each => each.path !== '/' && isOpen(each)).map(each => [each.path, each]),
   )

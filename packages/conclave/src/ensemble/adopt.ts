@@ -47,7 +47,7 @@ export async function adopt(folder: string, create: CreateEnsemble, signal: Abor
   const settings = running && settingsOfServer(folder, running)
   const sources = [folder, ...(await logFolder(folder, settings))].map(each => join(each, VERSION_FOLDER))
   const port = running?.address && !isUnixSocket(running.address) ? running.address.port : undefined
-  // Clients start the embedded server when they miss it, unless another process is about to do so.
+  // Clients start the embedded server when they cannot find it, unless another process is about to do so.
   while (!(await claimStart(folder))) await sleep(nodeClock, POLL_MS, signal)
   const renewal = setInterval(() => renewClaim(folder), RENEWAL_MS)
   try {
@@ -56,7 +56,7 @@ export async function adopt(folder: string, create: CreateEnsemble, signal: Abor
       await stopServer(running, signal)
     }
     const servers = await create({ port, copyTo: dataDir => copyData(sources, dataDir) })
-    // First name the ensemble. Clients that find neither would give up.
+    // Record the ensemble before retiring the old data. Clients that find neither would give up.
     writeServers(folder, servers)
     retire(folder)
   } catch (error) {
@@ -99,7 +99,7 @@ function retire(folder: string): void {
   }
 }
 
-/** Starts the server again as it was. Clients start one that listens on a socket themselves. */
+/** Restarts the server with its old settings. If it listened on a Unix socket, its clients restart it instead. */
 async function restore(folder: string, settings: StartSettings | undefined): Promise<void> {
   removeServers(folder)
   const old = join(folder, OLD_DATA)

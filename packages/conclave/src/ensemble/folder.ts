@@ -27,7 +27,7 @@ export function readServers(folder: string): readonly EnsembleServer[] | undefin
     checkOwnership(folder)
     return JSON.parse(readFileSync(ensembleFile(folder), 'utf8')) as readonly EnsembleServer[]
   } catch (error) {
-    // A file instead of a folder contains no ensemble. What uses the folder reports it.
+    // A file instead of a folder contains no ensemble. The code that uses the folder reports that error.
     if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return undefined
     if (error instanceof UsageError) throw error
     throw new UsageError(`${ensembleFile(folder)} cannot be read: name another folder with --data`, error)

@@ -16,7 +16,7 @@ const POLL_MS = 50
 /** A server that does not answer within this time is stuck. */
 const ANSWER_TIMEOUT_MS = 2_000
 
-/** How a server was started. Throws `UsageError` if nobody knows. */
+/** How a server was started. Throws `UsageError` if the settings are unknown. */
 export function settingsOfServer(folder: string, found: FoundServer): StartSettings {
   const { address } = found
   if (address !== undefined && isUnixSocket(address)) return { cwd: folder, socket: true }
@@ -50,6 +50,6 @@ async function areAllConnected(address: ServerAddress): Promise<boolean> {
   const answer = await askServer(address, 'mntr', ANSWER_TIMEOUT_MS).catch(() => '')
   const figure = (name: string): number =>
     Number(new RegExp(`^${name}\t(\\d+)`, 'm').exec(answer)?.[1] ?? NaN)
-  // This question has a connection, too.
+  // Subtract the connection of this `mntr` request.
   return figure('zk_global_sessions') <= figure('zk_num_alive_connections') - 1
 }

@@ -9,7 +9,10 @@ import { say } from '../output.ts'
 /** Downloads Debian's packages of Apache ZooKeeper and Java, and unpacks them into a folder. Needs no root. */
 const UNPACK = fileURLToPath(new URL('../../scripts/unpack-zookeeper.sh', import.meta.url))
 
-/** Finds Apache ZooKeeper and Java, also those that `provideZooKeeper` has unpacked. The error says how to install them. */
+/**
+ * Finds Apache ZooKeeper and Java, including the copies that `provideZooKeeper` has unpacked. The error says how to
+ * install them.
+ */
 export function installedZooKeeper(env: NodeJS.ProcessEnv = process.env): ZooKeeperInstallation {
   const found = findInstalled(env)
   if (found !== undefined) return found

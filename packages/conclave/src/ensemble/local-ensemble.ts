@@ -27,7 +27,7 @@ const POLL_MS = 50
 /** A server that does not answer within this time does not serve. */
 const ANSWER_TIMEOUT_MS = 2_000
 
-/** The loss of one server does no harm. */
+/** Three servers tolerate the loss of one. */
 export const DEFAULT_SIZE = 3
 
 /** An ensemble of Apache ZooKeeper on this machine. Its servers outlive this process. */
@@ -102,8 +102,8 @@ export class LocalEnsemble {
   }
 
   /**
-   * Starts those of the servers that do not run. Resolves when `isReady`: by default, when all running servers serve, or when
-   * too few run to serve. If a server ends early or the start is aborted, kills the started servers again.
+   * Starts the given servers that are not running. Resolves when `isReady`: by default, when all running servers serve,
+   * or when too few run to serve. If a server ends early or the start is aborted, kills the started servers again.
    */
   async start(
     servers: readonly EnsembleServer[],
@@ -162,7 +162,7 @@ export class LocalEnsemble {
   }
 }
 
-/** Starts the servers of a folder, unless enough of them run to serve. */
+/** Starts the servers of a folder, unless a quorum is already running. */
 export async function serveEnsemble(folder: string): Promise<void> {
   const ensemble = LocalEnsemble.open(folder)
   const running = ensemble.servers.filter(({ id }) => findProcess(folderOfServer(folder, id)) !== undefined)

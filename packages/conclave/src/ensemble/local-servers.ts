@@ -17,7 +17,7 @@ export function localServers(ports: readonly number[]): readonly EnsembleServer[
   }))
 }
 
-/** Whether the servers run on this machine. A folder can also name those of production. */
+/** Whether the servers run on this machine. A folder can also name production servers. */
 export function isLocal(servers: readonly EnsembleServer[]): boolean {
   return servers.every(({ host }) => host === LOCAL_HOST)
 }

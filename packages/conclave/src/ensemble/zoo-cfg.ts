@@ -1,6 +1,6 @@
 /** A server of an ensemble: the line `server.ID` of `zoo.cfg`. */
 export interface EnsembleServer {
-  /** The content of its file `myid`, from 1. */
+  /** The content of the server's `myid` file. Ids start at 1. */
   readonly id: number
   /** Where the other servers reach it. */
   readonly host: string

@@ -13,7 +13,7 @@ export type GuardEvent =
 export type GuardEffect =
   /** Sends the signal to every process of the program's group. */
   | { readonly type: 'signal'; readonly name: 'SIGTERM' | 'SIGKILL' }
-  /** Nothing of the program runs any more. `isCutShort`: it had to end because of its lease. */
+  /** All processes of the program have exited. `isCutShort`: the program had to end because of its lease. */
   | { readonly type: 'ended'; readonly isCutShort: boolean }
 
 export interface GuardMachineOptions {
@@ -28,7 +28,10 @@ export interface GuardMachineOptions {
  * same time again between SIGTERM and SIGKILL.
  */
 const LINGER_MS = 5_000
-/** The kernel reports only the end of the guard's own child, so the guard looks for the others this often. */
+/**
+ * The kernel reports only the end of the guard's own child, so the guard polls for the other processes at this
+ * interval.
+ */
 const LOOK_MS = 20
 
 /** Decides when the processes of a program must end, so that none of them outlives the lease. */
@@ -40,7 +43,7 @@ export class GuardMachine implements Machine<GuardEvent, GuardEffect> {
   #killAtMs: number
   #program: 'running' | 'ended' | 'gone' = 'running'
   #isCutShort = false
-  /** When to look whether the group is still alive. */
+  /** When to check whether the group is still alive. */
   #lookAtMs = Infinity
 
   constructor({ graceMs, untilMs }: GuardMachineOptions) {

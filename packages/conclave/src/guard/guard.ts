@@ -10,7 +10,7 @@ import { startProgram } from './start-program.ts'
 const [settings = '', command = '', ...args] = process.argv.slice(2)
 const { isForeground, graceMs, untilMs } = JSON.parse(settings) as GuardSettings
 
-// The holder passes these on to the program. The guard stays until nothing of the program runs.
+// The holder forwards these signals to the program. The guard stays until all processes of the program have exited.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGTSTP'] as const) process.on(name, () => {})
 
 const runner = new MachineRunner<GuardEvent, GuardEffect>(
@@ -26,7 +26,8 @@ let deputy: ChildProcess | undefined
 program.groupId.then(
   id => {
     groupId = id
-    // `killall -9 node` ends this process and the holder. Then the input of this shell ends without a line.
+    // `killall -9 node` kills both this process and the holder. This shell then reads EOF, and kills the program's
+    // group.
     deputy = spawn('sh', ['-c', 'read line || kill -s KILL -- "-$0"', String(groupId)], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
@@ -64,7 +65,7 @@ function signalGroup(signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(-groupId, signal)
   } catch (error) {
-    // A process of another user, for example after `sudo`, exists but takes no signal.
+    // A process of another user, for example after `sudo`, exists but cannot be signalled.
     return codeOf(error) === 'EPERM'
   }
 }

@@ -14,11 +14,11 @@ export interface LeaseMessage {
 
 /** What the guard tells the holder of the lease. */
 export type GuardMessage =
-  /** The process group of the program. Its id is that of the program. */
+  /** The process group of the program. Its id is the program's pid. */
   | { readonly type: 'started'; readonly groupId: number }
-  /** The program could not start. `code` is that of Node.js, such as `ENOENT`. */
+  /** The program could not start. `code` is the Node.js error code, such as `ENOENT`. */
   | { readonly type: 'notStarted'; readonly code: string }
-  /** Nothing of the program runs any more. `isCutShort`: it had to end because of its lease. */
+  /** All processes of the program have exited. `isCutShort`: the program had to end because of its lease. */
   | { readonly type: 'ended'; readonly exitCode: number; readonly isCutShort: boolean }
 
 /** Monotonic time in milliseconds. All processes of this machine share it, unlike `performance.now()`. */

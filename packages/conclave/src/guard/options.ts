@@ -3,7 +3,7 @@ import { addConnectionOptions, type ConnectionValues } from '../connection-optio
 import { duration } from '../options.ts'
 import { checkOwnPath } from '../znode-path.ts'
 
-// What the commands that run a program have in common.
+// Options shared by the commands that run a program.
 
 export interface ProgramValues extends ConnectionValues {
   readonly killAfter?: number

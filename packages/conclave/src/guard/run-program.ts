@@ -11,8 +11,8 @@ import { sendSignal, type SignalRelay } from './signals.ts'
 import { isForegroundJob } from './start-program.ts'
 
 /**
- * The program ends this part of the session timeout before the session can expire. The lease ends later, 0.1 of the timeout
- * before the session.
+ * The safety margin between the program's end and the earliest session expiry, as a fraction of the session timeout.
+ * The lease has a margin of only 0.1, so the program ends first.
  */
 const RESERVE_PART = 0.12
 /** How many times per session timeout the guard learns that the lease is still valid. */
@@ -29,7 +29,7 @@ export interface ProgramOptions {
 }
 
 export interface ProgramEnd {
-  /** The exit code, or 128 and the number of the signal that has ended the program. */
+  /** The exit code, or 128 plus the number of the signal that has ended the program. */
   readonly exitCode: number
   /** Why the lease ended before the program, or `undefined` if it did not. */
   readonly lossReason: string | undefined

@@ -2,7 +2,7 @@ import { exitCodeOf } from '@conclave/core'
 
 /** These ask a process to end. A terminal or a supervisor sends them to all processes of a job. */
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
-/** These mean something to the program alone. */
+/** These signals matter only to the program. */
 const OTHER_SIGNALS = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const
 
 /** Passes the signals of this process on to its program. Without a program, a request to stop aborts the waits. */
@@ -37,7 +37,7 @@ export class SignalRelay {
     return exitCodeOf(this.#stoppedBy ?? 'SIGINT')
   }
 
-  /** Sends further signals to this program, and the request to stop that came before it. */
+  /** Forwards later signals to this program. Also forwards a stop signal that has already arrived. */
   attach(pid: number): void {
     this.#pid = pid
     if (this.#stoppedBy !== undefined) sendSignal(-pid, this.#stoppedBy)

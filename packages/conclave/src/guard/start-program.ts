@@ -12,7 +12,7 @@ const FOREGROUND_JOB = `trap '' TSTP; sh -c 'echo $$ >&3; exec 3>&-; exec "$@"' 
 export interface StartedProgram {
   /** The id of the group, which all processes of the program join. Rejects if the program cannot start. */
   readonly groupId: Promise<number>
-  /** The exit code, or 128 and the number of the signal that has ended the program. */
+  /** The exit code, or 128 plus the number of the signal that has ended the program. */
   readonly exitCode: Promise<number>
 }
 

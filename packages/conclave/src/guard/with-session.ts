@@ -8,8 +8,8 @@ import type { ProgramValues } from './options.ts'
 import { SignalRelay } from './signals.ts'
 
 /**
- * `--kill-after` can be at most this part of the session timeout. The client proves its session three times in this timeout,
- * so a longer time could end the program between two proofs.
+ * `--kill-after` can be at most this fraction of the session timeout. The client proves its session three times in this
+ * timeout, so a longer time could end the program between two proofs.
  */
 const MAX_GRACE_PART = 0.4
 

@@ -18,7 +18,7 @@ export interface CrowdSettings {
 /** Long enough for a thousand sessions on a busy machine. */
 const SESSION_MS = 40_000
 const REPORT_MS = 50
-/** Without a request for this time, everybody waits again. */
+/** After this time without a reply, the election counts as idle. */
 const QUIET_MS = 200
 
 interface Candidate {
@@ -40,7 +40,7 @@ let reported = ''
 subscribe('conclave:client:request:start', () => pending++)
 subscribe('conclave:client:request', message => {
   pending--
-  // This program closes the session, and not a candidate.
+  // Do not count `close`: this program sends it, not a candidate.
   const { operation } = message as RequestDiagnostics
   if (operation === 'close') return
   count.requests++
@@ -53,7 +53,7 @@ process.on('disconnect', () => process.exit())
 report()
 await start()
 
-/** Opens all sessions before the first candidate enters, because each arrival may wake those who wait already. */
+/** Opens all sessions before the first candidate enters, because each arrival may wake the waiting candidates. */
 async function start(): Promise<void> {
   const target = { resolve: () => Promise.resolve([server]) }
   const connecting = Array.from({ length: candidates }, async () => {
@@ -106,7 +106,7 @@ function view(): ElectionView {
   }
 }
 
-/** Reports changes, but not more often than somebody can see them. */
+/** Reports changes, throttled to a rate that a viewer can follow. */
 function report(): void {
   nodeClock.setTimer(REPORT_MS, report)
   const message = view()

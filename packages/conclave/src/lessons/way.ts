@@ -70,7 +70,7 @@ export class Way {
     const job = await connection.submit('rest', inputs, { distribution: this.#distribution, signal })
     try {
       for await (const { index, status } of job.outcomes({ signal })) {
-        // Only now, the tasks of each kind of job have found their workers.
+        // With any distribution, only the first outcome shows that tasks have reached their workers.
         this.#state = 'running'
         this.#tasks[index] = status === 'succeeded' ? 'succeeded' : 'failed'
         this.#onChange()

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-/** A zxid, a fencing token or the id of a session. JSON has no numbers of 64 bits. */
+/** A zxid, a fencing token or the id of a session. JSON has no 64-bit integers. */
 export const Hex = z
   .string()
   .regex(/^0x[0-9a-f]+$/)

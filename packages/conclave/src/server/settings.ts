@@ -40,7 +40,7 @@ export function argumentsOf({
 
 interface SavedSettings {
   readonly settings: StartSettings
-  /** Identify the start that these settings belong to. */
+  /** `pid` and `startedAt` identify the server process that these settings belong to. */
   readonly pid: number
   readonly startedAt: string
 }

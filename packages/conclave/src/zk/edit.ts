@@ -35,7 +35,7 @@ export const editOperation: Operation = operation({
   },
 })
 
-/** Most editors end the last line, but a program may compare the data exactly. */
+/** Most editors add a trailing newline, but a program may compare the data exactly. */
 function withoutAddedLineEnd(before: string, after: string): string {
   return before.endsWith('\n') ? after : after.replace(/\r?\n$/, '')
 }

@@ -11,7 +11,7 @@ const ANSWER_TIMEOUT_MS = 2_000
 interface ReconfigOptions {
   readonly s?: true
   readonly v?: bigint
-  /** The members in the file. */
+  /** The members, as read from the file that `--file` names. */
   readonly file?: string
   readonly members?: string
   readonly add?: string

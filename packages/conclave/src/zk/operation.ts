@@ -48,7 +48,7 @@ export function operation<Options>(definition: Operation<Options>): Operation {
   return definition as unknown as Operation
 }
 
-/** Runs the operation that a line of words has named. */
+/** Runs the operation that a command line names. */
 export type Execute = (
   run: (session: ZkSession) => Promise<Answer>,
   operation: Operation,

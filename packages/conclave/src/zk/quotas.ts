@@ -106,7 +106,7 @@ async function readQuota(zk: ZooKeeper, path: string): Promise<Quota | undefined
 async function writeQuota(zk: ZooKeeper, path: string, quota: Quota): Promise<void> {
   await zk.ensurePath(`${ROOT}${path}`)
   try {
-    // The server counts what is used when this znode appears.
+    // The server computes the actual usage when this znode is created.
     await zk.create(`${ROOT}${path}/zookeeper_stats`, 'count=0,bytes=0')
   } catch (error) {
     if (!(error instanceof NodeExistsError)) throw error
@@ -130,7 +130,7 @@ async function removeQuota(zk: ZooKeeper, path: string): Promise<void> {
   }
 }
 
-/** `count=5,bytes=-1=;byteHardLimit=100;countHardLimit=-1`, as Apache ZooKeeper writes it. */
+/** Formats a quota as Apache ZooKeeper does: `count=5,bytes=-1=;byteHardLimit=100;countHardLimit=-1`. */
 function format({ count, bytes, byteHardLimit, countHardLimit }: Quota): string {
   return `count=${count},bytes=${bytes}=;byteHardLimit=${byteHardLimit};countHardLimit=${countHardLimit}`
 }

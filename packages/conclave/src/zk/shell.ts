@@ -137,7 +137,7 @@ export class Shell {
     if (this.#printsEvents) this.#print(this.#style('cyan', describeEvent(event, this.#options.format)))
   }
 
-  /** Prints what only people need. */
+  /** Prints a message that only interactive users need. */
   #tell(sentence: string): void {
     if (this.#isTerminal) this.#print(this.#style('dim', sentence))
   }

@@ -59,13 +59,13 @@ export function asText(data: Uint8Array): string | undefined {
   }
 }
 
-/** Data for people: text as it is, other bytes in hexadecimal. */
+/** Formats data for display: text as it is, other bytes in hexadecimal. */
 export function describeData(data: Uint8Array | null): string {
   if (data === null) return 'null'
   return asText(data) ?? `0x${Buffer.from(data).toString('hex')}`
 }
 
-/** Data for programs. */
+/** Converts data for JSON output. */
 export function dataAsJson(data: Uint8Array | null): {
   readonly data: string | null
   readonly encoding: 'utf8' | 'base64'

@@ -3,7 +3,7 @@ import { interruptSignal } from '../../interrupt.ts'
 import { say } from '../../output.ts'
 import { addConfigOptions, noConfig, withConfig, type ConfigValues } from './options.ts'
 
-/** `conclave config delete`: no value any more. */
+/** `conclave config delete`: deletes the value. */
 export function deleteCommand(): Command {
   return addConfigOptions(new Command('delete'))
     .description('delete a configuration, but not its history')

@@ -14,7 +14,7 @@ export function editCommand(): Command {
 }
 
 async function edit(name: string, options: ConfigValues, command: Command): Promise<void> {
-  // In an editor, Ctrl-C is a key like others, so it must not end the session.
+  // The editor handles Ctrl-C as an ordinary key, so Ctrl-C must not end the session.
   const { signal } = new AbortController()
   await withConfig(name, { ...options, signal }, command, async (config, zk) => {
     const { Config } = await import('@conclave/recipes')

@@ -6,7 +6,7 @@ import { addConnectionOptions, connectionOf, type ConnectionValues } from '../..
 import { interruptSignal } from '../../interrupt.ts'
 import { verboseLogger } from '../../options.ts'
 
-// What the parts of `conclave config` have in common.
+// Helpers that the subcommands of `conclave config` share.
 
 export interface ConfigValues extends ConnectionValues {
   readonly schema?: string

@@ -7,7 +7,7 @@ interface RollbackOptions extends ConfigValues {
   readonly json?: true
 }
 
-/** `conclave config rollback`: an old value again. */
+/** `conclave config rollback`: restores an old value. */
 export function rollbackCommand(): Command {
   return addConfigOptions(new Command('rollback'))
     .addArgument(

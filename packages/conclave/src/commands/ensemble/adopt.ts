@@ -23,7 +23,7 @@ interface AdoptOptions {
   readonly out?: string
 }
 
-/** `conclave ensemble adopt`: the data and the sessions of an embedded server, on several servers. */
+/** `conclave ensemble adopt`: moves the data and sessions of an embedded server into an ensemble. */
 export function adoptCommand(): Command {
   return new Command('adopt')
     .description('move the data and the sessions of an embedded server into an ensemble')
@@ -80,7 +80,7 @@ function onThisMachine(
     const folders = ensemble.servers.map(({ id }) => folderOfServer(folder, id))
     try {
       for (const each of folders) data.copyTo(join(each, 'data'))
-      // The time of the sessions runs from the first leader on, so do not wait for the last server.
+      // Session timeouts start as soon as there is a leader, so do not wait for the last server.
       tellServing(await ensemble.start(ensemble.servers, signal, hasLeader))
     } catch (error) {
       for (const each of folders) rmSync(each, { recursive: true, force: true })

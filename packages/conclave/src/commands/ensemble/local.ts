@@ -33,7 +33,7 @@ function folderOf({ data }: LocalOptions): string {
     throw new UsageError(`${data} is not a folder`)
   }
   const own = defaultDataFolder()
-  // 'adopt' turns the folder of an embedded server into that of an ensemble.
+  // 'adopt' turns the folder of an embedded server into an ensemble folder.
   return readServers(own) === undefined ? `${own}-ensemble` : own
 }
 
@@ -126,7 +126,7 @@ async function kill(id: number, options: LocalOptions): Promise<void> {
   tellMajority(states)
 }
 
-/** `conclave ensemble start`: one server again, with its data. */
+/** `conclave ensemble start`: restarts one server with its data. */
 export function startCommand(): Command {
   return localCommand('start')
     .description('start one server again')

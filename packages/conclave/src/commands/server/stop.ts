@@ -17,7 +17,7 @@ async function stop(command: Command): Promise<void> {
   const signal = interruptSignal()
   const folder = await folderOf(command)
   const found = await findOwnServer(folder)
-  // As with `zkServer.sh`, this is no failure.
+  // As with `zkServer.sh`, this is not a failure.
   if (found === undefined) return say(`No server runs on ${folder}.`)
   await stopServer(found, signal)
   say(`Stopped process ${found.identity.pid}, which served ${folder}.`)

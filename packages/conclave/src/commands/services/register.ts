@@ -146,7 +146,7 @@ function relaySignals(groupId: number, leave: () => Promise<void>): void {
   }
 }
 
-/** `text` is a URL of HTTP, an address such as `tcp://127.0.0.1:80`, or a shell command. */
+/** `text` is an HTTP URL, an address such as `tcp://127.0.0.1:80`, or a shell command. */
 async function healthCheck(text: string): Promise<HealthCheck> {
   const { commandCheck, httpCheck, tcpCheck } = await import('@conclave/discovery')
   if (/^https?:\/\//.test(text)) return httpCheck(text)

@@ -6,7 +6,7 @@ import { paint } from '../../paint.ts'
 import { withRunningServers } from '../../with-running-servers.ts'
 import { checkPath } from '../../znode-path.ts'
 
-// What the parts of `conclave services` have in common.
+// Helpers that the subcommands of `conclave services` share.
 
 export interface RegistryValues extends ConnectionValues {
   readonly path: string
@@ -30,7 +30,7 @@ export async function withRegistry(
   await withRunningServers(values, command, zk => use(new ServiceRegistry(zk, values.path)))
 }
 
-/** One line for people. */
+/** Formats an instance as one human-readable line. */
 export function describeInstance(instance: ServiceInstance): string {
   const { id, address, port, sslPort, status, zone, weight, tags } = instance
   const usedPort = sslPort ?? port
