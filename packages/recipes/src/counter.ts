@@ -14,13 +14,13 @@ export interface CounterOptions {
 /** The value after a change. */
 interface Changed {
   readonly value: bigint
-  /** `false` if `apply` has left the value. */
+  /** `false` if `apply` has left the value unchanged. */
   readonly isChanged: boolean
 }
 
 /** A change that waits for a write. */
 interface Change {
-  /** Returns the new value, or `undefined` to leave it. Throws if the change is impossible. */
+  /** Returns the new value, or `undefined` to leave the value unchanged. Throws if the change is impossible. */
   readonly apply: (value: bigint) => bigint | undefined
   readonly done: Deferred<Changed>
   /** A caller who gives up during a write does not know its outcome. */
@@ -36,7 +36,7 @@ interface Known {
 const CONTENTION = { baseMs: 5, maxMs: 500 }
 
 /**
- * A whole number of 64 bits that many processes change.
+ * A 64-bit integer that many processes change.
  *
  * Guarantees: each `add` counts exactly once, or rejects. An error whose `outcome` is `unknown` may have counted. Changes of
  * one `Counter` that wait at the same time share one write.
@@ -57,7 +57,7 @@ export class Counter {
   readonly #znode: VersionedZnode
   readonly #waiting = new Set<Change>()
   #isWorking = false
-  /** The state after the last own write. Another client may have changed it since. */
+  /** The state after this counter's last write. Another client may have changed it since. */
   #known: Known | undefined
 
   constructor(zk: ZooKeeper, path: string, options: CounterOptions = {}) {
@@ -152,7 +152,7 @@ export class Counter {
       if (!isWritten) return false
       this.#known = { value, version: (before.version ?? -1) + 1 }
     } else if (isKnown) {
-      // Only a write proves that the known value is the present one.
+      // Only a write proves that the cached value is current. Nothing was written, so read the value again.
       return this.#write(changes, await this.#read())
     }
     changes.forEach((change, i) => this.#settle(change, results[i]!))

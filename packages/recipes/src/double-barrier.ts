@@ -122,7 +122,7 @@ export class DoubleBarrier {
     return this.#createOwn(signal)
   }
 
-  /** Whether all members have started since this one has begun to enter. They can only have done so with its znode. */
+  /** Whether the barrier has opened since this member began to enter. If so, the others counted this member's znode. */
   async #haveStarted(signal: AbortSignal): Promise<boolean> {
     await ensureContainer(this.#zk, this.#path)
     const { stat } = await this.#zk.getData(this.#path, { level: 'fresh', signal })
@@ -158,7 +158,10 @@ export class DoubleBarrier {
     }
   }
 
-  /** The first member leaves last. All others wait for it, and it waits for the last of them. So each departure wakes one. */
+  /**
+   * The first member leaves last. All others wait for it, and it waits for the last of them. So each departure wakes
+   * one member.
+   */
   async #tryLeave(
     own: string,
     present: readonly string[],

@@ -3,7 +3,7 @@ import type { EntryRule } from './queue/contenders.ts'
 /** The names of candidates before the sequence number, as in Apache Curator's `LeaderLatch`. */
 const LATCH = 'latch-'
 
-/** A candidate that moved to the place of the leader who named it. It comes before every priority. */
+/** Marks a candidate that the previous leader named as its successor. This candidate outranks every priority. */
 const NAMED = 'named-'
 
 /** The name of a new candidate, between its GUID and its sequence number. */
@@ -29,14 +29,14 @@ export function keptPlace(from: string, to: string): string {
   return `kept-for${guidOf(to)}-${LATCH}${sequenceTextOf(from)}`
 }
 
-/** Whether a child keeps a place for a candidate, and is no candidate itself. */
+/** Whether a child keeps a place for a candidate, and is not a candidate itself. */
 export function isKeptPlace(name: string): boolean {
   return name.startsWith('kept-for')
 }
 
 /**
- * The first candidate leads. If one with a higher priority waits, the first candidate queues again at the end. A candidate
- * that the last leader has named moves to the place of that leader.
+ * The first candidate leads. If a candidate with a higher priority waits, the first candidate queues again at the end.
+ * A candidate that the last leader has named moves to the place of that leader.
  */
 export function electionRule(watch: 'predecessor' | 'all'): EntryRule {
   return (candidates, place) => {

@@ -2,8 +2,8 @@ import { NodeExistsError, type ZooKeeper } from '@conclave/client'
 import { parentPath } from '@conclave/protocol'
 
 /**
- * Creates a container znode if it is missing, with persistent ancestors. The servers delete a container some time
- * after its last child, so that nothing is left of what nobody uses any more.
+ * Creates a container znode if it is missing, with persistent ancestors. The servers delete a container some time after
+ * its last child, so that unused paths do not pile up.
  */
 export async function ensureContainer(zk: ZooKeeper, path: string): Promise<void> {
   if ((await zk.exists(path)) !== null) return

@@ -3,7 +3,7 @@ import { codeOf } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { callPath } from './queue/contender.ts'
 
-/** Deletes the znode of another contender. If that one is alive and waits, it notices this at once. */
+/** Deletes the znode of another contender. If that contender is alive and waiting, it notices the deletion at once. */
 export async function expel(zk: ZooKeeper, path: string): Promise<void> {
   try {
     // The server executes the requests in order. Both take only one round trip.

@@ -42,7 +42,7 @@ export class FencedFolder {
   ): Promise<FencedFolder> {
     const folder = new FencedFolder(path, fencingToken, disk)
     while (!(await folder.#takeOver())) {
-      // Another holder was faster. Look again.
+      // Another holder won the race. Check again.
     }
     return folder
   }
@@ -120,7 +120,7 @@ export class FencedFolder {
   }
 }
 
-/** Ignores that another holder has changed the same folders meanwhile. */
+/** Ignores the errors that occur if another holder has changed the same folders meanwhile. */
 async function unlessOvertaken(change: Promise<void>): Promise<void> {
   try {
     await change

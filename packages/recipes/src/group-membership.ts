@@ -9,7 +9,7 @@ import { limited, type WaitOptions } from './wait.ts'
 export interface GroupMembershipOptions {
   /** The name of this member. Without it, the object only observes the group. */
   readonly id?: string | undefined
-  /** What the others see of this member. Default `null`. */
+  /** The data that this member publishes to the group. Default `null`. */
   readonly data?: Data | undefined
 }
 
@@ -91,13 +91,13 @@ export class GroupMembership {
     }
   }
 
-  /** Changes what the others see of this member. */
+  /** Changes the data that this member publishes to the group. */
   async setData(data: Data): Promise<void> {
     if (this.#node === undefined) throw new UsageError('an observer of a group has no data')
     await this.#node.setData(data)
   }
 
-  /** Leaves the group. Resolves when the others can see it. */
+  /** Leaves the group. Resolves when the others can see that this member has left. */
   async close(): Promise<void> {
     await Promise.all([this.#node?.close(), this.#cache.close()])
   }

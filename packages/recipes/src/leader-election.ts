@@ -16,7 +16,10 @@ import { Contender, type Queue } from './queue/contender.ts'
 import type { WaitOptions } from './wait.ts'
 
 export interface LeaderElectionOptions {
-  /** What observers see of this candidate. A function is called each time the candidate enters the election. Default `null`. */
+  /**
+   * The data that this candidate publishes to observers. A function is called each time the candidate enters the
+   * election. Default `null`.
+   */
   readonly data?: Data | (() => Data) | undefined
   /**
    * Among the waiting candidates, the one with the highest priority leads next. A whole number from 0, which is the default.
@@ -31,8 +34,9 @@ export interface LeaderElectionOptions {
    */
   readonly watch?: 'predecessor' | 'all' | undefined
   /**
-   * Called with the path of the candidate before this one, each time this one begins to wait for it. A program that notices the
-   * death of that candidate before its session expires can then call `expel`. Never called with `watch: 'all'`.
+   * Called with the path of the predecessor, each time this candidate begins to wait for a predecessor. A program that
+   * notices the death of the predecessor before its session expires can then call `expel`. Never called with
+   * `watch: 'all'`.
    */
   readonly onPredecessor?: ((path: string) => void) | undefined
 }
@@ -76,7 +80,7 @@ export class LeaderElection {
   readonly #queue: Queue
   #wakeUps = 0
 
-  /** Does nothing yet. */
+  /** Sends no requests. */
   constructor(zk: ZooKeeper, path: string, options: LeaderElectionOptions = {}) {
     const { data = null, priority = 0, watch = 'predecessor', onPredecessor } = options
     if (!Number.isSafeInteger(priority) || priority < 0) {
@@ -178,8 +182,8 @@ export class LeaderElection {
   }
 
   /**
-   * The line of candidates, now and after every change: the leader first, and then those who wait. It reads all candidates
-   * after each change, so prefer `observe` if you need only the leader.
+   * The line of candidates, now and after every change: the leader first, and then the waiting candidates. It reads all
+   * candidates after each change, so prefer `observe` if you need only the leader.
    */
   observeCandidates(
     options: { readonly signal?: AbortSignal | undefined } = {},

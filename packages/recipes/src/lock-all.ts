@@ -11,7 +11,7 @@ export interface LeaseGroup extends AsyncDisposable {
   readonly signal: AbortSignal
   /** Whether all leases are valid now. */
   isHeld(): boolean
-  /** Releases all of them. */
+  /** Releases all leases. */
   release(): Promise<void>
 }
 

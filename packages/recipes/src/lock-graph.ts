@@ -3,11 +3,11 @@ import { childPath, parentPath } from '@conclave/protocol'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
 
-/** Somebody who holds a lock or waits for it. */
+/** A holder of a lock, or a waiter. */
 export interface LockContender {
   /** Its znode. */
   readonly path: string
-  /** The name that it has given itself. Without a name: its session, in hexadecimal digits. */
+  /** The owner name that the contender chose. Without a name: its session id in hexadecimal. */
   readonly owner: string
   readonly isReader: boolean
   readonly sessionId: bigint
@@ -18,9 +18,9 @@ export interface LockContender {
 /** A lock or a semaphore that is in use. */
 export interface LockState {
   readonly path: string
-  /** One holder, several readers, or all who have a permit of a semaphore. */
+  /** One holder, several readers, or all permit holders of a semaphore. */
   readonly holders: readonly LockContender[]
-  /** In their order. */
+  /** In queue order. */
   readonly waiters: readonly LockContender[]
   /** The number of further contenders, beyond `maxContenders`. */
   readonly moreContenders: number
@@ -33,12 +33,13 @@ export interface LockWait {
   readonly lock: string
 }
 
-/** Who holds and awaits which locks. */
+/** The holders and waiters of all locks that were found. */
 export interface LockGraph {
   readonly locks: readonly LockState[]
   /**
-   * Circles of owners that wait for each other. This is a deadlock, unless one of the owners does several things at once and
-   * can release its lock. A semaphore counts only while it has one holder, because its waiters need just one permit.
+   * Cycles of owners that wait for each other. This is a deadlock, unless one of the owners does several things at once
+   * and can release its lock. A semaphore counts only while it has one holder, because its waiters need just one
+   * permit.
    */
   readonly cycles: readonly (readonly LockWait[])[]
   /**
@@ -58,15 +59,16 @@ export interface LockGraphOptions {
   readonly maxContenders?: number | undefined
 }
 
-/** The names of contenders in this library, Apache Curator and kazoo. Elections are no locks. */
+/** The names of contenders in this library, Apache Curator and kazoo. Elections are not locks. */
 const CONTENDER_NAME = /(?:-lock-|-lease-|-__READ__|-__WRIT__|__lock__|__rlock__)-?\d+$/
 /** The names below `<semaphore>/leases`. The semaphore of kazoo has another layout. */
 const PERMIT_NAME = /-lease-\d+$/
 
 /**
- * Finds all `Lock`s, `ReadWriteLock`s and `Semaphore`s in use at a path and below it, also those of Apache Curator, and the locks
- * of kazoo. It reads the list of children of every znode there, so limit the search in a large tree, or name a lower path. This
- * is no snapshot: locks can change meanwhile. Contenders with the same owner count as one process.
+ * Finds all `Lock`s, `ReadWriteLock`s and `Semaphore`s in use at a path and below it, including those of Apache
+ * Curator, and the locks of kazoo. It reads the list of children of every znode there, so limit the search in a large
+ * tree, or name a lower path. This is not a snapshot: locks can change meanwhile. Contenders with the same owner count
+ * as one process.
  */
 export async function lockGraph(
   zk: ZooKeeper,
@@ -152,7 +154,7 @@ function waitsOf({ path, holders, waiters }: LockState): readonly LockWait[] {
   )
 }
 
-/** Searches the graph in depth, and reports each circle that it closes. */
+/** Runs a depth-first search, and reports each cycle that it finds. */
 function cyclesIn(waits: readonly LockWait[]): readonly (readonly LockWait[])[] {
   const cycles: (readonly LockWait[])[] = []
   const done = new Set<string>()

@@ -25,7 +25,7 @@ export interface LockOptions {
  * kazoo takes part with `extra_lock_patterns=['-lock-']`, and beside Java programs as docs/guides/java-and-python.md shows.
  */
 export class Lock extends QueuedRight {
-  /** Does nothing yet. The lock needs no preparation: `path` is created when somebody contends. */
+  /** Sends no requests. The lock needs no preparation: `path` is created when somebody contends. */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
     const { owner = processName() } = options
     const queue = { what: `the lock ${path}`, path, name: 'lock-', data: owner, rule: oneAtATime }

@@ -13,7 +13,7 @@ export interface Leader {
   readonly fencingToken: bigint
 }
 
-/** Somebody who leads or waits to lead. */
+/** The leader, or a candidate that waits to lead. */
 export interface Candidate {
   /** Its znode. `Leadership.handOver` takes this path. */
   readonly path: string
@@ -22,8 +22,8 @@ export interface Candidate {
 }
 
 /**
- * Reports the leaders of an election. It watches only the first candidate, because no later candidate can come before that
- * one. Other candidates therefore wake nobody.
+ * Reports the leaders of an election. It watches only the first candidate, because no later candidate can come before
+ * the first. Other candidates therefore wake nobody.
  */
 export function observeLeader(
   zk: ZooKeeper,
@@ -49,8 +49,8 @@ export function observeCandidates(
 }
 
 /**
- * Reports the first `count` candidates that wait. Only the end of the leader or of one of them wakes the observer. While fewer
- * wait, each new candidate does, too.
+ * Reports the first `count` candidates that wait. Only the end of the leader or of one of these candidates wakes the
+ * observer. While fewer wait, each new candidate wakes the observer, too.
  */
 export function observeNext(
   zk: ZooKeeper,
@@ -100,7 +100,7 @@ async function readLeader(
     for (const name of inOrder(listed.children)) {
       const path = childPath(electionPath, name)
       const { data, stat } = await zk.getData(path, options)
-      // A znode without a session is no candidate.
+      // A persistent znode is not a candidate.
       if (stat.ephemeralOwner === 0n) continue
       const office = await zk.getData(electionPath, options)
       return isInOffice(office.data, name) ? { path, data, fencingToken: office.stat.mzxid } : null
@@ -128,7 +128,7 @@ async function readNext(
     for (const name of inOrder(listed.children).filter(each => !isKeptPlace(each))) {
       const path = childPath(electionPath, name)
       const { data, stat } = await zk.getData(path, options)
-      // A znode without a session is no candidate. The first candidate leads, or is about to.
+      // A persistent znode is not a candidate. The first candidate leads, or is about to.
       if (stat.ephemeralOwner !== 0n) found.push({ path, data, isLeader: false })
       if (found.length > count) return found.slice(1)
     }
@@ -141,7 +141,7 @@ async function readNext(
   }
 }
 
-/** The candidates in their order: the leader first, and then those who wait. */
+/** The candidates in their order: the leader first, and then the waiting candidates. */
 export async function readCandidates(
   zk: ZooKeeper,
   electionPath: string,

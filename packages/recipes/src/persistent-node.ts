@@ -14,7 +14,7 @@ import { ensureContainer } from './ensure-container.ts'
 import { limited, type WaitOptions } from './wait.ts'
 
 export interface PersistentNodeOptions {
-  /** The first data of the znode. Default `null`. */
+  /** The initial data of the znode. Default `null`. */
   readonly data?: Data | undefined
   /** Creates the parent znode if it is missing. Default: a container, which disappears some time after its last child. */
   readonly ensureParent?: (() => Promise<void>) | undefined
@@ -29,12 +29,12 @@ export interface PersistentNodeOptions {
 export interface PersistentNodeEvents {
   /** The znode was created: at the start, in a new session, or after a deletion. */
   created: { readonly sessionId: bigint }
-  /** The server has refused a request, for example for a missing permission. The next attempt follows by itself. */
+  /** The server has refused a request, for example for a missing permission. The request is retried automatically. */
   refused: Error
 }
 
 /**
- * An ephemeral znode that returns.
+ * An ephemeral znode that is recreated whenever it disappears.
  *
  * Guarantees: from `start` to `close`, the znode exists whenever the client has a session and a server can be reached. It is
  * created again when somebody deletes it. `close` retries until the znode is gone.
@@ -110,7 +110,7 @@ export class PersistentNode {
     }
   }
 
-  /** Changes the data. Resolves when the znode has it. Before `start`, it only sets the first data. */
+  /** Changes the data. Resolves when the znode has it. Before `start`, it only sets the initial data. */
   async setData(data: Data): Promise<void> {
     this.#lifecycle.assertOpen()
     this.#data = data
@@ -160,7 +160,7 @@ export class PersistentNode {
     }
   }
 
-  /** Returns whether the znode has gone with its session. Throws what the caller of `start` or `close` must know. */
+  /** Returns whether the znode has gone with its session. Throws the errors that `start` or `close` must report. */
   #isOver(error: unknown): boolean {
     const isClosed = error instanceof ClientClosedError || this.#zk.state === 'closed'
     if (isClosed && !this.#isStarting) return true
@@ -209,7 +209,7 @@ export class PersistentNode {
     this.#isStale = true
   }
 
-  /** Somebody else has written to the znode, or the reply to an own write was lost. */
+  /** Somebody else has written to the znode, or the reply to a write of this object was lost. */
   async #mergeWritten(): Promise<void> {
     if (this.#merge === undefined) return
     const { data, stat } = await this.#zk.getData(this.path)

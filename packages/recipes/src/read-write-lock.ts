@@ -55,7 +55,7 @@ export class ReadWriteLock {
   /** The lock for writers. */
   readonly write: QueuedRight<WriteLease>
 
-  /** Does nothing yet. */
+  /** Sends no requests. */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
     const { owner: data = processName() } = options
     const reading = { what: `the read lock ${path}`, path, name: READ, data, rule: readersTogether }
@@ -67,7 +67,9 @@ export class ReadWriteLock {
   }
 }
 
-/** Replaces the writer's znode by a reader's with the same sequence number, so that the reader is before all who wait. */
+/**
+ * Replaces the writer's znode by a reader's with the same sequence number, so that the reader is ahead of all waiters.
+ */
 async function downgrade(
   zk: ZooKeeper,
   reading: Queue & { readonly data: Data },

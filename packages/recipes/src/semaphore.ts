@@ -43,7 +43,7 @@ export class Semaphore {
   #change = new AbortController()
   readonly #onChange = (): void => this.#change.abort()
 
-  /** Does nothing yet. */
+  /** Sends no requests. */
   constructor(zk: ZooKeeper, path: string, options: SemaphoreOptions) {
     const { permits, owner = processName() } = options
     this.#zk = zk
@@ -71,7 +71,7 @@ export class Semaphore {
         try {
           return await this.#acquireInTurn(AbortSignal.any([signal, turn.signal]))
         } catch (error) {
-          // Without the turn, two contenders could wait for each other.
+          // Queue again if the lease `turn` has ended. Without that lease, two contenders could wait for each other.
           if (signal.aborted || turn.isHeld() || this.#zk.state === 'closed') throw error
         } finally {
           void turn.release()

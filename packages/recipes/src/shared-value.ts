@@ -52,7 +52,7 @@ export class SharedValue {
     return this.#write(options, signal => this.#znode.write(data, expected.version, signal))
   }
 
-  /** Replaces the value by the result of `change`, which is called again when another client was faster. */
+  /** Replaces the value by the result of `change`, which is called again after a concurrent write. */
   update(change: (data: Buffer | null) => Data, options: WaitOptions = {}): Promise<void> {
     const { clock, random } = this.#zk.platform
     const backoff = new Backoff(random, CONTENTION)

@@ -114,9 +114,10 @@ export class VersionedZnode {
   async #isConflict(error: MultiError, { sessionId, expectedVersion }: Attempt): Promise<boolean> {
     if (!['BAD_VERSION', 'NO_NODE', 'NODE_EXISTS'].includes(error.code)) throw error
     if (error.index === 1) {
-      // Another write of this session was faster.
+      // Another write of this session won the race.
       this.#proofVersion = (await this.#readAt(this.#proofPath(sessionId))).version
-      // Without the proof, somebody has deleted the znode, and perhaps created it again with the expected version.
+      // If the proof znode is missing, somebody has deleted the znode, and perhaps created it again with the expected
+      // version.
       return error.code === 'NO_NODE' && this.#zk.session.sessionId === sessionId
     }
     if (error.code !== 'NO_NODE' || expectedVersion !== undefined) return true
@@ -124,7 +125,7 @@ export class VersionedZnode {
     return false
   }
 
-  /** Returns `undefined` if nobody can tell. */
+  /** Returns `undefined` if the outcome is unknown. */
   async #wasApplied({
     sessionId,
     id,
@@ -138,7 +139,8 @@ export class VersionedZnode {
     }
     this.#proofVersion = proof.version
     if (String(proof.data) === id) return true
-    // Another object of this session can have replaced the id. Then the version is higher than this attempt would make it.
+    // Another object of this session may have replaced the id. Then the version is higher than this attempt would make
+    // it.
     const isOwnVersion = proof.version === (before ?? -1) + 1
     return proof.version === before || isOwnVersion ? false : undefined
   }

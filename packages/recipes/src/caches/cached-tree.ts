@@ -100,7 +100,7 @@ export class CachedTree {
   takeData(znode: CachedZnode): readonly CacheChange[] {
     const { path, stat } = znode
     const known = this.#znodes.get(path)
-    // The list of children of the parent will name this znode again.
+    // The parent is not cached yet. Reading its children will find this znode again.
     if (known === undefined && !this.#addToParent(path)) return []
     this.#znodes.set(path, znode)
     const hasNewList =

@@ -62,7 +62,7 @@ export class TreeCache {
     this.#tree = new CachedTree(path, this.#maxDepth)
     this.#lifecycle = new Lifecycle(`the cache of ${path}`)
     this.#backoff = new Backoff(zk.platform.random)
-    // Without a caller of `start`, nobody waits for it.
+    // Avoid an unhandled rejection if nobody calls `start`.
     this.#loaded.promise.catch(() => {})
   }
 
@@ -99,7 +99,7 @@ export class TreeCache {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#loaded.reject(new ClosedError(`the cache of ${this.#path}`))
-      // Without a connection, the removal of the watch has to wait for the next one.
+      // Without a connection, the removal of the watch has to wait for the reconnect.
       void this.#watch?.close()
     })
   }
@@ -119,7 +119,10 @@ export class TreeCache {
     if (this.#watch !== undefined) void this.#follow(this.#watch)
   }
 
-  /** Sets one recursive watch for the tree. Servers before 3.6 do not know it, so then each read sets a watch. */
+  /**
+   * Sets one recursive watch for the tree. Servers before 3.6 do not support recursive watches, so there each read sets
+   * a watch.
+   */
   async #setWatch(): Promise<void> {
     this.#tree.hasOneShotWatches = this.#maxDepth === 0
     while (this.#isOpen && !this.#tree.hasOneShotWatches) {
@@ -140,7 +143,7 @@ export class TreeCache {
     try {
       for await (const event of watch) this.#onEvent(event)
     } catch {
-      // The client has moved to a server that does not know recursive watches.
+      // The client has moved to a server that does not support recursive watches.
       this.#tree.hasOneShotWatches = true
       this.#reload()
     }
@@ -196,12 +199,12 @@ export class TreeCache {
   }
 
   async #onAbsence({ what, path }: CacheRead, error: Error): Promise<void> {
-    // The data decides whether the znode is gone.
+    // Only a read of the data decides whether the znode is gone.
     if (what === 'children') return this.#tree.retry({ what: 'data', path })
     this.#report(this.#tree.takeAbsence(path))
     if (path !== this.#path) return
     if (error instanceof NoAuthError) return this.#loaded.reject(error)
-    // The parent's list reports the return of any other znode.
+    // Only the root needs an `exists` watch. If another znode is recreated, the watch on its parent reports that.
     if (!this.#tree.hasOneShotWatches) return
     try {
       const stat = await this.#zk.exists(path, { watch: this.#onOneShot })
@@ -221,12 +224,12 @@ export class TreeCache {
     void this.#pause()
   }
 
-  /** The same read would fail again. The next change of the znode starts a new one. */
+  /** The same read would fail again. The next change of the znode starts a new read. */
   #leaveOut({ what, path }: CacheRead): void {
     this.#report(what === 'data' ? this.#tree.takeAbsence(path) : this.#tree.takeChildren(path, []))
   }
 
-  /** Reads again after a delay. All reads that fail together share it. */
+  /** Reads again after a delay. All reads that fail together share the delay. */
   async #pause(): Promise<void> {
     if (this.#isPausing) return
     this.#isPausing = true

@@ -6,7 +6,7 @@ export class WorkList {
   readonly #values = new Set<string>()
   #iterator: Iterator<string> | undefined
 
-  /** Adds the value, unless it waits already. */
+  /** Adds the value, unless it is already queued. */
   add(value: string): void {
     this.#values.add(value)
   }

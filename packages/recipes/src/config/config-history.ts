@@ -22,8 +22,8 @@ export function historyPathOf(configPath: string): string {
 }
 
 /**
- * The versions of one configuration, also a copy of the present one. Each has a znode, whose name is the version in
- * hexadecimal. It has the access list of the value at that time, so nobody can read more here than there.
+ * The versions of one configuration, including a copy of the current version. Each has a znode, named after the version
+ * in hexadecimal. The znode copies the value's access list at that time, so the history grants no extra read access.
  */
 export class ConfigHistory {
   readonly #zk: ZooKeeper
@@ -45,7 +45,7 @@ export class ConfigHistory {
     const wanted = acl.map(mayAdd)
     const present = await ignoring(NoAuthError, this.#zk.getAcl(this.#path, options))
     if (present === undefined || isDeepStrictEqual(present.acl, wanted)) return
-    // A client without the permission to do this leaves it to the next writer that has it.
+    // If this client lacks the permission, a later writer updates the access list.
     await ignoring(NoAuthError, this.#zk.setAcl(this.#path, wanted, options))
   }
 
@@ -102,7 +102,7 @@ export class ConfigHistory {
   }
 }
 
-/** Returns how many of the newest versions to keep, from the sizes of all. The newest one always stays. */
+/** Returns how many of the newest versions to keep, given their sizes. The newest one always stays. */
 export function countWithinLimits(sizesBytes: readonly number[]): number {
   let totalBytes = 0
   const firstBeyond = sizesBytes.findIndex((sizeBytes, index) => {
@@ -112,7 +112,7 @@ export function countWithinLimits(sizesBytes: readonly number[]): number {
   return firstBeyond === -1 ? sizesBytes.length : firstBeyond
 }
 
-/** Whoever may write the value may also add versions to its history, and delete the oldest. */
+/** A client that may write the value may also add versions to its history, and delete the oldest. */
 function mayAdd(entry: Acl): Acl {
   if ((entry.perms & Permission.write) === 0) return entry
   return { ...entry, perms: entry.perms | Permission.create | Permission.delete }

@@ -5,7 +5,7 @@ export interface ConfigVersion<T = unknown> {
   readonly value: T
   /** The zxid of the write that stored the value. ZooKeeper's own tools show it as `mZxid`. */
   readonly version: bigint
-  /** Who stored the value. `undefined` if it was a program that does not use `Config`. */
+  /** The author of the value. `undefined` for a program that does not use `Config`. */
   readonly author: string | undefined
   /** When the value was stored, by the server's clock, in milliseconds since the Unix epoch. */
   readonly timeMs: number
@@ -13,7 +13,7 @@ export interface ConfigVersion<T = unknown> {
 
 /** A version as the znodes describe it. Its `value` is not validated. */
 export interface StoredVersion extends ConfigVersion {
-  /** Identifies the write. A writer that has lost a reply looks for it. */
+  /** Identifies the write. A writer that has lost a reply searches for this id. */
   readonly writeId: string | undefined
 }
 
@@ -32,7 +32,7 @@ export function versionFromJson(json: unknown): StoredVersion | undefined {
   return { value, version: BigInt(version), timeMs, ...originOf(json) }
 }
 
-/** Reads who has written something from its JSON. */
+/** Reads the author and the write id from JSON. */
 export function originOf(json: unknown): Pick<StoredVersion, 'author' | 'writeId'> {
   const { author, writeId } = isRecord(json) ? json : {}
   return {

@@ -39,7 +39,7 @@ type Validate<T> = (stored: ConfigVersion) => Promise<ConfigVersion<T>>
 
 const DEFAULT_LOCAL_COPY_AFTER_MS = 3_000
 
-/** The last valid value of a configuration. It follows the servers, and stays while they are away. */
+/** The last valid value of a configuration. It follows the servers, and keeps the value while they are unreachable. */
 export class ConfigWatch<T> {
   readonly #zk: ZooKeeper
   readonly #path: string

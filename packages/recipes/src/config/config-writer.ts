@@ -134,7 +134,7 @@ export class ConfigWriter {
     return next && written
   }
 
-  /** After a deletion, the configuration returns with the access list that it had. */
+  /** A configuration that is recreated after a deletion gets its previous access list. */
   async #accessList(stat: Stat | null, signal: AbortSignal): Promise<readonly Acl[]> {
     if (stat !== null) return (await this.#zk.getAcl(this.#path, { signal })).acl
     return (await this.#history.newestAcl({ signal })) ?? this.#zk.acl

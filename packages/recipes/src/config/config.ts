@@ -16,7 +16,7 @@ import type { StandardSchemaV1 } from './standard-schema.ts'
 export interface ConfigOptions<T, Input = T> {
   /** Validates each value, when it is read and before it is stored. Default: every JSON value is valid. */
   readonly schema?: StandardSchemaV1<Input, T> | undefined
-  /** Who stores new values, for the history. Default: the user and the host, as in `ann@host-1`. */
+  /** The author that the history records for new values. Default: the user and the host, as in `ann@host-1`. */
   readonly author?: string | undefined
 }
 
@@ -84,8 +84,8 @@ export class Config<T = unknown, Input = T> {
   }
 
   /**
-   * Replaces the value by the result of `change`, which gets the present value, or `null` if there is none. Calls `change` again
-   * if somebody else was faster. Stored fields that the schema has dropped stay.
+   * Replaces the value by the result of `change`, which gets the present value, or `null` if there is none. Calls
+   * `change` again after a concurrent write. Stored fields that the schema has dropped stay.
    */
   update(
     change: (value: T | null) => Input | Promise<Input>,
@@ -189,7 +189,7 @@ function toVersion<T>({ version, author, timeMs }: ConfigVersion, value: T): Con
   return { value, version, author, timeMs }
 }
 
-/** `ann@host-1`. In a container, the user can be without a name. */
+/** Returns the user and the host, as in `ann@host-1`. In a container, the user may have no name. */
 function localAuthor(): string {
   let user: string
   try {

@@ -14,7 +14,7 @@ export class LocalCopy {
     this.#configPath = configPath
   }
 
-  /** Replaces the file. Other processes see the old file or the new one, never a part. */
+  /** Replaces the file. Other processes see the old file or the new one, never a partial file. */
   async write(version: ConfigVersion | null): Promise<void> {
     const { disk, random } = this.#platform
     const json = { path: this.#configPath, current: version && versionToJson(version) }

@@ -2,8 +2,8 @@
 export type Assignment = readonly string[]
 
 /**
- * Gives each partition to one member. The members get equally many, or one more. As few partitions as possible change their
- * owner. `previous` may name members that have left, and may have another number of partitions.
+ * Gives each partition to one member. The members' shares differ by at most one. As few partitions as possible change
+ * their owner. `previous` may name members that have left, and may have a different number of partitions.
  */
 export function assign(previous: Assignment, members: readonly string[], partitions: number): Assignment {
   const kept = new Map<string, number[]>(members.map(member => [member, []]))

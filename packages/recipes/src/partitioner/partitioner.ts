@@ -35,19 +35,19 @@ export interface PartitionerOptions {
 export interface PartitionerEvents {
   /** `work` has thrown. It is called again after a delay. */
   failed: { readonly partition: number; readonly error: unknown }
-  /** The server has refused a request, for example for a missing permission. The next attempt follows by itself. */
+  /** The server has refused a request, for example for a missing permission. The request is retried automatically. */
   refused: Error
 }
 
-/** Members often join or leave together, so one of them waits this long before it shares the partitions out. */
+/** Members often join or leave together, so rebalancing is delayed by this time. */
 const SETTLE_MS = 500
 
 /**
- * Shares partitions out among the members that have started.
+ * Distributes partitions among the members that have started.
  *
- * Guarantees: each partition has at most one owner with a valid lease, and soon exactly one. The members own equally many
- * partitions, or one more. When members join or leave, as few partitions as possible move. An owner finishes its work before
- * the next one begins. A partition that moves wakes only its next owner.
+ * Guarantees: each partition has at most one owner with a valid lease, and soon exactly one. The members' shares differ
+ * by at most one partition. When members join or leave, as few partitions as possible move. An owner finishes its work
+ * before the next one begins. A partition that moves wakes only its next owner.
  *
  * Suspended: an owner goes on until its leases end, shortly before the session could expire.
  *
@@ -65,7 +65,7 @@ export class Partitioner implements AsyncDisposable {
   readonly #events = new TypedEmitter<PartitionerEvents>()
   readonly #lifecycle: Lifecycle
   readonly #closing = new AbortController()
-  /** Ends the wait for a partition, or its ownership. */
+  /** One controller per assigned partition. Aborting it stops the wait for the partition, or gives the partition up. */
   readonly #assigned = new Map<number, AbortController>()
   readonly #owned = new Map<number, Lease>()
   readonly #working = new Set<Promise<void>>()
@@ -97,7 +97,7 @@ export class Partitioner implements AsyncDisposable {
     return this.#events.on(name, listener)
   }
 
-  /** Resolves when the other members can see this one. Its partitions follow. */
+  /** Resolves when the other members can see this member. Its partitions are assigned later. */
   async start(options: WaitOptions = {}): Promise<void> {
     this.#lifecycle.start()
     await this.#membership.start(options)

@@ -26,7 +26,7 @@ export type Reply =
       readonly children: readonly string[]
     }
   | { readonly type: 'listed'; readonly children: readonly string[] }
-  /** Somebody is before a contender that does not want to wait. */
+  /** Another contender is ahead, and this contender does not want to wait. */
   | { readonly type: 'occupied' }
   | { readonly type: 'officeTaken'; readonly fencingToken: bigint }
   | { readonly type: 'verified'; readonly mine: boolean }
@@ -48,7 +48,7 @@ export type ContenderEvent =
   | { readonly type: 'lost' }
   | { readonly type: 'closed' }
   | (Reply & { readonly attempt: number; readonly deadlineMs: number })
-  /** What the contender waits for has changed. */
+  /** The znode or list that the contender watches has changed. */
   | { readonly type: 'changed' }
   /** The contender's own znode has changed. */
   | { readonly type: 'ownChanged' }
@@ -177,7 +177,7 @@ export class ContenderMachine implements Machine<ContenderEvent, ContenderEffect
         if (phase.name === 'waiting') this.#release('released')
         return
       case 'changed':
-        // This is no reason to enter, because an earlier contender may still exist.
+        // A change alone does not grant the right, because an earlier contender may still exist.
         if (phase.name === 'waiting') this.#list(phase.own)
         if (phase.name === 'entering') this.#phase = { name: 'entering', hasChanged: true }
         return

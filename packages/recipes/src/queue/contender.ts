@@ -23,13 +23,13 @@ import {
 } from './contender-machine.ts'
 import type { EntryRule } from './contenders.ts'
 
-/** A lease ends this part of the session timeout, or of a shorter `maxStallMs`, before `sessionDeadlineMs`. */
+/** A lease ends before `sessionDeadlineMs` by this fraction of the session timeout, or of a shorter `maxStallMs`. */
 const MARGIN_PART = 0.1
 
 /**
- * The znode whose creation calls the waiting contenders of a session, for a hand-over. It never exists longer than one
- * transaction. A `LeaderLatch` of Apache Curator watches the candidate before it, so a write to this candidate would use up its
- * watch.
+ * The znode whose creation wakes the waiting contenders of a session, for a hand-over. It never exists longer than one
+ * transaction. A `LeaderLatch` of Apache Curator watches the candidate before it, so a write to this candidate would
+ * use up its watch.
  */
 export function callPath(queuePath: string, sessionId: bigint): string {
   return childPath(queuePath, `call-${BigInt.asUintN(64, sessionId).toString(16)}`)
@@ -53,11 +53,11 @@ export interface Queue {
   readonly takesOffice?: boolean
   /** Whether each contender watches the whole list. Default `false`. */
   readonly watchesList?: boolean
-  /** Whether a contender gives up its place if another one is before it. Default `false`. */
+  /** Whether a contender gives up its place if another contender is ahead. Default `false`. */
   readonly leavesIfOccupied?: boolean
   /** Called when a change has woken a waiting contender. */
   readonly onWakeUp?: () => void
-  /** Called with the path of the contender before this one, each time this one begins to wait for it. */
+  /** Called with the path of the predecessor, each time this contender begins to wait for a predecessor. */
   readonly onPredecessor?: ((path: string) => void) | undefined
 }
 
@@ -79,13 +79,13 @@ export class Contender {
     this.#runner.step({ type: 'changed' })
   }
   readonly #onOwn: Watcher = () => this.#runner.step({ type: 'ownChanged' })
-  /** The path of the znode for whose end this contender waits. */
+  /** The path of the znode whose deletion this contender awaits. */
   #awaited: string | undefined
   /** The data of the contender's own znode. */
   #data: Data = null
   /** See `callPath`. */
   #call: string | undefined
-  /** Persistent znodes among the children, which are no contenders. */
+  /** Persistent znodes among the children, which are not contenders. */
   readonly #ignored = new Set<string>()
   #remove: (path: string) => Promise<void>
   #removal: Promise<void> = Promise.resolve()
@@ -114,7 +114,7 @@ export class Contender {
     ]
   }
 
-  /** Resolves with the lease. If the wait ends before, nothing of the contender remains. */
+  /** Resolves with the lease. If the wait ends first, nothing of the contender remains. */
   acquire(options: WaitOptions): Promise<Lease> {
     const { platform, state } = this.#zk
     return limited(platform.clock, `the wait for ${this.#queue.what}`, options, signal => {
@@ -140,8 +140,8 @@ export class Contender {
   }
 
   /**
-   * Ends the lease, and then calls `remove` instead of only deleting the znode. Rejects with the error of `remove`. A `release`
-   * does not, because the right is given back all the same.
+   * Ends the lease, and then calls `remove` instead of only deleting the znode. Rejects with the error of `remove`.
+   * `release` does not reject with that error, because the right is released anyway.
    */
   async releaseWith(remove: (path: string) => Promise<void>): Promise<void> {
     let failure: unknown

@@ -33,6 +33,6 @@ export type Entry =
 /** Decides whether a contender may enter. `contenders` are in the order of their creation, and `place` is its own index. */
 export type EntryRule = (contenders: readonly string[], place: number) => Entry
 
-/** The rule of an exclusive right: the first contender enters, and each other one waits for the one before it. */
+/** The rule of an exclusive right: the first contender enters, and every other contender waits for its predecessor. */
 export const oneAtATime: EntryRule = (contenders, place) =>
   place === 0 ? 'enter' : { behind: contenders[place - 1]! }

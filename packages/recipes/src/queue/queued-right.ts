@@ -13,7 +13,7 @@ export class QueuedRight<L extends Lease = Lease> {
   readonly #queue: Queue
   readonly #toLease: (lease: Lease, contender: Contender) => L
 
-  /** Does nothing yet. Use the classes of the recipes instead. `toLease` adds what only this right offers. */
+  /** Sends no requests. Use the classes of the recipes instead. `toLease` adds what only this right offers. */
   constructor(zk: ZooKeeper, queue: Queue, toLease: (lease: Lease, contender: Contender) => L) {
     this.path = queue.path
     this.#zk = zk
@@ -29,7 +29,7 @@ export class QueuedRight<L extends Lease = Lease> {
     return this.#contend(this.#queue, options)
   }
 
-  /** Resolves with `null` if others are before this contender. Waits only for the replies of the server. */
+  /** Resolves with `null` if others are ahead of this contender. Waits only for the replies of the server. */
   async tryAcquire(options: WaitOptions = {}): Promise<L | null> {
     return orNull(this.#contend({ ...this.#queue, leavesIfOccupied: true }, options))
   }

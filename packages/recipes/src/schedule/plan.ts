@@ -6,11 +6,11 @@ export interface ScheduleTimes {
 
 /** What is known about the newest run. The znode of the schedule stores it as JSON. */
 export interface ScheduleRecord {
-  /** The time for which the run is. Earlier times never run again. At first, it is the time when the schedule began. */
+  /** The scheduled time of the run. Earlier times never run again. At first, it is the time when the schedule began. */
   readonly time: string
   /** `waiting`: nothing has run yet. */
   readonly state: 'waiting' | 'running' | 'succeeded' | 'failed'
-  /** How often the run was started. */
+  /** How many times the run was started. */
   readonly attempt: number
   /** The process that runs it, `<host>:<process id>`. */
   readonly owner: string
@@ -34,7 +34,7 @@ export type SchedulePlan =
   /** `undefined`: no further time will come. */
   | { readonly type: 'wait'; readonly untilMs: number | undefined }
 
-/** A run that is at most so late is not missed. Another machine needs this time to take over. */
+/** A run may start this late without counting as missed. Another machine needs this time to take over. */
 const PUNCTUAL_MS = 60_000
 
 /** Decides what the holder of a schedule does next. */

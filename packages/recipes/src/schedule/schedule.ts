@@ -18,7 +18,7 @@ import { planNext, type SchedulePlan, type ScheduleRecord, type ScheduleTimes } 
 
 /** One run of a schedule. */
 export interface ScheduledRun {
-  /** The time for which the run is. It can be in the past, if the run was missed. */
+  /** The scheduled time of the run. It can be in the past, if the run was missed. */
   readonly time: Date
   /** 1, or more if an earlier holder did not finish this run. */
   readonly attempt: number
@@ -34,13 +34,13 @@ export interface ScheduleOptions {
   /** What to run. */
   readonly run: (run: ScheduledRun) => unknown
   /**
-   * How many missed runs to make up for, the newest ones. A run is missed if no process could start it, or if an earlier run
-   * took too long. With 0, a run that could not start within a minute is skipped. Default 1.
+   * How many missed runs to catch up on. Only the newest are kept. A run is missed if no process could start it, or if
+   * an earlier run took too long. With 0, a run that could not start within a minute is skipped. Default 1.
    */
   readonly maxMissed?: number | undefined
   /**
-   * How often to start a run whose process dies or loses its lease. With 1, each time runs at most once. With more, it runs
-   * at least once, unless every attempt ends like this. Default 1.
+   * How many times to start a run whose process dies or loses its lease. With 1, each scheduled run happens at most
+   * once. With more, it runs at least once, unless every attempt ends like this. Default 1.
    */
   readonly attempts?: number | undefined
 }
@@ -49,11 +49,11 @@ export interface ScheduleOptions {
 export interface ScheduleEvents {
   /** This process has started or finished a run, or has begun the schedule. */
   record: ScheduleRecord
-  /** The server has refused a request, for example for a missing permission. The next attempt follows by itself. */
+  /** The server has refused a request, for example for a missing permission. The request is retried automatically. */
   refused: Error
 }
 
-/** The wall clock can be set while the schedule waits, so it looks at least this often. */
+/** The wall clock can jump while the schedule waits, so the schedule checks the clock at least this often. */
 const MAX_SLEEP_MS = 30_000
 
 /**
@@ -98,7 +98,7 @@ export class Schedule implements AsyncDisposable {
     return this.#events.on(name, listener)
   }
 
-  /** Takes part from now on. */
+  /** Starts competing with the other processes to run the schedule. */
   start(): void {
     this.#lifecycle.start()
     this.#working = this.#work()
@@ -210,8 +210,8 @@ export class Schedule implements AsyncDisposable {
 }
 
 /**
- * Reads the newest run of a schedule. Resolves with `null` if the schedule has never started, or if the data of the znode are
- * no record. The schedule then begins anew.
+ * Reads the newest run of a schedule. Resolves with `null` if the schedule has never started, or if the data of the
+ * znode are not a valid record. The schedule then begins anew.
  */
 export async function readSchedule(zk: ZooKeeper, path: string): Promise<ScheduleRecord | null> {
   try {
