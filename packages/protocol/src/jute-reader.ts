@@ -111,8 +111,7 @@ export class JuteReader {
   }
 
   /**
-   * Like `string`, for strings that probably occurred before. Those come from the cache, if the reader has
-   * one.
+   * Like `string`, for strings that probably occurred before. Such strings come from the cache, if the reader has one.
    */
   frequentString(): string {
     if (this.#strings === undefined) return this.string()

@@ -3,8 +3,8 @@ const MAX_LENGTH = 256
 /** Must be a power of two. */
 const SLOTS = 4096
 /**
- * Number of characters at the end that are all hashed, because most names differ there. Of the earlier ones,
- * about as many are sampled.
+ * The hash covers this many trailing characters, because most names differ at the end. It only samples the earlier
+ * characters.
  */
 const LAST = 6
 

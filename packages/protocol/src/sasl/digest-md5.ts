@@ -26,7 +26,7 @@ export interface DigestExchange {
   readonly nonce: string
   readonly cnonce: string
   readonly digestUri: string
-  /** Another user as whom the client wants to act. */
+  /** The user that the client wants to impersonate. */
   readonly authzid?: string | undefined
 }
 
@@ -101,11 +101,11 @@ export function checkResponse(
   // A response for another service proves nothing here.
   if (exchange.digestUri.toLowerCase() !== ZOOKEEPER_DIGEST_URI) return undefined
   if (exchange.nonce !== nonce || directives.get('nc') !== '00000001' || qop !== 'auth') return undefined
-  // A client may not act as another user.
+  // A client may not impersonate another user.
   if (exchange.authzid !== undefined && exchange.authzid !== '' && exchange.authzid !== username)
     return undefined
   const password = passwordOf(username)
-  // Hash for unknown users too, so that the time of the answer does not tell which users exist.
+  // Hash for unknown users too, so that the response time does not reveal which users exist.
   const expected = digestOf(exchange, password ?? '', 'AUTHENTICATE')
   if (!isSame(required(directives, 'response'), expected) || password === undefined) return undefined
   return { username, token: encodeDirectives([['rspauth', digestOf(exchange, password, '')]]) }
@@ -134,7 +134,10 @@ function latin1IfPossible(text: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-/** Compares in constant time. `timingSafeEqual` throws for different byte lengths, which equal string lengths can have. */
+/**
+ * Compares in constant time. `timingSafeEqual` throws if the byte lengths differ, which can happen even for strings of
+ * equal length.
+ */
 function isSame(a: string, b: string): boolean {
   const [left, right] = [Buffer.from(a), Buffer.from(b)]
   return left.length === right.length && timingSafeEqual(left, right)
