@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from './errors.ts'
 import { isRecord } from './json.ts'
 
-/** Longer values are cut. */
+/** Longer values are truncated. */
 const MAX_SHOWN_CHARS = 80
 
 /** Describes each field that differs, as in `rate.burst: 10 -> 20`. A value is `undefined` if it does not exist. */
@@ -29,7 +29,10 @@ export function mergeChanges(base: unknown, mine: unknown, theirs: unknown): unk
   return Object.fromEntries(fields.filter(([, value]) => value !== undefined)) as unknown
 }
 
-/** Returns a copy in which the field `rate.burst` has another value. Creates missing objects, but replaces nothing else. */
+/**
+ * Returns a copy in which a nested field, such as `rate.burst`, has the value `next`. Creates missing objects, but
+ * replaces nothing else.
+ */
 export function withField(value: unknown, [name, ...rest]: readonly string[], next: unknown): unknown {
   if (name === undefined) return next
   const fields = value ?? {}
@@ -38,7 +41,7 @@ export function withField(value: unknown, [name, ...rest]: readonly string[], ne
   return Object.fromEntries([...Object.entries(fields), [name, withField(own(fields, name), rest, next)]])
 }
 
-/** Returns the field `rate.burst`, or `undefined` if it does not exist. */
+/** Returns a nested field, such as `rate.burst`, or `undefined` if it does not exist. */
 export function fieldOf(value: unknown, names: readonly string[]): unknown {
   return names.reduce((part, name) => (isRecord(part) ? own(part, name) : undefined), value)
 }

@@ -2,7 +2,7 @@ import { hkdfSync } from 'node:crypto'
 import { assert } from './assert.ts'
 import { TypedEmitter } from './typed-emitter.ts'
 
-/** A key of TLS, and its public name. */
+/** A pre-shared TLS key, and its public name. */
 export interface NamedKey {
   readonly id: string
   readonly psk: Uint8Array
@@ -35,7 +35,7 @@ export class KeyRing {
     return this.find(serverKeyId ?? '') ?? this.newest
   }
 
-  /** Connections that use a missing key end at once. */
+  /** Replaces the keys. Connections that use a removed key are closed at once. */
   replace(keys: readonly Uint8Array[]): void {
     assert(keys.length > 0, 'a key ring has a key')
     this.#keys = keys.map(key => ({
@@ -51,7 +51,7 @@ export class KeyRing {
   }
 }
 
-/** Other uses of the same key, and its public name, cannot reveal what this returns. */
+/** Derives a value for one purpose (HKDF). Values for other purposes, such as the public name, do not reveal it. */
 function derive(key: Uint8Array, purpose: string, bytes: number): Buffer {
   return Buffer.from(hkdfSync('sha256', key, '', `conclave keyed network: ${purpose}`, bytes))
 }

@@ -32,7 +32,7 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
     this.#shell = shell
   }
 
-  /** Ignores all later events, and wakes the machine no more. */
+  /** Ignores all later events, and stops waking the machine. */
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -80,7 +80,7 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
   }
 }
 
-/** Omits texts and objects, because they can be secret or large. */
+/** Omits strings and objects, because they can be secret or large. */
 function summaryOf(event: { readonly type: string }): string {
   let summary = event.type
   for (const [name, value] of Object.entries<unknown>(event)) {

@@ -26,7 +26,7 @@ const STRING_TAGS: ReadonlySet<number> = new Set([0x0c, 0x13, 0x14, 0x16, 0x1b, 
 
 /**
  * The subject of a certificate in DER, as RFC 2253 writes it. Apache ZooKeeper compares the text of Java's
- * `X500Principal.getName()`, so this is the same text. Throws `RangeError` for bytes that are no certificate.
+ * `X500Principal.getName()`, so this is the same text. Throws `RangeError` for bytes that are not a certificate.
  */
 export function subjectOf(certificate: Buffer): string {
   const [whole] = readElements(certificate)
@@ -60,7 +60,7 @@ function escapeText(text: string): string {
     .replace(/^[ \r]+|[ \r]+$/g, spaces => spaces.replace(/./gs, '\\$&'))
 }
 
-/** Base 128 with the high bit for "more follows". The first number holds two. */
+/** Base 128 with the high bit for "more follows". The first number encodes the first two components. */
 function objectIdentifier(content: Buffer): string {
   const numbers: bigint[] = []
   let number = 0n

@@ -4,7 +4,7 @@ import type { Listener } from '../network.ts'
 
 /** The connections to TLS servers that have not completed their handshakes, the oldest first. */
 export class Handshakes {
-  /** By remote address: the TLS socket of a completed handshake is another object than the socket below it. */
+  /** Keyed by remote address, because a TLS socket and its underlying TCP socket are different objects. */
   readonly #sockets = new Map<string, Socket>()
   readonly #max: number
 

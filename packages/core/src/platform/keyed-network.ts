@@ -32,7 +32,7 @@ const MAX_HANDSHAKES = 256
 export function keyedNetwork(keys: KeyRing): Network {
   /** The id of the key of each connection. */
   const used = new Map<Socket, string>()
-  // Creating it takes longer than the rest of a connection.
+  // Share one context, because creating a context takes longer than the rest of the connection setup.
   const secureContext = createSecureContext(PROTOCOL)
   const use = (socket: Socket, key: NamedKey): NamedKey => {
     used.set(socket, key.id)
@@ -78,7 +78,7 @@ export function keyedNetwork(keys: KeyRing): Network {
         )
       let secured = secure()
       const handshakes = new Handshakes(secured, MAX_HANDSHAKES)
-      // A server of Node.js cannot change its hint.
+      // A Node.js TLS server cannot change its PSK identity hint, so new keys need a new server.
       const forget = keys.onReplaced(() => {
         secured = secure()
         handshakes.follow(secured)

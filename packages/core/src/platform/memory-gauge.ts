@@ -2,7 +2,7 @@ import { totalmem } from 'node:os'
 import { constants, PerformanceObserver, type PerformanceEntry } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 
-/** The part of the heap for new objects. Old objects cannot use it. */
+/** The size of V8's young generation. Old objects cannot use this part of the heap. */
 const YOUNG_BYTES = 48 << 20
 
 /** Memory use and limits of a process in bytes. */

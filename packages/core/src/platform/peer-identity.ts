@@ -18,7 +18,7 @@ export function peerIdentityOf(socket: object): PeerIdentity | undefined {
     // Authorities also sign certificates without a subject. These must not share one identity.
     return distinguishedName === '' ? undefined : { distinguishedName }
   } catch (error) {
-    // OpenSSL also accepts encodings that are not DER. Such a certificate names nobody.
+    // OpenSSL also accepts encodings that are not DER. Such a certificate gives no identity.
     if (error instanceof RangeError) return undefined
     throw error
   }

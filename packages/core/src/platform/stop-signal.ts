@@ -13,8 +13,8 @@ export function exitCodeOf(signal: NodeJS.Signals): number {
 }
 
 /**
- * Calls `stop` when the process is first asked to end. The second time, the process ends at once. The function returned
- * restores what was before.
+ * Calls `stop` when the process is first asked to end. The second time, the process ends at once. The returned function
+ * removes the signal handlers.
  */
 export function onStopSignal(stop: (signal: NodeJS.Signals) => void): () => void {
   let stoppedAtMs: number | undefined

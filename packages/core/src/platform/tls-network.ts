@@ -13,10 +13,7 @@ import { SocketConnection } from './socket-connection.ts'
 export interface TlsOptions {
   /** The authorities that may have signed the peer's certificate. Default: those of Node.js. */
   readonly ca?: string | Buffer | readonly (string | Buffer)[] | undefined
-  /**
-   * The own certificate and any intermediate ones. Servers need it. Clients need it if the server asks for
-   * one.
-   */
+  /** This side's certificate chain. Servers need it. Clients need it if the server asks for one. */
   readonly cert?: string | Buffer | undefined
   /** The private key of `cert`. */
   readonly key?: string | Buffer | undefined
@@ -45,7 +42,7 @@ const warnOfRenewal: OnRenewalFailed = error => {
   process.emitWarning(`TLS continues with the previous certificates: ${messageOf(error)}`)
 }
 
-/** Longer than any honest handshake. */
+/** Longer than any legitimate handshake. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 const MIN_VERSION = 'TLSv1.2'
 /** The type of TLS's first record (RFC 8446, section 5.1). */
