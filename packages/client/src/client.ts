@@ -107,7 +107,7 @@ export class ZooKeeper extends Operations {
     return this.#session.endpoint
   }
 
-  /** All servers that this client knows, also those that cannot be reached. `askServer` asks them about themselves. */
+  /** All servers that this client knows, including unreachable servers. Use `askServer` to query their status. */
   servers(signal: AbortSignal = new AbortController().signal): Promise<readonly Endpoint[]> {
     return this.#hosts.list?.(signal) ?? this.#hosts.resolve(signal)
   }
@@ -183,7 +183,9 @@ export class ZooKeeper extends Operations {
     return new PersistentWatch(this, this.#session, this.#chroot, path, options).start()
   }
 
-  /** Iterates over a znode and its descendants, parents first. This is no snapshot: the tree can change meanwhile. */
+  /**
+   * Iterates over a znode and its descendants, parents first. This is not a snapshot: the tree can change meanwhile.
+   */
   walk(path: string, options: WalkOptions = {}): AsyncIterableIterator<WalkedZnode> {
     return walk(this, path, options)
   }

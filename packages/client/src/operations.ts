@@ -213,7 +213,7 @@ export abstract class Operations {
     return this.#session.pipeline.submit(calls.multiCall, request, { signal: options.signal })
   }
 
-  /** Creates a persistent znode and its missing ancestors, also those of the chroot. */
+  /** Creates a persistent znode and its missing ancestors, including the znodes of the chroot. */
   ensurePath(path: string, options: Omit<CreateOptions, 'mode' | 'ttlMs'> = {}): Promise<void> {
     const { acl = this.#acl, signal } = options
     const submit = { path, signal }

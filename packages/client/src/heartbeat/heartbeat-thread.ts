@@ -15,7 +15,7 @@ export interface HeartbeatThreadOptions {
   readonly maxReplyBytes: number
   /** The thread stops its pings when the event loop has been blocked for this time. */
   readonly maxStallMs: number
-  /** The event loop was blocked for longer. Called before any other code runs. */
+  /** The event loop was blocked for longer than `maxStallMs`. Called before any other code runs. */
   readonly onStalled: (stalledMs: number) => void
 }
 

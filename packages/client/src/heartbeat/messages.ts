@@ -15,7 +15,7 @@ export type ToWorker =
       readonly id: number
       readonly endpoint: Endpoint
       readonly tls: TlsOptions | undefined
-      /** The thread writes here when it sent its last answered ping. */
+      /** The thread stores the send time of its last answered ping here. */
       readonly answered: SharedArrayBuffer
     }
   /** Only whole frames, because the thread puts pings between them. */

@@ -3,7 +3,7 @@ export class SharedTime {
   readonly buffer: SharedArrayBuffer
   readonly #ns: BigInt64Array
 
-  /** Shares the time of another object by its `buffer`. Without a buffer, the time is long ago. */
+  /** Shares the time of another object by its `buffer`. Without a buffer, the time starts at 0, far in the past. */
   constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT)) {
     this.buffer = buffer
     this.#ns = new BigInt64Array(buffer)

@@ -90,7 +90,7 @@ async function findUntilAnswered(
   }
 }
 
-/** Whether the outcome is unknown, and a server can still tell it. */
+/** Whether the outcome is unknown, and a server can still reveal the outcome. */
 function isAnswerLost(error: unknown): boolean {
   if (error instanceof AbortedError || error instanceof ClientClosedError) return false
   if (error instanceof SessionExpiredError) return false

@@ -7,7 +7,10 @@ export interface Tree {
   create(path: string): Promise<unknown>
 }
 
-/** Creates a persistent znode and its missing ancestors. It looks first, because the znode usually exists. */
+/**
+ * Creates a persistent znode and its missing ancestors. It checks for the znode first, because the znode usually
+ * exists.
+ */
 export async function ensurePath(tree: Tree, path: string): Promise<void> {
   if (path === '/' || (await tree.exists(path))) return
   try {

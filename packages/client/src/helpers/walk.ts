@@ -23,8 +23,8 @@ export interface WalkOptions extends RequestOptions {
 const WINDOW = 64
 
 /**
- * Iterates over a znode and its descendants, parents first. It skips znodes that disappear meanwhile, and returns nothing if
- * there is no znode at `path`. This is no snapshot: the tree can change meanwhile.
+ * Iterates over a znode and its descendants, parents first. It skips znodes that disappear meanwhile, and returns
+ * nothing if there is no znode at `path`. This is not a snapshot: the tree can change meanwhile.
  */
 export async function* walk(
   zk: Pick<Operations, 'getChildren'>,

@@ -95,7 +95,7 @@ export function toMultiResults({ results }: MultiResponse, chroot: Chroot): Mult
 function toMultiResult(result: WireResult, chroot: Chroot): MultiResult {
   switch (result.op) {
     case 'create':
-    // Servers answer so for containers and znodes with a time to live.
+    // Servers use this result type for containers and TTL znodes.
     case 'create2':
     case 'createContainer':
     case 'createTtl':

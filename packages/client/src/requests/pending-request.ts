@@ -70,7 +70,7 @@ export class PendingRequest {
       onAbort()
       return false
     }
-    // Thousands of requests can share a signal. By default, Node.js takes more than 10 listeners for a leak.
+    // Thousands of requests can share a signal. By default, Node.js warns of a leak above 10 listeners.
     setMaxListeners(0, signal)
     signal.addEventListener('abort', onAbort, { once: true })
     this.onSettled(() => signal.removeEventListener('abort', onAbort))

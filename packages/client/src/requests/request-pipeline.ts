@@ -59,8 +59,8 @@ export interface RequestPipelineOptions {
 type ErrorOf = (context: ErrorContext) => ZooKeeperError
 
 /**
- * Sends requests, and handles replies, events and watches. It outlives the connections. Requests that can be repeated wait
- * for the next one.
+ * Sends requests, and handles replies, events and watches. It outlives the connections. Requests that can be repeated
+ * wait for the next connection.
  */
 export class RequestPipeline {
   readonly #options: RequestPipelineOptions
@@ -151,8 +151,8 @@ export class RequestPipeline {
   }
 
   /**
-   * Sets no one-shot watch at a path with a persistent watch, because servers before 3.9 keep only the later one. The events
-   * of the persistent watch serve both.
+   * Sets no one-shot watch at a path with a persistent watch, because servers before 3.9 keep only the later watch. The
+   * events of the persistent watch serve both.
    */
   #toSend({ request, watcher }: PendingRequest): unknown {
     if (watcher === undefined || !this.#watches.hasPersistent((request as PathWatchRequest).path))
@@ -270,7 +270,7 @@ export class RequestPipeline {
     })
   }
 
-  /** Rejects the request. The next reply to it would be unreadable, too. */
+  /** Rejects the oldest pending request. A retry would get an unreadable reply, too. */
   blameUnreadable(cause: ProtocolError): void {
     if (this.isAnswered) return
     const pending = this.#pending.shift()
@@ -374,8 +374,8 @@ export class RequestPipeline {
   }
 
   /**
-   * Removes a persistent watch. The client tells the server after the last one at a path. Servers before 3.9 then remove every
-   * watch at that path, so the client sets the one-shot watches again.
+   * Removes a persistent watch. The client tells the server only when the last such watch at a path is removed. Servers
+   * before 3.9 then remove every watch at that path, so the client sets the one-shot watches again.
    */
   async removePersistentWatch(kind: PersistentKind, path: string, watcher: Watcher): Promise<void> {
     if (!this.#watches.removePersistent(kind, path, watcher) || this.#ending !== undefined) return

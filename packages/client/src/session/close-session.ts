@@ -48,9 +48,9 @@ export async function closeSession(
     // If the owner is alive, it reconnects, and the server closes this connection. Only the next attempt shows whether the
     // server has read the request before that.
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
-      // Sending the request with the greeting saves a round trip. But a server that does not know the session closes the
-      // connection without reading the request, and its reply to the greeting can then be lost. So the next attempt waits for
-      // this reply.
+      // Sending the request with the handshake saves a round trip. But a server that does not know the session closes
+      // the connection without reading the request, and its reply to the handshake can then be lost. So the next
+      // attempt waits for this reply.
       const sendAtOnce = attempt === 1 && !mustProve
       const outcome = await closeAt(endpoint, session, resolved, sendAtOnce)
       if (outcome.type === 'closed') return true

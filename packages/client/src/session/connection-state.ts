@@ -4,7 +4,7 @@
  * - `connecting`: there is no session yet.
  * - `connected`: a server has confirmed the session.
  * - `readOnly`: the server has lost its ensemble and accepts only reads.
- * - `suspended`: there is no connection. The session may live or not.
+ * - `suspended`: there is no connection. The session may or may not be alive.
  * - `lost`: the session is gone, and with it all its ephemeral znodes and watches.
  * - `closed`: the client has ended.
  */

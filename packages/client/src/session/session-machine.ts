@@ -83,15 +83,15 @@ type Phase =
 const LATE_MS = 20
 
 /**
- * Decides which server to try and when, what to do about a silent server, and when a session is gone. Requests and replies
- * do not pass this machine. It only gets the times of the last ones (`Activity`).
+ * Decides which server to try and when, what to do about a silent server, and when a session is gone. Requests and
+ * replies bypass this machine. It only gets their latest timestamps (`Activity`).
  */
 export class SessionMachine implements Machine<SessionEvent, SessionEffect> {
   readonly #options: SessionMachineOptions
   readonly #backoff: Backoff
   #phase: Phase = { name: 'latent' }
   #state: ConnectionState = 'connecting'
-  /** The credentials for the next greeting. `undefined` asks for a new session. */
+  /** The credentials for the next handshake. `undefined` asks for a new session. */
   #credentials: SessionCredentials | undefined
   /** The last confirmed session, also after it was lost. */
   #session: SessionInfo | undefined
@@ -104,7 +104,7 @@ export class SessionMachine implements Machine<SessionEvent, SessionEffect> {
   #patienceEndsMs = 0
   /** The deadline of `close`. */
   #closeByMs: number | undefined
-  /** The `heardMs` for which the machine has already waited once more. */
+  /** The `heardMs` for which the machine has already granted a grace period. */
   #forgivenHeardMs: number | undefined
   #effects: SessionEffect[] = []
 

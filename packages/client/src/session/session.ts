@@ -50,7 +50,7 @@ export interface Stall {
   readonly stalledMs: number
 }
 
-/** The heartbeat thread pings after this part of the session timeout. */
+/** The heartbeat thread pings after this fraction of the session timeout. */
 const KEEP_ALIVE_PART = 1 / 3
 
 const NO_PASSWORD = new Uint8Array(16)
@@ -64,8 +64,8 @@ const ENDINGS = {
 }
 
 /**
- * Executes what the session machine decides: it connects, greets and sets timers. Requests and replies do not pass the
- * machine. They go through the pipeline.
+ * Executes what the session machine decides: it connects, sends the handshake and sets timers. Requests and replies
+ * bypass the machine. They go through the pipeline.
  */
 export class Session {
   readonly events = new TypedEmitter<SessionEvents>()
@@ -305,7 +305,7 @@ export class Session {
     }
   }
 
-  /** A server that does not know `setWatches2` closes the connection after each attempt. */
+  /** A server that does not support `setWatches2` closes the connection after each attempt. */
   #dropPersistentWatches(): void {
     this.pipeline.dropPersistentWatches()
     this.events.emit('watchesUnknown', undefined)

@@ -41,9 +41,9 @@ export interface PersistentWatchOptions {
 const DEFAULT_MAX_PENDING = 10_000
 
 /**
- * A persistent watch, as an async iterator for one consumer. Equal events that wait become one event. After a reconnect, also
- * in a new session, the client sets the watch again and reports what has changed in the meantime. The iteration ends with
- * `UnimplementedError` if the new server does not know persistent watches (before 3.6).
+ * A persistent watch, as an async iterator for one consumer. Equal pending events are coalesced. After a reconnect,
+ * also in a new session, the client sets the watch again and reports what has changed in the meantime. The iteration
+ * ends with `UnimplementedError` if the new server does not support persistent watches (before 3.6).
  */
 export class PersistentWatch implements AsyncIterableIterator<PersistentWatchEvent> {
   /** The watched path, without the chroot. */

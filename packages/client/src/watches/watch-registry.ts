@@ -201,7 +201,7 @@ function noPaths(): Record<WatchKind, string[]> {
   return { data: [], exist: [], child: [], persistent: [], persistentRecursive: [] }
 }
 
-/** Splits paths, so that a request can name those of one part twice. */
+/** Splits paths into batches that fit into one request even if each path is listed twice. */
 export function* inParts(paths: Iterable<string>): Generator<readonly string[]> {
   let part: string[] = []
   let bytes = 0
