@@ -194,7 +194,7 @@ export function resolveOptions(options: ServerOptions): ServerSettings {
   }
   const settings = { ...DEFAULTS, ...definedOf(options) }
   const tickTimeMs = settings.tickTimeMs
-  // A configuration file may lack it.
+  // A configuration file may lack `dataDir`.
   if (typeof settings.dataDir !== 'string' || settings.dataDir === '') {
     throw new UsageError('dataDir is missing: it must name the data folder')
   }

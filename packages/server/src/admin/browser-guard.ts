@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 
-/** The headers by which browsers show who has made a request. */
+/** The headers that reveal the origin of a browser's request. */
 export interface BrowserHeaders {
   readonly host?: string | undefined
   readonly origin?: string | undefined

@@ -37,7 +37,7 @@ export interface PageLimits {
   readonly headersMs: number
   /** The maximum time without a byte sent or received, while the server waits for the client. */
   readonly idleMs: number
-  /** The maximum number of connections without a request. A further one closes the oldest. */
+  /** The maximum number of connections without a request. Beyond this limit, the oldest is closed. */
   readonly maxSilent: number
 }
 

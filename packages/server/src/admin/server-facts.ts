@@ -19,7 +19,7 @@ export interface ServerFacts {
   readonly folder: DataFolder
   readonly clock: Clock
   readonly startedMs: number
-  /** All long answers share this. */
+  /** Throttles all long answers together to one slice per turn of the event loop. */
   readonly turns: Turns
   readonly settings: {
     readonly tickTimeMs: number

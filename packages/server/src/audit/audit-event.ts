@@ -27,7 +27,7 @@ export interface AuditEvent {
   readonly result: 'success' | 'failure' | 'invoked'
 }
 
-/** What a request is about. */
+/** The fields of an audit event that come from the request. */
 export type AuditDetails = Pick<AuditEvent, 'znode' | 'znodeType' | 'acl'>
 
 export type AuditListener = (event: AuditEvent) => void

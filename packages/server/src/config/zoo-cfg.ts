@@ -6,7 +6,7 @@ import { readJaasUsers } from './jaas.ts'
 import { readProperties } from './properties.ts'
 import { whyWithoutEffect } from './without-effect.ts'
 
-/** Options from a file or a command line. The other of these two may name the data folder. */
+/** Options from a file or a command line. `dataDir` is optional, because either source may provide it. */
 export type PartialOptions = Omit<ServerOptions, 'dataDir'> & { readonly dataDir?: string | undefined }
 
 /** The content of a `zoo.cfg`, as options of this server. */

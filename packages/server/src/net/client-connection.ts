@@ -87,7 +87,7 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
   /** Set after the handshake. */
   session: Session | undefined
   identities: readonly Identity[]
-  /** Whether the owner's list of connections with new output contains this one. */
+  /** Whether the owner's list of connections with new output contains this connection. */
   isTouched = false
   readonly #transport: Connection
   readonly #owner: ConnectionOwner
@@ -101,7 +101,7 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
   #closed = false
   /** Whether output waits in the socket because the client does not read. */
   #isFull = false
-  /** Upper limit of that output's size. */
+  /** An upper bound on the size of the output that waits in the socket. */
   #unsentBytes = 0
   /** The part of `heldMemory` that belongs to this connection. */
   #countedBytes = 0
@@ -270,7 +270,7 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
 
   /** Continues with the waiting requests, or reads new ones, unless something blocks the connection. */
   #continue(): void {
-    // After the end of the connection, nothing blocks it any more, and no event continues it.
+    // A closed connection has no back-pressure and gets no more events, so the run queue must resume its work.
     if (this.#longRequest !== undefined || this.#closed) return this.#owner.runQueue.add(this)
     if (this.#isFull || this.#waitsForLog) return
     // A closing connection accepts no more requests. Keep reading from it, to notice when the client closes

@@ -11,7 +11,7 @@ import { setData } from './set-data.ts'
 import { addWatch, checkWatches, removeWatches, setWatches, setWatches2 } from './watches.ts'
 import type { AuditedOperation } from './write-operation.ts'
 
-/** Operations that only read, by opcode. */
+/** Read-only operations, by opcode. */
 export const READ_OPERATIONS: ReadonlyMap<number, ReadOperation> = new Map([
   [OpCode.addWatch, addWatch],
   [OpCode.exists, exists],
@@ -31,7 +31,7 @@ export const BODYLESS_OPERATIONS: ReadonlyMap<number, BodylessOperation> = new M
   [OpCode.removeWatches, removeWatches],
 ])
 
-/** Operations that only read but can take long, by opcode. */
+/** Read-only operations that can take long, by opcode. */
 export const LONG_OPERATIONS: ReadonlyMap<number, LongOperation> = new Map([
   [OpCode.getAllChildrenNumber, getAllChildrenNumber],
   [OpCode.getEphemerals, getEphemerals],

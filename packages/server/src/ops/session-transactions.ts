@@ -1,7 +1,7 @@
 import { errorCodeName, type OpCode } from '@conclave/protocol'
 import type { TransactionType, TxnOf } from './write-operation.ts'
 
-/** The timeout of the session starts when its client is first heard. */
+/** The timeout of the session starts when the server first hears from its client. */
 export const createSession: TransactionType<TxnOf<typeof OpCode.createSession>> = {
   apply: ({ sessions }, { timeoutMs }, { sessionId }) => void sessions.add(sessionId, timeoutMs, 0),
   describe: ({ timeoutMs }) => ({ timeoutMs }),

@@ -15,7 +15,7 @@ export type TxnOf<Type extends Txn['type']> = Txn extends infer T
     : never
   : never
 
-/** What transactions change. */
+/** The state that transactions modify: the tree and the sessions. */
 export interface TransactionTarget {
   readonly tree: DataTree
   readonly sessions: SessionTracker
@@ -68,7 +68,7 @@ export interface WriteOperation<Request, T extends Txn> extends TransactionType<
   reply(writer: JuteWriter, tree: DataTree, txn: T): void
 }
 
-/** A write that clients can request alone. The audit log reports it. */
+/** A write that clients can request outside a multi. The audit log reports it. */
 export interface AuditedOperation<Request, T extends Txn> extends WriteOperation<Request, T> {
   readonly auditName: AuditEvent['operation']
   /** Reads the details for the audit log from the body of a request. */

@@ -55,7 +55,7 @@ export class Authentication {
     this.#logger = ports.logger
   }
 
-  /** Adds the identity `super` if the certificate of a new connection has it. */
+  /** Adds the identity `super` if the certificate of a new connection belongs to the superuser. */
   welcome(client: ClientConnection): void {
     const { x509SuperUser } = this.#options
     const isSuper = client.identities.some(({ scheme, id }) => scheme === 'x509' && id === x509SuperUser)

@@ -3,7 +3,7 @@ import { BlockList, isIP } from 'node:net'
 import { ErrorCode, Permission, type Acl } from '@conclave/protocol'
 import { MAX_ACL_ENTRIES } from '../limits.ts'
 
-/** Something that a client has proven about itself. */
+/** An authenticated identity of a client. */
 export interface Identity {
   readonly scheme: string
   readonly id: string
@@ -19,10 +19,7 @@ const SCHEMES: ReadonlyMap<string, (id: string) => boolean> = new Map([
 
 export const AUTHENTICATION_SCHEMES: ReadonlySet<string> = new Set(SCHEMES.keys())
 
-/**
- * Schemes that identify a user. `ip` only identifies a place, so it cannot stand for `auth` in an access
- * list.
- */
+/** Schemes that identify a user. `ip` only identifies an address, so it cannot stand for `auth` in an access list. */
 const AUTHENTICATING: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509'])
 
 /** Whether the access list grants one of the permissions (bits of `Permission`) to one of the identities. */

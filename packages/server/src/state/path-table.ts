@@ -26,7 +26,7 @@ function hashOf(path: string): number {
   return hash
 }
 
-/** Compares the paths behind the numbers. */
+/** Compares paths that are identified by their numbers. */
 export interface NumberedPaths {
   hasPath(number: number, path: string): boolean
   haveSamePath(number: number, other: number): boolean

@@ -201,7 +201,7 @@ function statsPath(limited: string): string {
   return `${QUOTA_ROOT}${limited}/${STATS}`
 }
 
-/** Returns the path whose quota a quota znode contains. */
+/** Returns the path that a quota znode applies to. */
 function limitedPath(quotaZnode: string): string {
   return parentPath(quotaZnode).slice(QUOTA_ROOT.length)
 }

@@ -60,7 +60,7 @@ export class SessionTracker {
     this.#leaveBucket(session)
   }
 
-  /** Restarts the session's timeout, because its client was heard. */
+  /** Restarts the session's timeout, because the server has heard from its client. */
   touch(session: Session, nowMs: number): void {
     const expiresAtMs = this.#stepEnd(nowMs + session.timeoutMs)
     if (expiresAtMs <= session.expiresAtMs) return

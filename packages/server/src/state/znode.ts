@@ -139,7 +139,9 @@ export class Znode {
   }
 }
 
-/** Clients see the number of creations and deletions. The tree and the files contain only that of creations. */
+/**
+ * The `cversion` that clients see counts creations and deletions of children. The stored value counts only creations.
+ */
 export function visibleCversion({ cversion, childCount }: Znode): number {
   return (cversion * 2 - childCount) | 0
 }

@@ -4,10 +4,7 @@ import { DataFolderError } from './storage-errors.ts'
 
 /** The folder with the files of ZooKeeper inside a data folder. The number is the version of their format. */
 const VERSION_FOLDER = 'version-2'
-/**
- * Other names that occur in data folders, including those that are disks of their own: the configuration and
- * hidden files.
- */
+/** Other names that a data folder may contain, such as configuration files, hidden files and a mount's `lost+found`. */
 const KNOWN_NAMES =
   /^(myid|initialize|zookeeper_server\.pid|conclave-server\..*|lost\+found|.*\.(cfg|properties|dynamic(\..*)?)|\..*)$/
 /** Prefix of unfinished files. */
@@ -157,7 +154,7 @@ export class DataFolder {
       const zxid = zxidInName(kind, name)
       if (zxid !== undefined) files.push({ name, path: `${folder}/${name}`, zxid })
     }
-    // The uncompressed one of several snapshots with the same zxid comes last, so it is read first.
+    // If several snapshots have the same zxid, the uncompressed snapshot sorts last, so it is read first.
     return files.sort((a, b) => a.zxid - b.zxid || b.name.length - a.name.length)
   }
 

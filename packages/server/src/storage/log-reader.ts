@@ -15,7 +15,7 @@ const ZEROS = Buffer.alloc(WINDOW_BYTES)
 export interface LogEnd {
   /** The offset just past the last complete record. */
   readonly endOffset: number
-  /** Whether other bytes than zeros follow: the last write was incomplete. */
+  /** Whether non-zero bytes follow: the last write was incomplete. */
   readonly torn: boolean
 }
 
@@ -170,8 +170,8 @@ function decode(window: Window, file: ZxidFile, offset: number, length: number):
 }
 
 /**
- * Whether other bytes than zeros follow the end, which means that the last batch is incomplete. Throws if a
- * later batch is complete: the server writes a batch only after the previous one is on disk.
+ * Whether non-zero bytes follow the end, which means that the last batch is incomplete. Throws if a later batch is
+ * complete: the server writes a batch only after the previous one is on disk.
  */
 async function isTorn(
   window: Window,

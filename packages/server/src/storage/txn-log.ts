@@ -12,8 +12,8 @@ const SYNC_WRITE_BYTES = 256 << 10
 /** The first batch of this size shows that the server is busy enough for a log thread. */
 const BUSY_BATCH_BYTES = 64 << 10
 /**
- * Batches from this size on share one sync among many writes and keep the disk busy. Only smaller ones fill
- * the next log.
+ * Batches of at least this size share one sync among many writes and keep the disk busy. Only smaller batches trigger
+ * zero-filling of the next log.
  */
 const SHARED_BATCH_BYTES = 32 << 10
 
@@ -23,8 +23,8 @@ export interface TxnLogOptions {
   /** How much a file grows at a time. */
   readonly preallocatedBytes: number
   /**
-   * Number of bytes of the next file to fill with zeros in advance. Once they are filled, a new file begins
-   * when the current one has more than this. 0 means none.
+   * Number of bytes of the next file to fill with zeros in advance. Once the next file is filled, the log rolls over
+   * when the current file nears this size. 0 means none.
    */
   readonly filledBytes: number
   /** Starts a thread once the log is busy. */

@@ -27,7 +27,7 @@ try {
   for (;;) {
     carryOut(order.await())
     order.done()
-    // Wakes an event loop that sleeps. A busy one has noticed it already by polling.
+    // Wakes an idle event loop. A busy event loop has already noticed the finished batch by polling.
     tell({ type: 'done' })
   }
 } catch (error) {
