@@ -72,9 +72,9 @@ export class InMemoryServer implements AsyncDisposable {
   }
 
   /**
-   * Delays everything by this many milliseconds of real time, including bytes that are under way. 0 ends the
-   * delay. A delay for one session takes precedence over the one for all sessions, until that is set again.
-   * Connections with TLS are not delayed.
+   * Delays everything by this many milliseconds of real time, including bytes that are in flight. 0 ends the delay. A
+   * delay for one session takes precedence over the global delay, until the global delay is set again. Connections with
+   * TLS are not delayed.
    */
   delay(delayMs: number, options: DelayOptions = {}): void {
     if (!(delayMs >= 0)) throw new UsageError(`a delay must be 0 or more, not ${delayMs}`)
@@ -95,9 +95,9 @@ export class InMemoryServer implements AsyncDisposable {
   }
 
   /**
-   * Advances the stopped clock, and runs everything that becomes due in order. No client is heard meanwhile.
-   * So every session whose timeout is not longer than `ms` expires, even if its client is alive. Rejects with
-   * `UsageError` while the clock is running.
+   * Advances the stopped clock, and runs everything that becomes due in order. The server receives nothing from clients
+   * meanwhile. So every session whose timeout is not longer than `ms` expires, even if its client is alive. Rejects
+   * with `UsageError` while the clock is running.
    */
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0)) throw new UsageError(`time can be advanced by 0 or more, not ${ms}`)

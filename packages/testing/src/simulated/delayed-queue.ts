@@ -27,7 +27,7 @@ export class DelayedQueue<T> {
     this.update()
   }
 
-  /** Call this after every change of a rule. The new delay also applies to items that are under way. */
+  /** Call this after every change of a rule. The new delay also applies to items that are in flight. */
   update(): void {
     this.#timer?.cancel()
     this.#timer = undefined
@@ -42,7 +42,7 @@ export class DelayedQueue<T> {
     }
   }
 
-  /** Discards all items that are under way. */
+  /** Discards all items that are in flight. */
   clear(): void {
     this.#queue.length = 0
     this.#timer?.cancel()

@@ -8,7 +8,10 @@ export interface ObservedRequest {
   readonly path: string | undefined
 }
 
-/** Functions that see each message between one process and its server, and can harm it. They must not use the client. */
+/**
+ * Functions that see each message between one process and its server, and can inject faults. They must not use the
+ * client.
+ */
 export interface RequestHooks {
   /** Called before the server receives a request. `cut` breaks the connection, and the request is lost. */
   onRequest?(request: ObservedRequest): 'pass' | 'cut'
@@ -17,8 +20,8 @@ export interface RequestHooks {
   /** Called for each watch event. With `repeat`, the client gets it again after its next reply. */
   onEvent?(path: string): 'pass' | 'repeat'
   /**
-   * Called when the server resumes a session. With `expire`, the client learns that the session has expired, but its ephemeral
-   * znodes stay until the session timeout. An ensemble can behave so while it ends a session.
+   * Called when the server resumes a session. With `expire`, the client learns that the session has expired, but its
+   * ephemeral znodes stay until the session timeout. An ensemble can behave like this while it ends a session.
    */
   onResume?(): 'pass' | 'expire'
 }

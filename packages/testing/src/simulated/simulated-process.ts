@@ -86,7 +86,7 @@ export class SimulatedProcess {
     setImmediate(() => this.thaw())
   }
 
-  /** Delays everything by this many milliseconds, including bytes that are under way. */
+  /** Delays everything by this many milliseconds, including bytes that are in flight. */
   delay(delayMs: number, ...directions: readonly LinkDirection[]): void {
     for (const direction of directions.length === 0 ? BOTH : directions) {
       this.#lanes[direction].delayMs = delayMs
@@ -159,7 +159,7 @@ class ProcessConnection implements Connection {
   readonly remote: Endpoint
   readonly #inner: Connection
   readonly #rules: LinkRules
-  /** Events that are under way. Each is the function to run when it arrives. */
+  /** Events that are in flight. Each is the function to run when it arrives. */
   readonly #queues: Readonly<Record<LinkDirection, DelayedQueue<() => void>>>
   #handler: ConnectionHandler | undefined
   #isPaused = false

@@ -38,7 +38,7 @@ export class SlowNetwork implements Network {
   }
   #isDeaf = false
 
-  /** Sets a delay. One for all sessions also replaces those of single sessions. */
+  /** Sets a delay. A delay for all sessions also replaces the per-session delays. */
   delay(delayMs: number, { direction, sessionId }: DelayOptions): void {
     for (const each of direction === undefined ? DIRECTIONS : [direction]) {
       const delays = this.#delays[each]
@@ -160,7 +160,7 @@ class SlowConnection implements Connection {
       onClose: error => {
         this.#isInnerClosed = true
         this.#toClient.clear()
-        // The client's earlier bytes are still under way.
+        // The client's earlier bytes are still in flight.
         if (this.#isDestroyed) this.#onClosed(error)
         else this.#toServer.push({ closed: error })
       },
@@ -208,7 +208,7 @@ class SlowConnection implements Connection {
     this.#isDestroyed = true
     this.#toServer.clear()
     this.#toClient.clear()
-    // The close event may already have been under way, and it comes only once.
+    // The close event may already have been in flight, and it comes only once.
     if (this.#isInnerClosed) setImmediate(() => this.#onClosed(undefined))
     else this.#inner.destroy()
   }

@@ -7,10 +7,7 @@ interface Entry {
   readonly isUnref: boolean
 }
 
-/**
- * Number of turns of the event loop after which everything that a timer has started is finished, on a
- * simulated network and disk.
- */
+/** On a simulated network and disk, all work that a timer starts finishes within this many turns of the event loop. */
 const SETTLING_TURNS = 20
 
 /** Runs everything that is ready, such as promises and their consequences, but no timers. */

@@ -2,8 +2,7 @@ import { randomInt } from 'node:crypto'
 import { createServer } from 'node:net'
 
 /**
- * Below the ports that systems assign to outgoing connections (Linux from 32768, others from 49152), so that
- * none of those takes the port.
+ * Below the ephemeral port range (Linux from 32768, others from 49152), so that no outgoing connection takes the port.
  */
 const FIRST_PORT = 10_000
 const PORTS = 20_000

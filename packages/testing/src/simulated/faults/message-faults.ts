@@ -10,10 +10,10 @@ export interface MessageFaultsOptions {
   readonly onMessage: () => void
 }
 
-/** A fault happens at this part of the messages. The seed selects one of them for the whole run. */
+/** Probabilities of a fault per message. The seed selects one probability for the whole run. */
 const PROBABILITIES = [0.02, 0.1, 0.3]
 
-/** Harms the messages of simulated processes at random. */
+/** Injects random faults into the messages of simulated processes. */
 export class RandomMessageFaults {
   readonly processes = new Map<string, SimulatedProcess>()
   readonly #options: MessageFaultsOptions
@@ -29,7 +29,7 @@ export class RandomMessageFaults {
     this.#isOn = true
   }
 
-  /** Ends all faults, also those that last. */
+  /** Stops injecting faults, and heals the faults that are still active. */
   end(): void {
     this.#isOn = false
     for (const process of this.processes.values()) heal(process)
