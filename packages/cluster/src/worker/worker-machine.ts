@@ -88,6 +88,8 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
         return this.#dropUnneeded(event.jobId)
       case 'linked':
         this.#linked = true
+        // A new link can replace an open link. Its first message has told the leader that this worker is leaving.
+        this.#isDismissed = this.isLeaving
         return this.#sendHeld()
       case 'unlinked':
         this.#linked = false

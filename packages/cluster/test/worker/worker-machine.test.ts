@@ -151,6 +151,12 @@ describe('worker machine', () => {
     expect(driver.nowMs).toBe(5_000 + 2 * ABORT_GRACE_MS)
   })
 
+  it('leaving while the leader is frozen - ends when the next leader replaces the link', () => {
+    const driver = new Driver()
+    expect(driver.step({ type: 'leave', withinMs: 5_000 })).toEqual([{ type: 'sendLeaving' }])
+    expect(driver.step({ type: 'linked' })).toEqual([{ type: 'left' }])
+  })
+
   it('leaving without a leader - waits for a leader until the time limit', () => {
     const driver = new Driver()
     driver.assign(1)
