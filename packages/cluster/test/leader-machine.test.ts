@@ -48,6 +48,19 @@ describe('leader machine', () => {
     expect(Math.max(...sizes) * 1_024).toBeLessThanOrEqual(MAX_SEGMENT_BYTES)
   })
 
+  it('result that a new link repeats - is released only when it is durable', () => {
+    const driver = new Driver()
+    driver.link('w')
+    const [assigned] = assignments(driver.step({ type: 'jobLoaded', state: 'submitted', job: job('j', 1) }))
+    driver.step(results(assigned!, '1'))
+    driver.step({ type: 'workerUnlinked', workerId: 'w' })
+    driver.link('w', { held: [{ jobId: 'j', items: [[0, 1]] }] })
+    expect(driver.step(results(assigned!, '1'))).toEqual([])
+    expect(driver.step({ type: 'recorded' })).toEqual([
+      { type: 'release', workerId: 'w', jobId: 'j', indexes: [0] },
+    ])
+  })
+
   it('oversized result - the task fails with an error that names the limit', () => {
     const driver = new Driver()
     driver.link('w')

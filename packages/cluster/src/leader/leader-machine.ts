@@ -286,9 +286,12 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
   ): boolean {
     if (end !== 'returned') work.observeRun(runMs)
     const state = work.states.of(index)
+    if (state === TaskState.gathered) {
+      // A new link repeats results, so this worker may have the only copy. `#confirm` releases the task.
+      this.#workers.get(workerId)?.put(work.jobId, index, attempt)
+      return true
+    }
     const isOpen = state === TaskState.pending || state === TaskState.setAside || state === TaskState.assigned
-    // If the task is no longer open, another worker's result came first. That worker holds its result until the result
-    // is durable.
     if (!isOpen) return false
     const isFinal = end !== 'returned' && !(end === 'failed' && attempt < work.attempts)
     if (isFinal) {
@@ -350,10 +353,10 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
     }
     for (const worker of this.#workers.values()) {
       if (worker.inHand(jobId) === undefined) continue
-      for (const { index } of entries) {
+      for (const { index, workerId } of entries) {
         if (!worker.has(jobId, index)) continue
         worker.remove(jobId, index)
-        tell(worker.workerId, index)
+        if (worker.workerId !== workerId) tell(worker.workerId, index)
       }
     }
     for (const [workerId, indexes] of byWorker) {
