@@ -1,0 +1,67 @@
+import { assert } from '@conclave/core'
+import { TaskEndCode } from '../../src/jobs/checkpoint.ts'
+import type { JobOptions } from '../../src/jobs/job-options.ts'
+import type { ActiveJobState } from '../../src/jobs/job-record.ts'
+import { parseResult, type Begun } from '../../src/jobs/segment.ts'
+import type { JobEndCounts, JobWrite, LoadedJob } from '../../src/leader/leader-events.ts'
+
+export const JOB = 'job'
+
+/** The znodes of one job. Checks I5 at each write. */
+export class SimulatedJobStore {
+  readonly recorded = new Map<number, ReturnType<typeof parseResult>>()
+  state: ActiveJobState = 'submitted'
+  end: JobEndCounts | undefined
+  /** The tasks that leaders have begun in their own process. */
+  begun: Begun | undefined
+  /** The token of the only leader that may write. */
+  fencingToken = 0
+  readonly #taskCount: number
+  readonly #options: Partial<JobOptions>
+  #segments = 0
+
+  constructor(taskCount: number, options: Partial<JobOptions>) {
+    this.#taskCount = taskCount
+    this.#options = options
+  }
+
+  load(): LoadedJob {
+    const ends = new Uint8Array(this.#taskCount)
+    for (const { index, end } of this.recorded.values()) ends[index] = TaskEndCode[end]
+    return {
+      jobId: JOB,
+      order: 1n,
+      task: 'work',
+      options: { attempts: 3, retentionMs: 0, ...this.#options },
+      submittedAtMs: 0,
+      isInherited: this.fencingToken > 1,
+      ends,
+      begun: this.begun,
+      nextSegment: this.#segments,
+      resultBytes: 0,
+    }
+  }
+
+  apply({ segment, end }: JobWrite): void {
+    assert(this.end === undefined, 'nothing is written to a finished job')
+    if (segment !== undefined)
+      assert(segment.number === this.#segments++, 'segments are numbered without a gap')
+    for (const line of segment?.lines ?? []) {
+      const result = parseResult(line, 'segment')
+      assert(!this.recorded.has(result.index), `task ${result.index} is recorded once`)
+      this.recorded.set(result.index, result)
+    }
+    if (end === undefined) return
+    this.end = end
+    assert(end.succeeded + end.failed === this.recorded.size, 'the end counts every result')
+    if (end.state === 'cancelled') assert(this.state === 'cancelling', 'somebody has cancelled the job')
+    else assert(this.recorded.size === this.#taskCount, 'every task has a result')
+  }
+
+  /** Opens the finished job again for its failed tasks. */
+  reopen(): void {
+    this.end = undefined
+    this.begun = undefined
+    for (const [index, { end }] of this.recorded) if (end === 'failed') this.recorded.delete(index)
+  }
+}
