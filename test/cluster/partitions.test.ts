@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close())
 
-/** Who runs each partition now, and every time that a node began a partition that was not free. */
+/** The current owner of each partition, and every start of a partition that was not free. */
 class Owners {
   readonly current = new Map<number, string>()
   readonly #tokens = new Map<number, bigint>()
