@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { consoleLogger, MAX_TIMER_MS, type Logger } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
@@ -67,14 +67,21 @@ export function valueStoreOption(): Option {
   return new Option(
     '--value-store <file#name>',
     'an exported { put, get, delete } that keeps large values outside the cluster',
-  )
+  ).argParser(exportReference)
 }
 
 export function partitionsOption(): Option {
   return new Option(
     '--partitions <file#name>',
     'an exported { count, run }; each partition runs on exactly one node',
-  )
+  ).argParser(exportReference)
+}
+
+/** Checks only the form and the file. The nodes load the export later. */
+function exportReference(text: string): string {
+  const [path = '', name = ''] = text.split('#')
+  if (name !== '' && existsSync(resolve(path))) return text
+  throw new InvalidArgumentError("It must be an existing file, '#' and the name of its export.")
 }
 
 /** Returns the absolute path of a folder, which need not exist. */
