@@ -48,6 +48,19 @@ describe('embedded engine', () => {
     expect(new Set(pids)).toEqual(new Set([String(pid)]))
   })
 
+  test('start - a server that answers late is not started a second time', async () => {
+    const { pid } = await resolve()
+    process.kill(pid, 'SIGSTOP')
+    class ThawingEngine extends EmbeddedEngine {
+      override find(): Promise<Endpoint | undefined> {
+        return super.find().finally(() => process.kill(pid, 'SIGCONT'))
+      }
+    }
+    await new ThawingEngine(folder).resolve(new AbortController().signal)
+    // A second server would complain about the lock, in a line that is not JSON.
+    expect(readFileSync(join(folder, 'conclave-server.log'), 'utf8')).not.toMatch(/^[^{\n]/m)
+  })
+
   test('folder - a relative path names the same server as the absolute one', async () => {
     const { pid } = await resolve(relative(process.cwd(), folder))
     expect(await resolve()).toMatchObject({ pid })

@@ -444,15 +444,21 @@ describe('conclave server - restart', () => {
       import { ZooKeeper } from ${JSON.stringify(umbrella)}
       const zk = await ZooKeeper.connect('embedded:data')
       // Print rarely, so that the program never waits for a reader of its output.
-      for (let i = 0; ; i++) await zk.getData('/').then(() => i % 100 || console.log('read'), () => {})`
+      for (let i = 0; ; i++) {
+        const sentAtMs = Date.now()
+        await zk.getData('/').then(() => i % 100 || console.log(String(sentAtMs)), () => {})
+      }`
     const args = ['--input-type=module', '-e', script]
     const user = new TestProcess(process.execPath, args, { cwd: folder.path })
+    // The pipe still contains lines from before the restart.
+    const nextRead = (sinceMs = Date.now()): Promise<true> =>
+      user.line(line => Number(line) > sinceMs || undefined)
     for (let i = 0; i < 3; i++) {
-      await user.line(line => line === 'read' || undefined)
+      await nextRead()
       const { code, stderr } = server('restart', '-d', 'data')
       expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/^Stopped process/) })
     }
-    await user.line(line => line === 'read' || undefined)
+    await nextRead()
     expect(addressOf('data').port).toBe(port)
     expect(existsSync(path('data/conclave-server.starting'))).toBe(false)
     await user.kill()

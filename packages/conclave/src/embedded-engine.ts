@@ -74,10 +74,12 @@ export class EmbeddedEngine implements HostProvider {
       const endpoint = await this.find()
       if (endpoint !== undefined) return [endpoint]
       await this.#pause(signal)
-      if (await claimStart(this.folder)) {
+      if (!this.#isAlive() && (await claimStart(this.folder))) {
         try {
           // `conclave ensemble adopt` has the claim while it moves the data.
           if (readServers(this.folder) !== undefined) continue
+          // The previous owner of the claim may just have started the server.
+          if (this.#isAlive()) continue
           signal.throwIfAborted()
           this.#startedMs = nodeClock.nowMs()
           await this.#start(this.#settingsOfDeadServer())
@@ -120,6 +122,12 @@ export class EmbeddedEngine implements HostProvider {
     const running = await this.#findRunning()
     if (running === undefined || !(await answers(running))) return undefined
     return { host: running.host, port: running.port }
+  }
+
+  /** Whether the server's process certainly runs. It may be too busy to answer, and a second server would only add load. */
+  #isAlive(): boolean {
+    const address = readServerAddress(this.folder)
+    return address?.incarnation !== undefined && isStillRunning(address)
   }
 
   async #findRunning(): Promise<ServerAddress | undefined> {
