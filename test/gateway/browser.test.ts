@@ -145,6 +145,9 @@ test('jobs - the task log follows the end, and counts the events that were dropp
   const distanceToEnd = (): Promise<number> =>
     log.evaluate(({ scrollHeight, scrollTop, clientHeight }) => scrollHeight - scrollTop - clientHeight)
   expect(await distanceToEnd()).toBeLessThan(2)
+  // This event scrolls nothing, so the log must stop before any movement.
+  await log.dispatchEvent('wheel', { deltaY: -1 })
+  await page.getByRole('button', { name: 'Follow' }).click()
   await log.focus()
   await page.keyboard.press('Home')
   // The browser scrolls there in steps. A click between two of them would stop nothing.

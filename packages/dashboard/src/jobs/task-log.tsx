@@ -14,19 +14,30 @@ const TIME = new Intl.DateTimeFormat('en-GB', {
   fractionalSecondDigits: 3,
 })
 
+const UP_KEYS = new Set(['ArrowUp', 'PageUp', 'Home'])
+
 /** The events and output of the tasks. Scrolls to the end automatically, unless the user has scrolled up. */
 export function TaskLog({ job }: { readonly job: JobView }): JSX.Element | null {
   const { failure, ...events } = useEvents(job)
   const [held, hold] = useState<EventsView>()
   const { messages, dropped } = held ?? events
   const list = useRef<HTMLDivElement>(null)
+  const lastTop = useRef(0)
   useLayoutEffect(() => {
-    if (held === undefined) list.current?.scrollTo({ top: list.current.scrollHeight })
+    if (held !== undefined || list.current === null) return
+    list.current.scrollTo({ top: list.current.scrollHeight })
+    lastTop.current = list.current.scrollTop
   }, [messages, held])
+  // Browsers scroll smoothly. Stop following before the first step, or a new line would cancel the movement.
+  const onScrollUp = (): void => {
+    if (list.current!.scrollTop > 0) hold(held ?? events)
+  }
   const onScroll = (): void => {
     const { scrollTop, clientHeight, scrollHeight } = list.current!
     const isAtEnd = scrollTop + clientHeight > scrollHeight - 10
-    hold(isAtEnd ? undefined : (held ?? events))
+    if (!isAtEnd) hold(held ?? events)
+    else if (scrollTop > lastTop.current) hold(undefined)
+    lastTop.current = scrollTop
   }
   if (messages.length === 0 && failure === undefined && !isRunning(job)) return null
   return (
@@ -58,6 +69,8 @@ export function TaskLog({ job }: { readonly job: JobView }): JSX.Element | null 
           aria-labelledby="h-log"
           tabIndex={0}
           onScroll={onScroll}
+          onKeyDown={({ key }) => UP_KEYS.has(key) && onScrollUp()}
+          onWheel={({ deltaY }) => deltaY < 0 && onScrollUp()}
         >
           {messages.map((message, i) => (
             <p key={i}>
