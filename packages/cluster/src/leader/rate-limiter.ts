@@ -5,9 +5,9 @@ export class RateLimiter {
   readonly #limit: RateLimit
   /** A ring buffer of the latest start times. */
   readonly #starts: Float64Array
-  /** The place of the next start in the ring. */
+  /** The index of the next start in the ring. */
   #next = 0
-  /** How many starts were in the present period. */
+  /** The number of starts in the current window. */
   #recent = 0
 
   constructor(limit: RateLimit) {
