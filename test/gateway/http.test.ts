@@ -282,6 +282,7 @@ test.each([
   ['POST', '/znodes?path=/a', '{', 400],
   ['POST', '/znodes?path=/a', `"${'x'.repeat(2 ** 20)}"`, 413],
   ['POST', '/jobs?task=double&attempts=0', '1', 400],
+  ['POST', '/jobs?task=double&maxBackoffMs=1000', '1', 400],
   ['PATCH', '/jobs', undefined, 404],
 ] as const)('errors - %s %s: a problem document with status %4$i', async (method, path, body, status) => {
   const response = await api(path, { method, ...(body === undefined ? {} : { body }) })

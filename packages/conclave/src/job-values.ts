@@ -1,4 +1,5 @@
 import type { Distribution, RateLimit, SubmitOptions } from '@conclave/cluster'
+import { UsageError } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { duration, positiveDuration, wholeNumber } from './options.ts'
 
@@ -71,6 +72,8 @@ function needsOption(): Option {
 /** Returns the options for `Cluster.submit`. */
 export function jobOptionsOf(values: JobValues): SubmitOptions {
   const { attempts, backoff, timeout, deadline, delay, priority, concurrency, rate, needs } = values
+  if (backoff === undefined && values.maxBackoff !== undefined)
+    throw new UsageError('--max-backoff limits the waits of --backoff, so add --backoff')
   return {
     attempts,
     backoff: backoff === undefined ? undefined : { delayMs: backoff, maxDelayMs: values.maxBackoff },

@@ -196,6 +196,14 @@ test('arguments - an unknown command is refused in one line', async () => {
   expect(await conclave(['frob'])).toEqual({ code: 2, stdout: '', stderr })
 })
 
+test.each([['run'], ['schedules', 'set', 'nightly', '0 3 * * *']])(
+  'arguments - %s refuses --max-backoff without --backoff',
+  async (...words) => {
+    const stderr = expect.stringContaining('add --backoff') as string
+    expect(await conclave([...words, 'square', '--max-backoff=1s'])).toEqual({ code: 2, stdout: '', stderr })
+  },
+)
+
 // The examples of most other commands are in the help of their parents.
 const withExample = commands.filter(({ name }) => /^conclave (server )?[\w-]+$/.test(name))
 test.each(withExample)('help - $name shows an example', async ({ name }) => {

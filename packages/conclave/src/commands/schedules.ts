@@ -90,11 +90,12 @@ async function set(
 ): Promise<void> {
   const { timeZone, maxMissed } = options
   const input = parseInput(options.input)
+  const job = jobOptionsOf(options)
   // Refuse a wrong expression before connecting.
   const { cron } = await import('../cron.ts')
   cron(times, { timeZone })
   await withSchedules(options, command, async schedules => {
-    await schedules.set(name, { ...jobOptionsOf(options), times, timeZone, task, input, maxMissed })
+    await schedules.set(name, { ...job, times, timeZone, task, input, maxMissed })
     const { next } = (await schedules.list()).find(each => each.name === name) ?? {}
     say(`Schedule ${name} runs next at ${next}.`)
   })

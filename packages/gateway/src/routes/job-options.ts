@@ -1,4 +1,5 @@
 import type { SubmitOptions } from '@conclave/cluster'
+import { UsageError } from '@conclave/core'
 import type { NewJobOptions } from '../contract/jobs.ts'
 
 /** Returns the options of a job as the cluster takes them. */
@@ -10,6 +11,8 @@ export function jobOptionsOf({
   needs,
   ...options
 }: NewJobOptions): Omit<SubmitOptions, 'jobId' | 'budgetBytes' | 'signal'> {
+  if (backoffMs === undefined && maxBackoffMs !== undefined)
+    throw new UsageError('maxBackoffMs limits the waits of backoffMs, so add backoffMs')
   return {
     ...options,
     backoff: backoffMs === undefined ? undefined : { delayMs: backoffMs, maxDelayMs: maxBackoffMs },
