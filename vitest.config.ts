@@ -25,6 +25,7 @@ export default defineConfig({
       { name: 'apache-zookeeper', description: 'Starts Apache ZooKeeper.' },
       { name: 'browser', description: 'Opens the dashboard in Chromium.' },
       { name: 'curator-and-kazoo', description: 'Runs programs in Java and Python.' },
+      { name: 'root', description: 'Creates network namespaces or mounts a disk.' },
     ],
     projects: [
       {

@@ -8,26 +8,33 @@ import { fileURLToPath } from 'node:url'
 import { findZooKeeper } from '../packages/testing/dist/index.js'
 import { unpackedBrowser, unpackedPeers } from './zookeeper.mjs'
 
-/** What some tests need, by the tag of those tests. `npm test` usually unpacks it. */
+/** What some tests need, by the tag of those tests. `npm test` usually unpacks the programs. */
 const NEEDS = {
   'apache-zookeeper': {
-    isInstalled: findZooKeeper() !== undefined,
+    isAvailable: findZooKeeper() !== undefined,
     name: 'Apache ZooKeeper',
     advice:
       'install Java 11 or newer, unpack a release of Apache ZooKeeper, and set CONCLAVE_ZOOKEEPER_HOME to its folder',
   },
   'curator-and-kazoo': {
-    isInstalled: findZooKeeper() !== undefined && existsSync(unpackedPeers),
+    isAvailable: findZooKeeper() !== undefined && existsSync(unpackedPeers),
     name: 'Apache Curator and kazoo',
     advice: `run scripts/unpack-peers.sh ${relative(process.cwd(), unpackedPeers)} on Debian or Ubuntu`,
   },
   browser: {
-    isInstalled: existsSync(unpackedBrowser),
+    isAvailable: existsSync(unpackedBrowser),
     name: 'Chromium',
     advice: `run scripts/unpack-browser.sh ${relative(process.cwd(), unpackedBrowser)} on Debian or Ubuntu`,
   },
+  root: {
+    isAvailable: process.platform === 'linux' && process.getuid() === 0,
+    name: 'root on Linux',
+    advice: 'run `npm test` as root, for example in a virtual machine',
+    // No set-up can provide root, and many CI services do not grant it.
+    isOptionalInCi: true,
+  },
 }
-const missing = Object.entries(NEEDS).filter(([, { isInstalled }]) => !isInstalled)
+const missing = Object.entries(NEEDS).filter(([, { isAvailable }]) => !isAvailable)
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const report = fileURLToPath(new URL('../.cache/test-report.json', import.meta.url))
@@ -89,34 +96,34 @@ function runTests(filter) {
   const broken = testResults
     .filter(file => file.status === 'failed' && file.assertionResults.every(test => test.status !== 'failed'))
     .map(file => `${relative(root, file.name)}: ${file.message}`)
-  // A skipped test proves nothing. Only a pattern on the command line or a missing program excuses it.
+  // A skipped test proves nothing. Only a pattern on the command line or a missing need excuses it.
   const mayLeaveOut = filter.some(argument => /^(-t|--testNamePattern)/.test(argument))
   const skipped = mayLeaveOut
     ? []
     : testResults.flatMap(file =>
         file.assertionResults
           .filter(test => test.status !== 'passed' && test.status !== 'failed')
-          .filter(test => isCi || !isLeftOut(test))
+          .filter(test => !isExcused(test))
           .map(test => `${relative(root, file.name)}: "${test.fullName}" was ${test.status}`),
       )
   const unexplained = exitCode !== 0 && numFailedTests + broken.length === 0
   return [...broken, ...skipped, ...(unexplained ? [`vitest: exit code ${exitCode}, see above`] : [])]
 }
 
-/** Whether a test did not run because a program is missing. */
-function isLeftOut({ tags }) {
-  return missing.some(([tag]) => tags.includes(tag))
+/** Whether a test may be left out, because this machine lacks what the test needs. */
+function isExcused({ tags }) {
+  return missing.some(([tag, { isOptionalInCi }]) => tags.includes(tag) && (!isCi || isOptionalInCi))
 }
 
 function reportLeftOut() {
   const { testResults = [] } = readReport()
-  for (const [tag, { name: program, advice }] of missing) {
+  for (const [tag, { name: need, advice }] of missing) {
     const files = testResults.flatMap(({ name, assertionResults: tests }) => {
       const count = tests.filter(({ tags }) => tags.includes(tag)).length
       return count === 0 ? [] : [`  ${relative(root, name)}: ${count} of ${tests.length}`]
     })
     if (files.length === 0) continue
-    console.log(`\nTests that did not run, because they need ${program}:\n${files.join('\n')}`)
+    console.log(`\nTests that did not run, because they need ${need}:\n${files.join('\n')}`)
     console.log(`To run them, ${advice}.`)
   }
 }

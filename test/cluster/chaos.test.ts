@@ -248,5 +248,4 @@ class History {
 
 const engines: readonly HostEngine[] = IS_LONG ? ['embedded server', 'Apache ZooKeeper'] : ['embedded server']
 
-// Only root can create network namespaces.
-if (process.getuid?.() === 0) describe.each(engines)('three hosts, on %s', threeHosts)
+describe.each(engines)('three hosts, on %s', { tags: ['root'] }, threeHosts)

@@ -91,8 +91,8 @@ async function twoHosts(): Promise<void> {
 }
 
 // Any user can run the test above, which covers the choice of the address.
-if (process.getuid?.() === 0)
-  test(
-    'hosts - a worker on another host gets the tasks, and one out of reach is shown with its address',
-    twoHosts,
-  )
+test(
+  'hosts - a worker on another host gets the tasks, and one out of reach is shown with its address',
+  { tags: ['root'] },
+  twoHosts,
+)

@@ -48,68 +48,70 @@ async function smallFiles(): Promise<Limit> {
 }
 
 const LIMITS = [
-  { name: 'small files', limited: smallFiles, code: 'EFBIG' },
-  ...(process.getuid?.() === 0 ? [{ name: 'a small disk', limited: smallDisk, code: 'ENOSPC' }] : []),
+  { name: 'small files', limited: smallFiles, code: 'EFBIG', tags: [] },
+  { name: 'a small disk', limited: smallDisk, code: 'ENOSPC', tags: ['root'] },
 ]
 
-test.each(LIMITS)(
-  'full disk - what was acknowledged is there, reads go on, and writes when there is room again ($name)',
-  async ({ limited, code }) => {
-    const assertClean = leakGuard()
-    await using limit = await limited()
-    await using server = await EmbeddedServerProcess.start({
-      dataDir: join(limit.folder, 'data'),
-      tickTimeMs: 200,
-    })
-    await using zk = await ZooKeeper.connect(server.connectString, { sessionTimeoutMs: 4_000 })
-    // By now the log exists and has its initial size.
-    limit.begin(server.pid)
-    const acknowledged: string[] = []
-    const failures: ZooKeeperError[] = []
-    let made = 0
-    const write = async (): Promise<void> => {
-      while (failures.length === 0) {
-        const path = `/znode-${made++}`
-        try {
-          await zk.create(path, DATA)
-          acknowledged.push(path)
-        } catch (error) {
-          failures.push(error as ZooKeeperError)
+for (const { name, limited, code, tags } of LIMITS)
+  test(
+    `full disk - what was acknowledged is there, reads go on, and writes when there is room again (${name})`,
+    { tags },
+    async () => {
+      const assertClean = leakGuard()
+      await using limit = await limited()
+      await using server = await EmbeddedServerProcess.start({
+        dataDir: join(limit.folder, 'data'),
+        tickTimeMs: 200,
+      })
+      await using zk = await ZooKeeper.connect(server.connectString, { sessionTimeoutMs: 4_000 })
+      // By now the log exists and has its initial size.
+      limit.begin(server.pid)
+      const acknowledged: string[] = []
+      const failures: ZooKeeperError[] = []
+      let made = 0
+      const write = async (): Promise<void> => {
+        while (failures.length === 0) {
+          const path = `/znode-${made++}`
+          try {
+            await zk.create(path, DATA)
+            acknowledged.push(path)
+          } catch (error) {
+            failures.push(error as ZooKeeperError)
+          }
         }
       }
-    }
-    await Promise.all(Array.from({ length: PIPELINED }, write))
-    expect(acknowledged.length).toBeGreaterThan(500)
+      await Promise.all(Array.from({ length: PIPELINED }, write))
+      expect(acknowledged.length).toBeGreaterThan(500)
 
-    expect(server.process.stderr).toMatch(new RegExp(`cannot be written.*${code}`))
+      expect(server.process.stderr).toMatch(new RegExp(`cannot be written.*${code}`))
 
-    const names = async (): Promise<Set<string>> => new Set((await zk.getChildren('/')).children)
-    const present = await names()
-    expect(acknowledged.filter(path => !present.has(path.slice(1)))).toEqual([])
-    await expect(zk.create('/refused')).rejects.toMatchObject({ outcome: 'not-applied' })
+      const names = async (): Promise<Set<string>> => new Set((await zk.getChildren('/')).children)
+      const present = await names()
+      expect(acknowledged.filter(path => !present.has(path.slice(1)))).toEqual([])
+      await expect(zk.create('/refused')).rejects.toMatchObject({ outcome: 'not-applied' })
 
-    limit.lift(server.pid)
-    await eventually(async () => {
-      try {
-        await zk.create('/later')
-        return true
-      } catch {
-        return false
-      }
-    })
-    // These writes need a new log and a new thread for it.
-    await Promise.all(Array.from({ length: PIPELINED }, (_, i) => zk.create(`/later-${i}`, DATA)))
-    await server.kill()
-    await server.restart()
-    const after = await eventually(names)
-    const expected = [
-      ...acknowledged,
-      '/later',
-      ...Array.from({ length: PIPELINED }, (_, i) => `/later-${i}`),
-    ]
-    expect(expected.filter(path => !after.has(path.slice(1)))).toEqual([])
-    await zk.close()
-    await server.stop()
-    await assertClean()
-  },
-)
+      limit.lift(server.pid)
+      await eventually(async () => {
+        try {
+          await zk.create('/later')
+          return true
+        } catch {
+          return false
+        }
+      })
+      // These writes need a new log and a new thread for it.
+      await Promise.all(Array.from({ length: PIPELINED }, (_, i) => zk.create(`/later-${i}`, DATA)))
+      await server.kill()
+      await server.restart()
+      const after = await eventually(names)
+      const expected = [
+        ...acknowledged,
+        '/later',
+        ...Array.from({ length: PIPELINED }, (_, i) => `/later-${i}`),
+      ]
+      expect(expected.filter(path => !after.has(path.slice(1)))).toEqual([])
+      await zk.close()
+      await server.stop()
+      await assertClean()
+    },
+  )
