@@ -1,7 +1,7 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { connectCluster, joinCluster } from '@conclave/cluster'
+import { connectCluster, joinCluster, type ClusterNode } from '@conclave/cluster'
 import { EmbeddedServerProcess, eventually, freePort, TemporaryFolder, TestProcess } from '@conclave/testing'
 import { expect, it } from 'vitest'
 import { LONG_SESSION } from '../support/engines.ts'
@@ -10,6 +10,7 @@ import { LONG_SESSION } from '../support/engines.ts'
 const PATIENT = { sessionTimeoutMs: 40_000, drainTimeoutMs: 60_000 }
 
 const program = fileURLToPath(new URL('./support/node.js', import.meta.url))
+const tasks = new URL('./support/tasks.js', import.meta.url)
 
 it('a node that died - can be started again with the same id and port, and leads at once', async () => {
   const settings = { maxSessionTimeout: LONG_SESSION.sessionTimeoutMs }
@@ -55,3 +56,31 @@ it('a rolling restart - repeats no task that can finish in time', async () => {
   }
   await Promise.all(nodes.map(node => node.terminate()))
 })
+
+it.each(['worker', 'leader'])(
+  'a stop of all nodes - records the result of a task that still runs on the %s',
+  async role => {
+    await using server = await EmbeddedServerProcess.start()
+    await using folder = new TemporaryFolder()
+    const { connectString: connect } = server
+    await using cluster = await connectCluster<typeof import('./support/tasks.js')>({ connect })
+    const start = (nodeId: string): Promise<ClusterNode> =>
+      joinCluster({ connect, tasks, nodeId, labels: [nodeId], slots: 1, ...PATIENT })
+    await using leader = await start('leader')
+    await eventually(() => leader.role === 'leader', { what: 'the first leader' })
+    await using worker = await start('worker')
+    const candidates = (): Promise<number> => cluster.zk.getAllChildrenNumber('/conclave/default/election')
+    await eventually(async () => (await candidates()) === 2, { what: 'the second candidate' })
+    const files = { trace: join(folder.path, 'trace'), end: join(folder.path, 'end') }
+    const job = await cluster.submit('runsUntil', [files], { needs: [role] })
+    await eventually(() => existsSync(files.trace), { what: 'a running task' })
+
+    const [busy, idle] = role === 'worker' ? [worker, leader] : [leader, worker]
+    const left = busy.close()
+    await eventually(() => idle.role === 'leader', { what: 'the idle node to lead' })
+    await idle.close()
+    writeFileSync(files.end, '')
+    await left
+    expect(await job.record()).toMatchObject({ state: 'finished', end: { succeeded: 1 } })
+  },
+)

@@ -122,6 +122,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
   #fencingToken: bigint | undefined
   /** The present term, if this node leads. */
   #leader: Leader | undefined
+  /** Ends the present term. The node then campaigns again, behind all other candidates. */
+  #endTerm: (() => void) | undefined
 
   constructor(options: ResolvedJoin) {
     this.#options = options
@@ -288,15 +290,20 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     }
   }
 
-  /** Resolves when no work is left on this node, or after the drain timeout. */
+  /**
+   * Resolves when no work is left on this node, or after the drain timeout. A node with tasks stays in the election: if
+   * all other nodes leave too, it must lead to record its own results.
+   */
   async #leave(worker: Worker): Promise<void> {
     const given = this.#givePartitions()
     const left = orAborted(worker.leave(this.#options.drainTimeoutMs), this.#hurry.signal).catch(() => {})
-    // Without another leader, nobody could record the results of the running tasks.
-    const isNeeded = this.#role === 'leader' && worker.isHolding
-    if (isNeeded && (await Promise.race([left, this.#isOnlyCandidate()])) === true) await left
+    if (this.#role === 'leader') {
+      if (!worker.isHolding) this.#resigning.abort()
+      else if ((await Promise.race([left, this.#isOnlyCandidate()])) === false) this.#endTerm?.()
+    }
+    await left
     this.#resigning.abort()
-    await Promise.all([left, given])
+    await given
   }
 
   async #isOnlyCandidate(): Promise<boolean> {
@@ -424,6 +431,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       },
     })
     this.#leader = leader
+    this.#endTerm = () => over.resolve(undefined)
     const ended = AbortSignal.any([lease.signal, this.#resigning.signal])
     ended.addEventListener('abort', () => over.resolve(undefined), { once: true })
     if (ended.aborted) over.resolve(undefined)
