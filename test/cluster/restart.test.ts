@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { connectCluster, joinCluster, type ClusterNode } from '@conclave/cluster'
+import { connectCluster, joinCluster, type Cluster, type ClusterNode, type Job } from '@conclave/cluster'
 import { EmbeddedServerProcess, eventually, freePort, TemporaryFolder, TestProcess } from '@conclave/testing'
-import { expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { LONG_SESSION } from '../support/engines.ts'
 
 /** Enough for a busy machine: a node that loses its session or must stop early repeats tasks. */
@@ -57,30 +57,80 @@ it('a rolling restart - repeats no task that can finish in time', async () => {
   await Promise.all(nodes.map(node => node.terminate()))
 })
 
-it.each(['worker', 'leader'])(
-  'a stop of all nodes - records the result of a task that still runs on the %s',
-  async role => {
-    await using server = await EmbeddedServerProcess.start()
-    await using folder = new TemporaryFolder()
-    const { connectString: connect } = server
-    await using cluster = await connectCluster<typeof import('./support/tasks.js')>({ connect })
-    const start = (nodeId: string): Promise<ClusterNode> =>
-      joinCluster({ connect, tasks, nodeId, labels: [nodeId], slots: 1, ...PATIENT })
-    await using leader = await start('leader')
-    await eventually(() => leader.role === 'leader', { what: 'the first leader' })
-    await using worker = await start('worker')
-    const candidates = (): Promise<number> => cluster.zk.getAllChildrenNumber('/conclave/default/election')
-    await eventually(async () => (await candidates()) === 2, { what: 'the second candidate' })
-    const files = { trace: join(folder.path, 'trace'), end: join(folder.path, 'end') }
-    const job = await cluster.submit('runsUntil', [files], { needs: [role] })
-    await eventually(() => existsSync(files.trace), { what: 'a running task' })
+describe('nodes that stop together', () => {
+  let folder: TemporaryFolder
+  let cluster: Cluster<typeof import('./support/tasks.js')>
+  /** In the order of the election, so `a` leads. */
+  let a: ClusterNode, b: ClusterNode, c: ClusterNode
 
-    const [busy, idle] = role === 'worker' ? [worker, leader] : [leader, worker]
-    const left = busy.close()
-    await eventually(() => idle.role === 'leader', { what: 'the idle node to lead' })
-    await idle.close()
-    writeFileSync(files.end, '')
-    await left
+  beforeEach(async () => {
+    const server = await EmbeddedServerProcess.start()
+    const { connectString: connect } = server
+    folder = new TemporaryFolder()
+    cluster = await connectCluster({ connect })
+    const start = async (nodeId: string, place: number): Promise<ClusterNode> => {
+      const node = await joinCluster({ connect, tasks, nodeId, labels: [nodeId], slots: 1, ...PATIENT })
+      await untilCandidates(place)
+      return node
+    }
+    a = await start('a', 1)
+    b = await start('b', 2)
+    c = await start('c', 3)
+    return async () => {
+      const nodes = [a, b, c]
+      for (const node of nodes) endTaskOn(node)
+      await Promise.all([cluster, ...nodes].map(each => each.close()))
+      await Promise.all([server[Symbol.asyncDispose](), folder.remove()])
+    }
+  })
+
+  async function untilCandidates(count: number): Promise<void> {
+    const isReached = async (): Promise<boolean> =>
+      (await cluster.zk.exists('/conclave/default/election'))?.numChildren === count
+    await eventually(isReached, { what: `${count} candidates` })
+  }
+
+  async function startTaskOn({ id }: ClusterNode): Promise<Job<unknown>> {
+    const files = { trace: join(folder.path, `trace-${id}`), end: join(folder.path, `end-${id}`) }
+    const job = await cluster.submit('runsUntil', [files], { needs: [id] })
+    await eventually(() => existsSync(files.trace), { what: `a running task on ${id}` })
+    return job
+  }
+
+  function endTaskOn({ id }: ClusterNode): void {
+    writeFileSync(join(folder.path, `end-${id}`), '')
+  }
+
+  async function expectToRecord(node: ClusterNode, job: Job<unknown>): Promise<void> {
+    endTaskOn(node)
+    await node.closed
     expect(await job.record()).toMatchObject({ state: 'finished', end: { succeeded: 1 } })
-  },
-)
+  }
+
+  it('workers - record their results although the leader has gone', async () => {
+    const [ofB, ofC] = await Promise.all([startTaskOn(b), startTaskOn(c)])
+    void b.close()
+    void c.close()
+    await a.close()
+    await expectToRecord(b, ofB)
+    await expectToRecord(c, ofC)
+  })
+
+  it('a leader - records its result although its successors have gone', async () => {
+    const job = await startTaskOn(a)
+    void a.close()
+    await eventually(() => b.role === 'leader', { what: 'the next leader' })
+    await Promise.all([b.close(), c.close()])
+    await expectToRecord(a, job)
+  })
+
+  it('a node that stays - leads before a leaving node', async () => {
+    const job = await startTaskOn(b)
+    const roles: string[] = []
+    b.on('role', ({ role }) => roles.push(role))
+    void b.close()
+    await a.close()
+    await expectToRecord(b, job)
+    expect([roles, c.role]).toEqual([[], 'leader'])
+  })
+})

@@ -25,6 +25,7 @@ import { ConnectedCluster, type Cluster } from '../cluster.ts'
 import { WORKERS_SERVICE } from '../layout.ts'
 import { Candidacy } from '../leader/candidacy.ts'
 import { Leader } from '../leader/leader.ts'
+import { observeLeader } from '../observe-leader.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
 import type { NodeRole } from '../report/node-report.ts'
 import type { AnyTaskModule } from '../task.ts'
@@ -122,8 +123,6 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
   #fencingToken: bigint | undefined
   /** The present term, if this node leads. */
   #leader: Leader | undefined
-  /** Ends the present term. The node then campaigns again, behind all other candidates. */
-  #endTerm: (() => void) | undefined
 
   constructor(options: ResolvedJoin) {
     this.#options = options
@@ -247,7 +246,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     await this.#takePartitions(zk)
     // The agent counts the node as a cluster member once the node reports its first role.
     agentChannel()?.role({ nodeId, role: 'worker' })
-    this.#campaigning = this.#campaign().catch((error: unknown) => this.#fail(error))
+    this.#campaigning = this.#campaign(this.#resigning.signal).catch((error: unknown) => this.#fail(error))
   }
 
   close(): Promise<void> {
@@ -290,20 +289,32 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     }
   }
 
-  /**
-   * Resolves when no work is left on this node, or after the drain timeout. A node with tasks stays in the election: if
-   * all other nodes leave too, it must lead to record its own results.
-   */
+  /** Resolves when no work is left on this node, or after the drain timeout. */
   async #leave(worker: Worker): Promise<void> {
     const given = this.#givePartitions()
     const left = orAborted(worker.leave(this.#options.drainTimeoutMs), this.#hurry.signal).catch(() => {})
-    if (this.#role === 'leader') {
-      if (!worker.isHolding) this.#resigning.abort()
-      else if ((await Promise.race([left, this.#isOnlyCandidate()])) === false) this.#endTerm?.()
-    }
-    await left
+    // Without another leader, nobody could record the results of the running tasks.
+    const isNeeded = this.#role === 'leader' && worker.isHolding
+    if (isNeeded && (await Promise.race([left, this.#isOnlyCandidate()])) === true) await left
     this.#resigning.abort()
+    const hasLeft = new AbortController()
+    this.#campaigning = this.#campaigning?.then(() => this.#campaignAsLastResort(worker, hasLeft.signal))
+    await left
+    hasLeft.abort()
     await given
+  }
+
+  /** If all other nodes leave too, a leaving node must lead to record the results of its own tasks. */
+  async #campaignAsLastResort(worker: Worker, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return
+    try {
+      for await (const leader of observeLeader(this.zk, this.#options.layout, signal)) {
+        if (leader === null && worker.isHolding) return await this.#campaign(signal)
+      }
+    } catch (error) {
+      if (signal.aborted) return
+      this.#logger.log('warn', 'the leaving node cannot lead', { reason: messageOf(error) })
+    }
   }
 
   async #isOnlyCandidate(): Promise<boolean> {
@@ -356,8 +367,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     })
   }
 
-  /** Campaigns again after each term, until the node leaves. */
-  async #campaign(): Promise<void> {
+  /** Campaigns again after each term, until the signal aborts. */
+  async #campaign(signal: AbortSignal): Promise<void> {
     const { layout, platform, nodeId } = this.#options
     const { incarnation } = this.#worker!
     const candidacy = new Candidacy({
@@ -369,7 +380,6 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       deathWatch: this.#deathWatch!,
       self: { nodeId, pid: process.pid, endpoint: this.endpoint, incarnation },
     })
-    const { signal } = this.#resigning
     const backoff = new Backoff(platform.random, TERM_BACKOFF)
     while (!signal.aborted) {
       let lease: Lease
@@ -382,7 +392,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       this.#setRole({ role: 'leader', fencingToken: lease.fencingToken })
       let failure: unknown
       try {
-        failure = await this.#lead(lease)
+        failure = await this.#lead(lease, signal)
         this.#setRole({ role: 'worker' })
         // Register before the next leader begins, so that it finds the tasks that still run here.
         if (!signal.aborted || this.#worker!.isHolding) await this.#register()
@@ -408,7 +418,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
    * Resolves when the term is over. Returns the reason if the leader has failed, and `undefined` if the lease has ended
    * or the node leaves.
    */
-  async #lead(lease: Lease): Promise<unknown> {
+  async #lead(lease: Lease, signal: AbortSignal): Promise<unknown> {
     const { platform, logger, layout, nodeId, cron } = this.#options
     const over = deferred<unknown>()
     const leader = new Leader({
@@ -431,8 +441,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       },
     })
     this.#leader = leader
-    this.#endTerm = () => over.resolve(undefined)
-    const ended = AbortSignal.any([lease.signal, this.#resigning.signal])
+    const ended = AbortSignal.any([lease.signal, signal])
     ended.addEventListener('abort', () => over.resolve(undefined), { once: true })
     if (ended.aborted) over.resolve(undefined)
     const { network } = this.#cluster!
