@@ -7,7 +7,7 @@ const MAX_BEAT_MS = 1_000
 /** The number of beats within the allowed stall. It limits the error of the measurement. */
 const BEATS_PER_STALL = 8
 
-/** Writes the time of each beat of the event loop for another thread, and reports when the event loop was blocked too long. */
+/** Shares the time of the event loop's last beat with another thread. Reports stalls that last too long. */
 export class StallWatch {
   /** The last beat of the event loop. */
   readonly beat = new SharedTime()

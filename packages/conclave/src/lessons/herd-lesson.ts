@@ -7,8 +7,8 @@ import { CrowdProcess } from './crowd-process.ts'
 import { Latest } from './latest.ts'
 
 /**
- * Shows the herd effect: two elections with many candidates, where either everybody or only the next candidate is notified
- * when the leader ends. They have their own server, which ends with the lesson.
+ * Shows the herd effect with two elections. When the leader ends, the first election notifies all candidates, and the
+ * second notifies only the next candidate. The lesson starts and stops its own server.
  */
 export class HerdLesson implements Lesson<HerdOptions, HerdView> {
   #crowds: readonly CrowdProcess[] = []
@@ -41,7 +41,7 @@ export class HerdLesson implements Lesson<HerdOptions, HerdView> {
   }
 }
 
-/** One after the other, because both elections share a server: the herd would delay the other election. */
+/** The elections take turns, because they share a server: the herd would delay the other election. */
 async function killEach(crowds: readonly CrowdProcess[]): Promise<void> {
   for (const crowd of crowds) await crowd.kill()
 }
