@@ -67,11 +67,11 @@ describe('search example', () => {
     const leader = /\(pid (\d+)\) is the leader$/m
     await eventually(() => search.stdout.includes('To see the cluster') && leader.test(search.stdout))
     const [, pid] = leader.exec(search.stdout)!
+    const shown = search.stdout.length
     process.kill(Number(pid), 'SIGKILL')
-    await eventually(() => {
-      const [, news = ''] = search.stdout.split(`The node with pid ${pid} died (SIGKILL)`)
-      return /is the leader$/m.test(news) && /is a worker$/m.test(news)
-    })
+    // The order varies: the next node can lead before the agent reports the death.
+    for (const news of [`The node with pid ${pid} died (SIGKILL)\n`, 'is the leader\n', 'is a worker\n'])
+      await eventually(() => search.stdout.includes(news, shown), { what: `"${news.trim()}"` })
     search.signal('SIGINT')
     expect(await search.ended).toEqual({ code: 0, signal: null })
   })
