@@ -6,6 +6,8 @@ import { expect, test } from 'vitest'
 
 const ROUNDS = 4
 const WRITERS = 3
+/** The minimum number of acknowledged writes in each round. */
+const WRITES = 200
 /** Number of requests in flight per writer, so that every kill interrupts some. */
 const PIPELINED = 16
 /** A low number, so that kills also interrupt snapshots and new log files. */
@@ -13,11 +15,10 @@ const SNAP_COUNT = 300
 /** The smallest log files that are filled with zeros, in KB. */
 const FILLED_KB = 1024
 
-/** The minimum amount of data written in each round. */
 const LOADS = [
-  { what: 'small batches', dataBytes: 10, writes: 200, snapCount: SNAP_COUNT },
-  { what: 'batches for the thread of the log', dataBytes: 10_000, writes: 200, snapCount: SNAP_COUNT },
-  { what: 'logs that are filled before', dataBytes: 300, writes: 1_500, snapCount: 1_000_000 },
+  { what: 'small batches', dataBytes: 10, snapCount: SNAP_COUNT },
+  { what: 'batches for the thread of the log', dataBytes: 10_000, snapCount: SNAP_COUNT },
+  { what: 'logs that are filled before', dataBytes: 300, snapCount: 1_000_000 },
 ]
 
 /** Creates pairs of znodes in transactions, and records the acknowledged ones. */
@@ -71,9 +72,13 @@ function threadCount({ pid }: EmbeddedServerProcess): number {
   return readdirSync(`/proc/${pid}/task`).length
 }
 
+function logCount({ dataDir }: EmbeddedServerProcess): number {
+  return readdirSync(join(dataDir, 'version-2')).filter(name => name.startsWith('log.')).length
+}
+
 test.each(LOADS)(
   'durability - whatever was acknowledged is there after SIGKILL, whole, and nothing else ($what)',
-  async ({ dataBytes, writes, snapCount }) => {
+  async ({ dataBytes, snapCount }) => {
     const assertClean = leakGuard()
     const server = await EmbeddedServerProcess.start({ snapCount, settings: { preAllocSize: FILLED_KB } })
     const clients = await Promise.all(
@@ -92,7 +97,13 @@ test.each(LOADS)(
 
     for (let round = 1; round <= ROUNDS; round++) {
       const writing = writers.map(writer => writer.write())
-      const goal = acknowledged().length + writes + 37 * round
+      if (snapCount > SNAP_COUNT) {
+        // The first write after a start begins an unfilled log. The server fills the next log in the background.
+        await reader.setData('/left', '')
+        const logsBefore = logCount(server)
+        await eventually(() => logCount(server) > logsBefore, { everyMs: 1, what: 'a filled log' })
+      }
+      const goal = acknowledged().length + WRITES + 37 * round
       await eventually(() => acknowledged().length >= goal, { everyMs: 1, what: 'the writes of the round' })
       expect(threadCount(server) - threadsBefore).toBe(dataBytes > 1_000 ? 1 : 0)
       await server.kill()
@@ -112,10 +123,6 @@ test.each(LOADS)(
 
     for (const failure of writers.flatMap(({ failures }) => failures)) {
       expect(failure).toBeInstanceOf(ConnectionLossError)
-    }
-    if (snapCount > SNAP_COUNT) {
-      const logs = readdirSync(join(server.dataDir, 'version-2')).filter(name => name.startsWith('log.'))
-      expect(logs.length).toBeGreaterThan(ROUNDS + 1)
     }
     // The sessions have survived all restarts.
     await Promise.all(clients.map(zk => zk.sync()))
