@@ -15,6 +15,8 @@ export class StallWatch {
   readonly #maxStallMs: number
   readonly #onStalled: (stalledMs: number) => void
   #beatMs: number
+  /** The beat before the last reported stall. */
+  #reportedBeatMs: number | undefined
   #timer: Timer | undefined
 
   constructor(clock: Clock, maxStallMs: number, onStalled: (stalledMs: number) => void) {
@@ -44,12 +46,20 @@ export class StallWatch {
     this.#arm()
     const nowMs = this.#clock.nowMs()
     // Report the stall before the new beat, or other code could rely on the beat.
-    if (nowMs > this.vouchedUntilMs) this.#onStalled(nowMs - this.#beatMs)
+    this.#reportStall(nowMs)
     this.#beatMs = nowMs
     this.beat.set()
   }
 
+  #reportStall(nowMs: number): void {
+    if (nowMs <= this.vouchedUntilMs || this.#reportedBeatMs === this.#beatMs) return
+    this.#reportedBeatMs = this.#beatMs
+    this.#onStalled(nowMs - this.#beatMs)
+  }
+
   stop(): void {
     this.#timer?.cancel()
+    // After a stall, the session can end before the overdue timer fires.
+    this.#reportStall(this.#clock.nowMs())
   }
 }
