@@ -233,9 +233,16 @@ test('znodes - the keyboard moves through the tree, also among 10,000 children',
   await page.getByRole('treeitem', { name: 'item-05000', selected: true }).waitFor()
   await tree.focus()
   await page.keyboard.press('ArrowDown')
+  // Press End as soon as the selection changes, before the browser paints it.
+  await page.evaluate(`{
+    const tree = document.querySelector('[role=tree]')
+    new MutationObserver((_, observer) => {
+      observer.disconnect()
+      tree.dispatchEvent(new KeyboardEvent('keydown', { key: 'End' }))
+    }).observe(tree, { subtree: true, attributeFilter: ['aria-selected'] })
+  }`)
   await page.keyboard.press('Enter')
   await page.getByRole('heading', { name: '/many/item-05001' }).waitFor()
-  await page.keyboard.press('End')
   await page.getByRole('treeitem', { name: 'zookeeper' }).waitFor()
   // Only the visible rows are in the page.
   expect(await page.getByRole('treeitem').count()).toBeLessThan(100)

@@ -1,7 +1,7 @@
 import './styles/all.css'
 import type { Access } from '@conclave/gateway'
 import { render, type JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { Finder, type Destination } from './frame/finder.tsx'
 import { Shortcuts } from './frame/shortcuts.tsx'
 import { Jobs } from './jobs/jobs.tsx'
@@ -35,8 +35,9 @@ function App({ cluster }: { readonly cluster: LiveCluster }): JSX.Element {
   const [theme, setTheme] = useState(currentTheme)
   const [dialog, setDialog] = useState<Dialog>()
   const { result: access } = useRead<Access>('/access', { revision: state.connection })
-  useEffect(() => cluster.subscribe(() => setState(cluster.state)), [cluster])
-  useEffect(() => {
+  // `useEffect` would listen only after the first paint, and miss earlier events.
+  useLayoutEffect(() => cluster.subscribe(() => setState(cluster.state)), [cluster])
+  useLayoutEffect(() => {
     const onHash = (): void => setHash(location.hash)
     const onKey = (event: KeyboardEvent): void => {
       if (isForElement(event)) return

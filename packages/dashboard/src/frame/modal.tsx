@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 
 export interface ModalProps {
   readonly name: string
@@ -10,7 +10,7 @@ export interface ModalProps {
 /** A modal dialog. Escape or a click on the backdrop closes the dialog and restores the focus. */
 export function Modal({ name, onClose, children }: ModalProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
-  useEffect(() => {
+  useLayoutEffect(() => {
     const element = dialog.current!
     element.showModal()
     return () => element.close()

@@ -1,6 +1,6 @@
 import type { ClusterView, Figures } from '@conclave/gateway'
 import type { JSX } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { duration, number, ordinal } from '../frame/format.ts'
 import { useAction } from '../live/use-action.ts'
 
@@ -23,7 +23,7 @@ const ACTIONS = [
 export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX.Element | null {
   const card = useRef<HTMLDivElement>(null)
   // The card takes the focus, and not its first button: pressing Enter twice must do no harm.
-  useEffect(() => card.current?.focus({ preventScroll: true }), [nodeId])
+  useLayoutEffect(() => card.current?.focus({ preventScroll: true }), [nodeId])
   const { isBusy, failure, act } = useAction()
   const node = view.nodes.find(({ id }) => id === nodeId)
   if (node === undefined) return null

@@ -1,6 +1,6 @@
 import type { Znode } from '@conclave/gateway'
 import type { JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { request } from '../live/api.ts'
 import { edit, parse, show, type Form } from './forms.ts'
@@ -18,7 +18,7 @@ export function ZnodeEditor({ znode, form, onEnd }: ZnodeEditorProps): JSX.Eleme
   const [failure, setFailure] = useState<string>()
   const [other, setOther] = useState<Znode>()
   const field = useRef<HTMLTextAreaElement>(null)
-  useEffect(() => field.current?.focus(), [])
+  useLayoutEffect(() => field.current?.focus(), [])
   const path = `/znodes?path=${encodeURIComponent(znode.path)}`
   const save = async (): Promise<void> => {
     try {

@@ -1,5 +1,5 @@
 import type { JSX, TargetedKeyboardEvent } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { number } from '../frame/format.ts'
 import type { Row } from './tree.ts'
 import type { Tree } from './use-tree.ts'
@@ -25,7 +25,8 @@ export function ZnodeTree({ tree, selected, onSelect }: ZnodeTreeProps): JSX.Ele
   const first = Math.max(0, Math.floor(view.top / ROW_HEIGHT) - SPARE_ROWS)
   const visible = rows.slice(first, Math.ceil((view.top + view.height) / ROW_HEIGHT) + SPARE_ROWS)
   useEffect(() => setVisible(visible))
-  useEffect(() => setActive(selected), [selected])
+  // `useEffect` would run after the paint, and undo a key that was pressed meanwhile.
+  useLayoutEffect(() => setActive(selected), [selected])
   const onScroll = (): void => setView({ top: box.current!.scrollTop, height: box.current!.clientHeight })
   // The height is known after the first layout.
   useEffect(onScroll, [])
@@ -38,7 +39,7 @@ export function ZnodeTree({ tree, selected, onSelect }: ZnodeTreeProps): JSX.Ele
   }
   // An address or a search can select a znode far below. Reveal it once, so that people can then scroll away.
   const revealed = useRef('')
-  useEffect(() => {
+  useLayoutEffect(() => {
     const index = revealed.current === selected ? -1 : rows.findIndex(({ path }) => path === selected)
     if (index === -1) return
     revealed.current = selected
