@@ -325,8 +325,15 @@ test(
   async () => {
     const lessonFolders = (): string[] =>
       readdirSync(folder.path).filter(name => name.startsWith('conclave-lesson-'))
+    // Move the slider as soon as it exists, before the browser paints it.
+    await page.evaluate(`new MutationObserver((_, observer) => {
+      const slider = document.querySelector('#candidates')
+      if (slider === null) return
+      observer.disconnect()
+      slider.value = '3'
+      for (const type of ['input', 'change']) slider.dispatchEvent(new Event(type))
+    }).observe(document.body, { subtree: true, childList: true })`)
     await page.keyboard.press('6')
-    await page.getByRole('slider', { name: 'Candidates' }).fill('3')
     await page.getByRole('button', { name: 'Kill both leaders' }).click()
     await page.getByText('19 candidates read the whole list again').waitFor()
     await page.getByText('Only the next candidate read the list again').waitFor()

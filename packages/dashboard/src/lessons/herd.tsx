@@ -1,6 +1,6 @@
 import type { ElectionView, HerdOptions, HerdView } from '@conclave/gateway'
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { count, duration, number } from '../frame/format.ts'
 import { ElectionFigure } from './election-figure.tsx'
 import { LessonHead } from './lesson-head.tsx'
@@ -18,7 +18,8 @@ export function Herd(): JSX.Element {
   const size = SIZES[position]!
   const { all, predecessor } = view ?? { all: NOBODY, predecessor: NOBODY }
   const isReady = all.isQuiet && predecessor.isQuiet
-  useEffect(() => start({ candidates: size }), [])
+  // `useEffect` would run after the paint, and replace a size that was chosen meanwhile.
+  useLayoutEffect(() => start({ candidates: size }), [])
   return (
     <>
       <LessonHead

@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, follow, request } from '../live/api.ts'
 
 /** A lesson that the gateway runs for this page. It ends when the page does not show it any more. */
@@ -18,7 +18,7 @@ export function useLesson<View extends object, Options>(path: string): RunningLe
   const [view, setView] = useState<View>()
   const [failure, setFailure] = useState<string>()
   const run = useRef<AbortController>(undefined)
-  useEffect(() => () => run.current?.abort(), [])
+  useLayoutEffect(() => () => run.current?.abort(), [])
   const report = (error: unknown): void => {
     if (!(error instanceof ApiError)) throw error
     setFailure(error.message)
