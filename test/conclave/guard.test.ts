@@ -18,11 +18,12 @@ let folder: TemporaryFolder
 beforeAll(async () => {
   folder = new TemporaryFolder()
   server = await EmbeddedServerProcess.start({ tickTimeMs: 500 })
-  // Ignores SIGTERM. Reports if the last holder still runs.
+  // Ignores SIGTERM. Reports if the last holder still runs. A dead orphan can remain a zombie for seconds.
   writeFileSync(
     join(folder.path, 'holder.sh'),
     `trap '' TERM
-last=$(cat "$1" 2>/dev/null) && kill -0 "$last" 2>/dev/null && echo "overlaps with $last"
+last=$(cat "$1" 2>/dev/null) && ! grep -qs zombie "/proc/$last/status" &&
+  kill -0 "$last" 2>/dev/null && echo "overlaps with $last"
 echo $$ > "$1"
 echo "started $CONCLAVE_FENCING_TOKEN $$ $PPID"
 while :; do sleep 0.05; done`,
@@ -99,6 +100,22 @@ describe('programs under a lease', () => {
       await Promise.all([holder.kill(), next.kill()])
     },
   )
+
+  test.concurrent('lock - the program ends if its guard is killed in the first moment', async () => {
+    const script = 'echo started 1 $$ $PPID; kill -s KILL $PPID; exec sleep 100'
+    const command = conclave(server.connectString, 'lock', '/early', '--', 'sh', '-c', script)
+    const { pid } = await command.line(started)
+    await eventually(() => !isAlive(pid), { what: 'the end of the program' })
+    expect(await command.ended).toEqual({ code: 125, signal: null })
+  })
+
+  test.concurrent('lock - the program gets variables whose names no shell accepts', async () => {
+    const args = [program, 'lock', '/variables', '--', 'printenv', 'node.name']
+    const env = { ...environment(server.connectString), 'node.name': 'first' }
+    const command = new TestProcess(process.execPath, args, { env })
+    await command.ended
+    expect(command.stdout).toBe('first\n')
+  })
 
   test.concurrent(
     'elect - in a terminal, the program can ask there, and ends if the command is killed',

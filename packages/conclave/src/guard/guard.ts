@@ -34,6 +34,7 @@ program.groupId.then(
     })
     // The program is protected without a shell, too.
     deputy.on('error', () => {}).stdin!.on('error', () => {})
+    program.openGate()
     tell({ type: 'started', groupId })
     process.on('message', (message: LeaseMessage) => runner.step({ type: 'leased', ...message }))
     process.on('disconnect', () => runner.step({ type: 'holderGone' }))
