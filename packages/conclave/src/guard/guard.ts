@@ -18,7 +18,7 @@ const runner = new MachineRunner<GuardEvent, GuardEffect>(
   { ...nodeClock, nowMs: systemMs },
   { run, wakeEvent: () => ({ type: 'wake', isGroupAlive: signalGroup(0) }) },
 )
-const program = startProgram(command, args, isForeground)
+const program = startProgram(command, args, { isForeground, beforeRun: startDeputy })
 let groupId = 0
 let exitCode = 0
 let deputy: ChildProcess | undefined
@@ -26,15 +26,6 @@ let deputy: ChildProcess | undefined
 program.groupId.then(
   id => {
     groupId = id
-    // `killall -9 node` kills both this process and the holder. This shell then reads EOF, and kills the program's
-    // group.
-    deputy = spawn('sh', ['-c', 'read line || kill -s KILL -- "-$0"', String(groupId)], {
-      stdio: ['pipe', 'ignore', 'ignore'],
-      detached: true,
-    })
-    // The program is protected without a shell, too.
-    deputy.on('error', () => {}).stdin!.on('error', () => {})
-    program.openGate()
     tell({ type: 'started', groupId })
     process.on('message', (message: LeaseMessage) => runner.step({ type: 'leased', ...message }))
     process.on('disconnect', () => runner.step({ type: 'holderGone' }))
@@ -49,6 +40,16 @@ program.groupId.then(
     leave()
   },
 )
+
+/** `killall -9 node` kills both this process and the holder. The deputy then reads EOF, and kills the program's group. */
+function startDeputy(id: number): void {
+  deputy = spawn('sh', ['-c', 'read line || kill -s KILL -- "-$0"', String(id)], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  })
+  // The program is protected without a shell, too.
+  deputy.on('error', () => {}).stdin!.on('error', () => {})
+}
 
 function run(effect: GuardEffect): void {
   if (effect.type === 'signal') {

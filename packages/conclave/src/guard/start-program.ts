@@ -20,17 +20,22 @@ export interface StartedProgram {
   readonly groupId: Promise<number>
   /** The exit code, or 128 plus the number of the signal that has ended the program. */
   readonly exitCode: Promise<number>
-  /** Lets the program run. If this process dies first, a program behind the gate never runs. */
-  openGate(): void
+}
+
+export interface StartOptions {
+  readonly isForeground: boolean
+  /** Called with the id of the group. The program waits for this call, if a shell can hold it back. */
+  readonly beforeRun?: ((groupId: number) => void) | undefined
 }
 
 /** Starts a program in a process group of its own. */
 export function startProgram(
   command: string,
   args: readonly string[],
-  isForeground: boolean,
+  options: StartOptions,
 ): StartedProgram {
-  const child = spawnGroup(command, args, isForeground)
+  const { isForeground, beforeRun } = options
+  const child = spawnGroup(command, args, options)
   const gate = child.stdio[3] as Duplex | undefined
   // A signal can end the shell at the gate. The exit code reports that.
   gate?.on('error', () => {})
@@ -38,15 +43,24 @@ export function startProgram(
     child.once('error', reject)
     if (isForeground) gate!.once('data', id => resolve(Number(id)))
     else child.once('spawn', () => resolve(child.pid!))
+  }).then(id => {
+    beforeRun?.(id)
+    gate?.end('\n')
+    return id
   })
   const exitCode = new Promise<number>(resolve => {
     child.once('exit', (code, signal) => resolve(code ?? exitCodeOf(signal!)))
   })
-  return { groupId, exitCode, openGate: () => void gate?.end('\n') }
+  return { groupId, exitCode }
 }
 
-function spawnGroup(command: string, args: readonly string[], isForeground: boolean): ChildProcess {
-  if (!isForeground && !canUseShell()) return spawn(command, args, { stdio: 'inherit', detached: true })
+function spawnGroup(
+  command: string,
+  args: readonly string[],
+  { isForeground, beforeRun }: StartOptions,
+): ChildProcess {
+  const hasGate = isForeground || (beforeRun !== undefined && canUseShell())
+  if (!hasGate) return spawn(command, args, { stdio: 'inherit', detached: true })
   const script = isForeground ? ['-mc', FOREGROUND_JOB] : ['-c', GATE]
   return spawn(SHELL, [...script, 'sh', command, ...args], {
     stdio: [0, 1, 2, 'pipe'],

@@ -99,7 +99,7 @@ async function register(
     const place = port === undefined ? address : formatEndpoint({ host: address, port })
     const checks = options.check.length === 0 && port !== undefined ? [`tcp://${place}`] : options.check
     const health = { check: await Promise.all(checks.map(healthCheck)), intervalMs: options.interval }
-    const started = startProgram(program, args, isForegroundJob())
+    const started = startProgram(program, args, { isForeground: isForegroundJob() })
     const groupId = await started.groupId.catch((error: unknown) => {
       throw cannotStart(program, codeOf(error) ?? messageOf(error))
     })
