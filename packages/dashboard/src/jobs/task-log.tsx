@@ -32,8 +32,8 @@ export function TaskLog({ job }: { readonly job: JobView }): JSX.Element | null 
   const onScrollUp = (): void => {
     if (list.current!.scrollTop > 0) hold(held ?? events)
   }
-  const onScroll = (): void => {
-    const { scrollTop, clientHeight, scrollHeight } = list.current!
+  // A scroll event can arrive after the list has left the page, when `list.current` is null.
+  const onScroll = ({ scrollTop, clientHeight, scrollHeight }: Element): void => {
     const isAtEnd = scrollTop + clientHeight > scrollHeight - 10
     if (!isAtEnd) hold(held ?? events)
     else if (scrollTop > lastTop.current) hold(undefined)
@@ -68,7 +68,7 @@ export function TaskLog({ job }: { readonly job: JobView }): JSX.Element | null 
           aria-live="off"
           aria-labelledby="h-log"
           tabIndex={0}
-          onScroll={onScroll}
+          onScroll={({ currentTarget }) => onScroll(currentTarget)}
           onKeyDown={({ key }) => UP_KEYS.has(key) && onScrollUp()}
           onWheel={({ deltaY }) => deltaY < 0 && onScrollUp()}
         >

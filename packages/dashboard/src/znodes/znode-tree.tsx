@@ -27,9 +27,10 @@ export function ZnodeTree({ tree, selected, onSelect }: ZnodeTreeProps): JSX.Ele
   useEffect(() => setVisible(visible))
   // `useEffect` would run after the paint, and undo a key that was pressed meanwhile.
   useLayoutEffect(() => setActive(selected), [selected])
-  const onScroll = (): void => setView({ top: box.current!.scrollTop, height: box.current!.clientHeight })
+  const onScroll = ({ scrollTop, clientHeight }: Element): void =>
+    setView({ top: scrollTop, height: clientHeight })
   // The height is known after the first layout.
-  useEffect(onScroll, [])
+  useEffect(() => onScroll(box.current!), [])
   const reveal = (index: number): void => {
     const { scrollTop, clientHeight } = box.current!
     const top = index * ROW_HEIGHT
@@ -81,7 +82,7 @@ export function ZnodeTree({ tree, selected, onSelect }: ZnodeTreeProps): JSX.Ele
   const activeIndex = rows.findIndex(({ path }) => path === active)
   const isActiveDrawn = activeIndex >= first && activeIndex < first + visible.length
   return (
-    <div ref={box} class="tree" onScroll={onScroll}>
+    <div ref={box} class="tree" onScroll={({ currentTarget }) => onScroll(currentTarget)}>
       <div
         role="tree"
         aria-label="Znodes"
