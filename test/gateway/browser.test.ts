@@ -158,6 +158,18 @@ test('jobs - the task log follows the end, and counts the events that were dropp
   await page.getByRole('heading', { name: 'was cancelled' }).waitFor()
 })
 
+test.each([
+  { view: 'jobs', selector: '[role=log]' },
+  { view: 'znodes', selector: '.tree' },
+])('$view - a scroll event may arrive after the view has changed', options, async ({ view, selector }) => {
+  await page.goto(`${url}#${view}`)
+  const list = await page.waitForSelector(selector)
+  await page.keyboard.press('1')
+  await page.locator(selector).waitFor({ state: 'detached' })
+  await list.evaluate(element => element.dispatchEvent(new Event('scroll')))
+  expect(complaints).toEqual([])
+})
+
 // The worker stays isolated for 15 s, so the tests with jobs come first.
 test('overview - a node can be restarted, and another one isolated', options, async () => {
   await page.keyboard.press('1')
