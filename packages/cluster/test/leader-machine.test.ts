@@ -1,9 +1,25 @@
 import { describe, expect, it } from 'vitest'
 import { MAX_SEGMENT_BYTES, MAX_VALUE_BYTES } from '../src/jobs/segment.ts'
 import { SELF_AFTER_MS } from '../src/leader/assignment.ts'
-import type { LeaderEffect } from '../src/leader/leader-events.ts'
+import type { LeaderEffect, LeaderEvent } from '../src/leader/leader-events.ts'
 import { TaskState } from '../src/leader/task-states.ts'
 import { assignments, Driver, job, results, writes } from './support/leader-driver.ts'
+
+const BEGUN = { workerId: 'old', incarnation: "old's first life", items: [[0, 1] as const] }
+const RETURNED: LeaderEvent = {
+  type: 'results',
+  workerId: 'old',
+  jobId: 'j',
+  results: [{ index: 0, attempt: 1, end: 'returned', runMs: 0, json: 'null' }],
+}
+
+/** The earlier leader `old` holds the first of two tasks, and takes no more. */
+function afterEarlierLeader(): Driver {
+  const driver = new Driver()
+  driver.step({ type: 'jobLoaded', state: 'submitted', job: job('j', 2, { begun: BEGUN }) })
+  driver.link('old', { tasks: [], held: [{ jobId: 'j', items: BEGUN.items }] })
+  return driver
+}
 
 /** Two tasks that were lost with a worker, have one attempt left, and now run on worker `w2`. They were assigned one by one. */
 function twoSuspects(): Driver {
@@ -141,7 +157,6 @@ describe('leader machine', () => {
   })
 
   it('tasks that an earlier leader had begun - wait while that leader may link as a worker', () => {
-    const begun = { workerId: 'old', incarnation: "old's first life", items: [[0, 1] as const] }
     const back = new Driver()
     back.link('w')
     expect(
@@ -149,7 +164,7 @@ describe('leader machine', () => {
         back.step({
           type: 'jobLoaded',
           state: 'submitted',
-          job: job('j', 1, { begun, options: { attempts: 1 } }),
+          job: job('j', 1, { begun: BEGUN, options: { attempts: 1 } }),
         }),
       ),
     ).toEqual([])
@@ -163,15 +178,34 @@ describe('leader machine', () => {
     ['does not come back', (driver: Driver) => driver.tick(10_000)],
     ['comes back as another process', (driver: Driver) => driver.link('old', { incarnation: 'second life' })],
   ])('tasks that an earlier leader had begun - are lost with it when it %s', (_how, happens) => {
-    const begun = { workerId: 'old', incarnation: "old's first life", items: [[0, 1] as const] }
     const driver = new Driver()
     driver.step({
       type: 'jobLoaded',
       state: 'submitted',
-      job: job('j', 1, { begun, options: { attempts: 1 } }),
+      job: job('j', 1, { begun: BEGUN, options: { attempts: 1 } }),
     })
     const [write] = writes(happens(driver))
     expect(write!.writes[0]!.segment!.lines[0]).toContain('WorkerLostError')
+  })
+
+  it('tasks that an earlier leader has returned - keep their attempt when the leader changes again', () => {
+    const second = afterEarlierLeader()
+    const begun = second.step(RETURNED).find(effect => effect.type === 'keepBegun')?.begun ?? BEGUN
+    const third = new Driver()
+    third.step({
+      type: 'jobLoaded',
+      state: 'submitted',
+      job: job('j', 1, { begun, options: { attempts: 1 } }),
+    })
+    expect(writes(third.tick(10_000))).toEqual([])
+    expect(assignments(third.link('w'))).toMatchObject([{ items: [[0, 1]] }])
+  })
+
+  it('tasks that an earlier leader has returned - do not erase the tasks that the new leader has begun', () => {
+    const driver = afterEarlierLeader()
+    driver.link('self', { isSelf: true })
+    expect(assignments(driver.tick(SELF_AFTER_MS))).toMatchObject([{ begun: { workerId: 'self' } }])
+    expect(driver.step(RETURNED).filter(({ type }) => type === 'keepBegun')).toEqual([])
   })
 
   it('new leader - assigns nothing until the workers that it found have reported their tasks', () => {

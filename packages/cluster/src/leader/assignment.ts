@@ -113,6 +113,7 @@ function ableWorkers(
 function handOut(worker: WorkerLoad, work: JobWork, index: number, nowMs: number): [number, number] {
   const attempt = work.start(index, nowMs)
   worker.put(work.jobId, index, attempt)
+  if (worker.isSelf) work.begunBy = worker.workerId
   return [index, attempt]
 }
 

@@ -34,6 +34,8 @@ export class JobWork {
   unableSinceMs: number | undefined = undefined
   /** When the job's suspects began to wait for an idle worker. */
   crowdedSinceMs: number | undefined = undefined
+  /** The node whose tasks `jobs/<id>/begun` lists: this leader or an earlier one. */
+  begunBy: string | undefined
   readonly #limiter: RateLimiter | undefined
   readonly #startsAtMs: number
   readonly #deadlineAtMs: number
@@ -54,6 +56,7 @@ export class JobWork {
     const { options, submittedAtMs } = job
     this.job = job
     this.loadedAtMs = nowMs
+    this.begunBy = job.begun?.workerId
     this.states = new TaskStates(job.ends)
     this.retries = new RetryQueue(this.states, { ...options, attempts: this.attempts }, random)
     this.#limiter = options.rateLimit && new RateLimiter(options.rateLimit)

@@ -110,7 +110,7 @@ export type LeaderEffect =
        */
       readonly begun: Begun | undefined
     }
-  /** The leader's own node has returned tasks. Record the tasks of the job that it still has. */
+  /** The node that `jobs/<id>/begun` names has returned tasks. Record the tasks of the job that it still has. */
   | { readonly type: 'keepBegun'; readonly jobId: string; readonly begun: Begun }
   /** The worker can delete these results: they are durable, or the tasks will run again. */
   | {

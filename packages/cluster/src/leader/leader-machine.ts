@@ -273,7 +273,7 @@ export class LeaderMachine implements Machine<LeaderEvent, LeaderEffect> {
       if (!this.#takeResult(work, workerId, result, nowMs)) unneeded.push(result.index)
     }
     if (unneeded.length > 0) effects.push({ type: 'release', workerId, jobId, indexes: unneeded })
-    if (worker?.isSelf === true && results.some(({ end }) => end === 'returned'))
+    if (worker !== undefined && workerId === work.begunBy && results.some(({ end }) => end === 'returned'))
       effects.push({ type: 'keepBegun', jobId, begun: begunOf(worker, jobId) })
   }
 
