@@ -66,7 +66,8 @@ export async function submitJob(
   let taskCount = 0
   try {
     for await (const input of abortable(inputs, context.signal)) {
-      const full = segment.add(await upload.storeIfLarge(encodeInput(input, taskCount), taskCount))
+      const json = encodeInput(input, taskCount)
+      const full = segment.add(fitsIntoSegment(json) ? json : await upload.storeOnNodes(json, taskCount))
       taskCount++
       if (full !== undefined) await upload.writeSegment(full)
     }
@@ -141,6 +142,10 @@ export function encodeInput(input: unknown, index: number): string {
   return json
 }
 
+function fitsIntoSegment(json: string): boolean {
+  return json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES
+}
+
 /** Returns the operations that create and submit a whole job. Its inputs must fit into one segment. */
 export function wholeJobOps(
   context: SubmissionContext,
@@ -180,9 +185,8 @@ class JobUpload {
     return this.#isCreated
   }
 
-  /** Returns the text for the segment. Nodes keep a large input, and the segment refers to it. */
-  async storeIfLarge(json: string, index: number): Promise<string> {
-    if (json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES) return json
+  /** Copies a large input to the nodes. Returns the reference for the segment. */
+  async storeOnNodes(json: string, index: number): Promise<string> {
     // Nodes remove the values of jobs that do not exist.
     if (!this.#isCreated) await this.#begin()
     const values = new ValueClient(this.#context)

@@ -136,7 +136,8 @@ export function parseResult(line: string, path: string): ParsedResult {
   const end = failed === 1 ? 'failed' : 'succeeded'
   const isWhole = isCount(index) && isCount(attempt) && typeof workerId === 'string' && value !== undefined
   if (!isWhole || (end === 'failed' && !isTaskError(value))) throw noResult(path, line)
-  return { index, end, attempt, workerId, value, isReference: LINE_WITH_REFERENCE.test(line) }
+  const isReference = isRecord(value) && LINE_WITH_REFERENCE.test(line)
+  return { index, end, attempt, workerId, value, isReference }
 }
 
 function isTaskError(value: unknown): value is TaskError {

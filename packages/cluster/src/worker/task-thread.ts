@@ -8,7 +8,13 @@ import { ThreadValues } from '../values/thread-values.ts'
 import { Attempt } from './attempt.ts'
 import { ChunkProgress } from './chunk-progress.ts'
 import { TaskOutput } from './task-output.ts'
-import type { ThreadChunk, ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
+import {
+  toColumns,
+  type ThreadChunk,
+  type ThreadCommand,
+  type ThreadData,
+  type ThreadMessage,
+} from './thread-messages.ts'
 import type { AttemptOutcome } from './worker-events.ts'
 
 // The body of a task thread: it loads the user's modules, then runs chunks one after the other.
@@ -47,7 +53,7 @@ function flush(): void {
   flushedAtMs = nodeClock.nowMs()
   output.flush()
   if (outcomes.length === 0) return
-  send({ type: 'outcomes', outcomes })
+  send({ type: 'outcomes', columns: toColumns(outcomes) })
   outcomes = []
 }
 

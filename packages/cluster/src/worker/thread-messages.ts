@@ -42,6 +42,29 @@ export type ThreadMessage =
   | { readonly type: 'unloadable'; readonly module: string; readonly message: string; readonly stack: string }
   /** The running task has a large input or result. */
   | { readonly type: 'value'; readonly question: ValueQuestion }
-  | { readonly type: 'outcomes'; readonly outcomes: readonly AttemptOutcome[] }
+  | { readonly type: 'outcomes'; readonly columns: OutcomeColumns }
   /** The events of a job's tasks. */
   | { readonly type: 'events'; readonly jobId: string; readonly events: readonly TaskEvent[] }
+
+/** Outcomes as one array per field. Node.js copies a few arrays between threads much faster than many objects. */
+type OutcomeColumns = { readonly [Field in keyof AttemptOutcome]: readonly AttemptOutcome[Field][] }
+
+export function toColumns(outcomes: readonly AttemptOutcome[]): OutcomeColumns {
+  return {
+    index: outcomes.map(({ index }) => index),
+    attempt: outcomes.map(({ attempt }) => attempt),
+    end: outcomes.map(({ end }) => end),
+    runMs: outcomes.map(({ runMs }) => runMs),
+    json: outcomes.map(({ json }) => json),
+  }
+}
+
+export function fromColumns(columns: OutcomeColumns): AttemptOutcome[] {
+  return columns.index.map((index, at) => ({
+    index,
+    attempt: columns.attempt[at]!,
+    end: columns.end[at]!,
+    runMs: columns.runMs[at]!,
+    json: columns.json[at]!,
+  }))
+}

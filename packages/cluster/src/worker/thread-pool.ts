@@ -15,7 +15,13 @@ import type { NodeValues } from '../values/node-values.ts'
 import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import { ChunkProgress } from './chunk-progress.ts'
 import { endOfAborted, type AbortReason } from './task-abort.ts'
-import type { ThreadChunk, ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
+import {
+  fromColumns,
+  type ThreadChunk,
+  type ThreadCommand,
+  type ThreadData,
+  type ThreadMessage,
+} from './thread-messages.ts'
 import type { AttemptOutcome } from './worker-events.ts'
 
 /** A task module cannot be imported. */
@@ -187,9 +193,9 @@ export class ThreadPool {
       case 'value':
         return void this.#answerQuestion(from.worker, message.question)
       case 'outcomes':
-        if (from.given !== undefined) from.given.reported += message.outcomes.length
+        if (from.given !== undefined) from.given.reported += message.columns.index.length
         this.#forgetDone(from)
-        this.#handler.onOutcomes(thread, message.outcomes)
+        this.#handler.onOutcomes(thread, fromColumns(message.columns))
         return
       case 'events':
         this.#handler.onEvents(message.jobId, message.events)

@@ -11,7 +11,7 @@ import {
 import type { SharedSession } from '../death/member-process.ts'
 import { CallServer } from '../calls/call-server.ts'
 import { LinkError, MAX_BATCH_BYTES } from '../link/link.ts'
-import type { LeaderMessage, WorkerIntroduction } from '../link/messages.ts'
+import type { LeaderMessage, ResultItem, WorkerIntroduction } from '../link/messages.ts'
 import { WorkerLink } from '../link/worker-link.ts'
 import { TaskJournal } from '../logs/task-journal.ts'
 import { NodeReporter, type NodeState } from '../report/node-reporter.ts'
@@ -237,13 +237,18 @@ export class Worker {
 
   #send(jobId: string, outcomes: readonly AttemptOutcome[]): void {
     for (const batch of batchesOf(outcomes, ({ json }) => json.length)) {
-      const items = batch.map(({ index, attempt, end, runMs }) => [index, attempt, end, runMs] as const)
+      const items = batch.map(toResultItem)
       this.#leader?.send(
         { type: 'results', jobId, items },
         batch.map(({ json }) => json),
       )
     }
   }
+}
+
+/** Rounds the run time up to microseconds, because numbers with many digits are slow to write and parse as JSON. */
+function toResultItem({ index, attempt, end, runMs }: AttemptOutcome): ResultItem {
+  return [index, attempt, end, Math.ceil(runMs * 1000) / 1000]
 }
 
 /** Splits a list into batches of about `MAX_BATCH_BYTES`, so that no frame is much larger. */
