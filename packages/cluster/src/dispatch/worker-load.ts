@@ -11,6 +11,8 @@ import type { Wait } from './waits.ts'
  */
 const WINDOW_TARGET_MS = 250
 const MAX_WINDOW_TASKS = 2048
+/** Each assignment to the leader's own node writes the list of all its tasks. So it adds at least this share of the waiting tasks. */
+const MIN_OWN_REFILL = 1 / 8
 
 /** What the leader knows about a worker: the tasks that it can run, and the tasks that it has. */
 export class WorkerLoad {
@@ -144,7 +146,8 @@ export class WorkerLoad {
       } else if (spec.priority > priority || spec.order! <= order!) window -= attempts.size
     }
     const own = this.#inFlight.get(id)?.attempts.size ?? 0
-    return Math.max(window - takenByPeers, Math.ceil(window / (peers + 1))) - own
+    const room = Math.max(window - takenByPeers, Math.ceil(window / (peers + 1))) - own
+    return this.isSelf && room < (own - this.slots) * MIN_OWN_REFILL ? 0 : room
   }
 
   /** The idle slots. One task may wait on a busy worker, or other backlogs would starve this one. */
