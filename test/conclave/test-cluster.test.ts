@@ -45,6 +45,16 @@ describe('test cluster', () => {
     expect(steps.map(({ endedAtMs }) => Math.round((endedAtMs! - addedAtMs) / DAY))).toEqual([0, 1, 3, 4])
   })
 
+  test('a skip waits for the job of a map, and skipAll names a job that no node can run', async () => {
+    const queue = local.cluster.queue('maps')
+    const task = await queue.add('mapThenSleep', 'echo')
+    await local.skip(DAY)
+    expect(await task.info()).toMatchObject({ state: 'succeeded', result: 300 })
+    const stalled = await queue.add('mapThenSleep', 'unknown')
+    await expect(local.skipAll()).rejects.toThrow("skipAll cannot finish: no node has the task 'unknown'")
+    await stalled.cancel()
+  })
+
   test('a rate limit admits its tasks period by period, also from another connection', async () => {
     await using other = await connectCluster({ connect: local.connect })
     const queue = other.queue('rate')

@@ -29,3 +29,9 @@ export async function flow(_: unknown, { step, spawn, sleep, waitFor }: TaskCont
   await sleep('embargo', DAY)
   return [first, child, approval]
 }
+
+export async function mapThenSleep(task: string, { map, sleep }: TaskContext): Promise<number> {
+  const job = await map('all', task, Array.from({ length: 300 }).keys())
+  await sleep('rest', 86_400_000)
+  return job.taskCount
+}

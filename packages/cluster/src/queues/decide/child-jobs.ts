@@ -28,6 +28,13 @@ export function followAllJobs(state: QueueState): void {
   }
 }
 
+/** Yields the entries of the jobs whose end a live task has not got yet. */
+export function* openJobs({ tasks }: QueueState): Generator<JournalEntry> {
+  for (const details of tasks.details)
+    if (details?.journal !== undefined && details.state === undefined)
+      yield* details.journal.entries.filter(({ jobId, end }) => jobId !== undefined && end === undefined)
+}
+
 /** Gives the end of a job to the task that has started it. */
 export function endJob(state: QueueState, id: number, jobId: string, outcome: [TaskEnd, string]): void {
   const slot = state.ledger.find(id)

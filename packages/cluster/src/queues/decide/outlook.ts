@@ -1,5 +1,6 @@
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { Phase } from '../schedule/scheduler.ts'
+import { openJobs } from './child-jobs.ts'
 import type { KindBacklog } from './kind-backlog.ts'
 import type { QueueState } from './queue-state.ts'
 
@@ -7,7 +8,7 @@ import type { QueueState } from './queue-state.ts'
 export interface QueueOutlook {
   /** Whether anything goes on without time passing. */
   readonly isBusy: boolean
-  /** Names one task that runs or can start. */
+  /** Names one task or job that runs or can start. */
   readonly activity: string | undefined
   /** Why no node can run some tasks that are ready. */
   readonly stall: string | undefined
@@ -16,10 +17,11 @@ export interface QueueOutlook {
 }
 
 export function outlookOf(
-  { scheduler, log, ports }: QueueState,
+  state: QueueState,
   backlogs: ReadonlyMap<KindEntry, KindBacklog>,
   stalls: ReadonlyMap<string, string | undefined>,
 ): QueueOutlook {
+  const { scheduler, log, ports } = state
   const { tracks, timers, turns } = scheduler
   const nowMs = ports.now()
   let activity: string | undefined
@@ -32,6 +34,11 @@ export function outlookOf(
       activity ??= `the task '${entry.kind.task}' in the queue '${entry.kind.queue}'`
     stall ??= reason
     isLimited ||= !entry.queue.settings.isPaused && phases[Phase.ready]! + phases[Phase.suspect]! > 0
+  }
+  for (const { jobId, name } of openJobs(state)) {
+    const reason = stalls.get(jobId!)
+    if (reason === undefined) activity ??= `the job ${jobId} of the map '${name}'`
+    stall ??= reason
   }
   const isDue = Math.min(timers.nextAtMs, turns.nextAtMs) <= nowMs
   const isBusy = activity !== undefined || log.last !== undefined || isDue
