@@ -123,6 +123,25 @@ describe('conclave queues', () => {
     expect((await queues('result', id)).stdout).toBe('["one",2,"yes"]\n')
   })
 
+  test('tasks lists outcomes, and a large value shows its size', async () => {
+    const large = JSON.stringify('x'.repeat(300 * 1024))
+    const listed = async (state: string) => (await queues('tasks', 'ends', '--state', state)).stdout
+    const id = await add('ends', 'echo', '-i', large, '--delay', '1d')
+    expect(await listed('delayed')).toContain('(300 KiB)\n')
+    expect((await queues('task', id)).stdout).toMatch(/^input +\(300 KiB\)$/m)
+    await queues('cancel', id)
+    expect(await listed('cancelled')).toMatch(new RegExp(`^${id} +echo +0 +\\d{4}-`, 'm'))
+    for (const input of ['"small"', large]) await add('ends', 'echo', '-i', input, '--wait')
+    const succeeded = await listed('succeeded')
+    expect(succeeded).toMatch(/RESULT\n.* "small"\n.* \(300 KiB\)\n$/)
+    const largeId = /^(\S+) .*KiB/m.exec(succeeded)![1]!
+    expect((await queues('task', largeId)).stdout).toMatch(/^result +\(300 KiB\)\n +'conclave queues result/m)
+    expect((await queues('tasks', 'ends', '--state', 'failed')).stderr).toContain('become dead letters')
+    await local.cluster.queue('ends').configure({ deadLetterMs: 0 })
+    await add('ends', 'flaky', '-i', '9', '--wait')
+    expect(await listed('failed')).toMatch(/flaky +3 .* Error: attempt 3 is too early/)
+  })
+
   test('configure changes and resets settings, and warns of a new name', async () => {
     const { stderr } = await queues('configure', 'limits', '--concurrency', '2', '--key-rate', '10/min')
     expect(stderr).toContain("Warning: the queue 'limits' is new")

@@ -16,7 +16,7 @@ import { printRows } from '../../terminal/print-rows.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { part, queueArgument, type PartValues } from './part.ts'
-import { exactDuration, formatFields, type Field } from './text.ts'
+import { exactDuration, formatFields, sizeOf, type Field } from './text.ts'
 
 const COUNTS: readonly Column<TaskCounts & { readonly oldestWaitingMs: number }>[] = [
   ...(['waiting', 'running', 'delayed', 'parked', 'dead', 'succeeded', 'failed'] as const).map(
@@ -110,9 +110,4 @@ function stateOf(queue: QueueStats): string {
 function meanOf({ counts, sumMs }: DurationHistogram): string {
   const total = counts.reduce((sum, each) => sum + each, 0)
   return total === 0 ? '' : exactDuration(sumMs / total)
-}
-
-function sizeOf(bytes: number): string {
-  const [unit, name] = bytes >= 2 ** 20 ? [2 ** 20, 'MB'] : bytes >= 2 ** 10 ? [2 ** 10, 'kB'] : [1, 'bytes']
-  return `${Number((bytes / unit).toFixed(1))} ${name}`
 }

@@ -1,4 +1,4 @@
-import type { ListTasksOptions } from '@conclave/cluster'
+import type { QueuedTaskState } from '@conclave/cluster'
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import { Option, type Command } from 'commander'
 import { existingQueue } from '../../connecting/live-queues.ts'
@@ -15,7 +15,7 @@ const MAX_PAGE = 1_000
 const MAX_INPUT_CHARS = 40
 
 interface TasksValues extends PartValues {
-  readonly state?: ListTasksOptions['state']
+  readonly state?: QueuedTaskState
   readonly limit: number
 }
 
@@ -24,7 +24,10 @@ type TaskColumn = Column<QueuedTaskDetails>
 const ID: TaskColumn = { title: 'ID', text: ({ id }) => id }
 const TASK: TaskColumn = { title: 'TASK', text: ({ task }) => task }
 const ATTEMPTS: TaskColumn = { title: 'ATTEMPTS', isNumber: true, text: ({ attempts }) => String(attempts) }
-const INPUT: TaskColumn = { title: 'INPUT', text: ({ input }) => briefValue(input, MAX_INPUT_CHARS) }
+const INPUT: TaskColumn = {
+  title: 'INPUT',
+  text: ({ input, inputBytes }) => briefValue(input, MAX_INPUT_CHARS, inputBytes),
+}
 
 const LIVE_COLUMNS: readonly TaskColumn[] = [
   ID,
@@ -37,25 +40,36 @@ const LIVE_COLUMNS: readonly TaskColumn[] = [
   INPUT,
 ]
 
-const DEAD_COLUMNS: readonly TaskColumn[] = [
-  ID,
-  TASK,
-  ATTEMPTS,
-  { title: 'FAILED', text: ({ endedAtMs }) => (endedAtMs === undefined ? '' : timeOf(endedAtMs)) },
-  INPUT,
-  { title: 'ERROR', text: ({ error }) => (error === undefined ? '' : cut(headlineOf(error))) },
-]
+const ended = (title: string): TaskColumn => ({
+  title,
+  text: ({ endedAtMs }) => (endedAtMs === undefined ? '' : timeOf(endedAtMs)),
+})
+const RESULT: TaskColumn = {
+  title: 'RESULT',
+  text: ({ result, resultBytes }) => briefValue(result, undefined, resultBytes),
+}
+const ERROR: TaskColumn = {
+  title: 'ERROR',
+  text: ({ error }) => (error === undefined ? '' : cut(headlineOf(error))),
+}
+
+const COLUMNS: Readonly<Record<QueuedTaskState, readonly TaskColumn[]>> = {
+  waiting: LIVE_COLUMNS,
+  delayed: LIVE_COLUMNS,
+  running: LIVE_COLUMNS,
+  parked: LIVE_COLUMNS,
+  dead: [ID, TASK, ATTEMPTS, ended('FAILED'), INPUT, ERROR],
+  succeeded: [ID, TASK, ATTEMPTS, ended('ENDED'), RESULT],
+  failed: [ID, TASK, ATTEMPTS, ended('FAILED'), ERROR],
+  cancelled: [ID, TASK, ATTEMPTS, ended('CANCELLED')],
+}
 
 export function tasksCommand(): Command {
   return listing('tasks', 'list the tasks of a queue that have no outcome, and its dead letters')
     .addOption(
-      new Option('--state <state>', 'only these tasks').choices([
-        'waiting',
-        'delayed',
-        'running',
-        'parked',
-        'dead',
-      ]),
+      new Option('--state <state>', 'only these tasks; the last three are retained outcomes').choices(
+        Object.keys(COLUMNS),
+      ),
     )
     .action(list)
 }
@@ -81,7 +95,7 @@ async function list(name: string, options: TasksValues, command: Command): Promi
   const { state, limit } = options
   await withCluster(options, command, async (cluster, signal) => {
     const { taskDetailsOf } = await import('@conclave/gateway')
-    await existingQueue(cluster, name, signal)
+    const { settings } = await existingQueue(cluster, name, signal)
     const queue = cluster.queue(name)
     const tasks: QueuedTaskDetails[] = []
     let after: string | undefined
@@ -91,8 +105,12 @@ async function list(name: string, options: TasksValues, command: Command): Promi
       after = page.next
     } while (after !== undefined && tasks.length < limit)
     const noun = state === 'dead' ? 'dead letter' : `${state ?? 'open'} task`
-    const whenEmpty = `Queue ${name} has no ${noun}s.`
-    await printRows(state === 'dead' ? DEAD_COLUMNS : LIVE_COLUMNS, tasks, { ...options, whenEmpty })
+    const hint =
+      state === 'failed' && settings.deadLetterMs > 0
+        ? " Its failures become dead letters: 'conclave queues dead' lists them."
+        : ''
+    const whenEmpty = `Queue ${name} has no ${noun}s.${hint}`
+    await printRows(state === undefined ? LIVE_COLUMNS : COLUMNS[state], tasks, { ...options, whenEmpty })
     if (after !== undefined) say(`The queue has more than ${count(limit, noun)}: raise --limit to list them.`)
   })
 }

@@ -32,8 +32,16 @@ export function cut(text: string, maxChars: number = MAX_CELL_CHARS): string {
   return text.length <= maxChars ? text : `${text.slice(0, maxChars - 1).replace(/\p{Cs}$/u, '')}…`
 }
 
-export function briefValue(value: unknown, maxChars?: number): string {
+/** The leader knows only the `bytes` of a large value. */
+export function briefValue(value: unknown, maxChars?: number, bytes?: number): string {
+  if (bytes !== undefined) return `(${sizeOf(bytes)})`
   return value === undefined ? '' : cut(jsonLine(value), maxChars)
+}
+
+export function sizeOf(bytes: number): string {
+  const [unit, name] =
+    bytes >= 2 ** 20 ? [2 ** 20, 'MiB'] : bytes >= 2 ** 10 ? [2 ** 10, 'KiB'] : [1, 'bytes']
+  return `${Number((bytes / unit).toFixed(1))} ${name}`
 }
 
 /** Like `duration`, but it shows milliseconds below a second. */

@@ -1,5 +1,7 @@
+import type { MappedJob } from '@conclave/cluster'
 import type { QueuedTaskDetails, StepDetails } from '@conclave/gateway'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'
+import { count } from '../../terminal/output.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { briefValue, cut, exactDuration, formatFields, timeOf, toneOf, type Field } from './text.ts'
@@ -25,7 +27,8 @@ export function describeTask(task: QueuedTaskDetails, descendants: Descendants):
 
 function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
   const { state, dueAtMs, endedAtMs, error } = task
-  const valueOf = (value: unknown): string | undefined => briefValue(value, MAX_VALUE_CHARS) || undefined
+  const valueOf = (value: unknown, bytes?: number): string | undefined =>
+    briefValue(value, MAX_VALUE_CHARS, bytes) || undefined
   return [
     ['id', task.id],
     ['queue', task.queue],
@@ -43,8 +46,9 @@ function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
         : `${timeOf(endedAtMs)}, after ${exactDuration(endedAtMs - task.addedAtMs)}`,
     ],
     [state === 'dead' ? 'kept until' : 'due', dueAtMs === undefined ? undefined : timeOf(dueAtMs)],
-    ['input', valueOf(task.input)],
-    ['result', valueOf(task.result)],
+    ['input', valueOf(task.input, task.inputBytes)],
+    ['result', valueOf(task.result, task.resultBytes)],
+    ['', task.resultBytes === undefined ? undefined : `'conclave queues result ${task.id}' prints it`],
     ['error', error && paint(cut(headlineOf(error), MAX_VALUE_CHARS), 'bad')],
     ...(error === undefined ? [] : detailsOf(error)).map((line): Field => ['', cut(line, MAX_VALUE_CHARS)]),
   ]
@@ -84,9 +88,15 @@ function stateOf({ step, child }: Row): QueuedTaskDetails['state'] | StepDetails
 }
 
 function outcomeOf({ step, child }: Row): string {
-  if (step.state === 'succeeded') return step.kind === 'sleep' ? '' : briefValue(step.value)
+  if (step.state === 'succeeded') return successOf(step)
   const error = step.error ?? child?.error
   if (error !== undefined) return cut(headlineOf(error))
   const dueAtMs = step.dueAtMs ?? child?.dueAtMs
   return dueAtMs === undefined ? '' : `until ${timeOf(dueAtMs)}`
+}
+
+function successOf({ kind, value }: StepDetails): string {
+  if (kind !== 'job') return kind === 'sleep' ? '' : briefValue(value)
+  const { taskCount, failedCount } = value as MappedJob<unknown>
+  return `${count(taskCount, 'task')}${failedCount === 0 ? '' : `, ${failedCount.toLocaleString('en')} failed`}`
 }
