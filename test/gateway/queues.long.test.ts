@@ -1,6 +1,6 @@
 // @module-tag browser
 
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectCluster, EmbeddedEngine, type Cluster } from 'conclave'
@@ -116,4 +116,25 @@ test('task - the timeline has values, errors and children, and the form sends an
   await heading('publish has succeeded')
   await takePicture(page, 'finished-task')
   expect(await task.result()).toBe('approved by ann')
+})
+
+test('task - a map leads to its job and back, and a large result is listed with its size', async () => {
+  const { page, url } = dashboard
+  const task = await cluster.queue('galleries').add('gallery', ['a.png', 'broken.png', 'b.png'])
+  await page.setViewportSize({ ...PHONE, height: 400 })
+  await page.goto(`${url}#tasks/${task.id}`)
+  await page.getByText('3 tasks, 1 failed').waitFor()
+  await click('thumbnails', 'link')
+  await page.getByText('until its task has an outcome').waitFor()
+  await page.waitForFunction(`document.querySelector('h1').getBoundingClientRect().bottom < innerHeight`)
+  await click(task.id, 'link')
+  await click('Send')
+  await heading('gallery has succeeded')
+  await page.setViewportSize({ width: 1280, height: 800 })
+  await click('galleries', 'link')
+  await click('Succeeded')
+  await page.getByText('Result 300 KiB, too large to show.').waitFor()
+  await expectGoodLooks('outcomes')
+  const [download] = await Promise.all([page.waitForEvent('download'), click('Download', 'link')])
+  expect(JSON.parse(readFileSync(await download.path(), 'utf8')).value).toHaveLength(300 * 1024)
 })

@@ -12,3 +12,9 @@ export async function publish({ photos, embargoMs }, { step, spawn, sleep, waitF
   await sleep('embargo', embargoMs)
   return `approved by ${editor}`
 }
+
+export async function gallery(photos, { map, waitFor }) {
+  await map('thumbnails', 'resize', photos, { attempts: 1, allowFailures: true })
+  await waitFor('approved')
+  return 'x'.repeat(300 * 1024)
+}

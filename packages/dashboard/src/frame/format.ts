@@ -53,3 +53,10 @@ export function bytes(value: number): string {
   const scaled = value / 1_000 ** power
   return `${scaled.toFixed(scaled < 100 ? 1 : 0)} ${['', 'kB', 'MB', 'GB'][power]}`
 }
+
+/** In the units in which the limits of queues are set. */
+export function binaryBytes(value: number): string {
+  if (value < 1_024) return count(value, 'byte')
+  const power = Math.min(3, Math.floor(Math.log2(value) / 10))
+  return `${Number((value / 1_024 ** power).toFixed(1))} ${['', 'KiB', 'MiB', 'GiB'][power]}`
+}

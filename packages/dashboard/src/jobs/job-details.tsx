@@ -1,5 +1,6 @@
 import type { ClusterView, Figures, JobDetails as JobRecord, JobFailures, JobView } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { addressOf } from '../frame/address.ts'
 import { count, dateAndTime, number } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
@@ -34,6 +35,12 @@ export function JobDetails({ job, view, figures }: JobDetailsProps): JSX.Element
           <h1>{titleOf(job)}</h1>
           <p class="more">
             {number(job.recorded)} of {count(job.taskCount, 'task')}, {summaryOf(job, view, figures)}.
+            {record?.parentId !== undefined && (
+              <>
+                {' '}
+                It is a step of task <a href={addressOf('tasks', record.parentId)}>{record.parentId}</a>.
+              </>
+            )}
           </p>
         </div>
         <div class="btns">

@@ -68,7 +68,7 @@ export function JobOptionFacts({ job }: { readonly job: JobDetails }): JSX.Eleme
     Priority: job.priority,
     Concurrency: job.concurrency,
     'Rate limit': rateLimit && `${number(rateLimit.max)} in ${duration(rateLimit.durationMs)}`,
-    Retention: time(job.retentionMs),
+    Retention: job.parentId === undefined ? time(job.retentionMs) : 'until its task has an outcome',
     'Needs labels': job.needs?.join(', '),
     Distribution: job.distribution,
   }).filter(([, value]) => value !== undefined)

@@ -2,6 +2,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { addressOf } from '../frame/address.ts'
 import { number } from '../frame/format.ts'
+import { Split } from '../frame/split.tsx'
 import type { LiveState } from '../live/live-cluster.ts'
 import { Connecting } from '../overview/no-cluster.tsx'
 import { isRunning, percent, summaryOf } from './describe-job.ts'
@@ -38,7 +39,7 @@ export function Jobs({
           </div>
         </div>
       )}
-      <div class="split">
+      <Split selected={selected}>
         <div>
           {hasJobs && <JobList job={job} view={view} figures={figures} />}
           <ScheduleList revision={revision} onWritten={onWritten} />
@@ -46,7 +47,7 @@ export function Jobs({
         </div>
         {job !== undefined && <JobDetails key={job.id} job={job} view={view} figures={figures} />}
         {job === undefined && hasJobs && <MissingJob id={selected} />}
-      </div>
+      </Split>
     </>
   )
 }

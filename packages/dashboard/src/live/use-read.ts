@@ -12,7 +12,7 @@ export interface Reading<Result> {
 /** When to read again. Default: never. */
 interface Repetition {
   /** The minimum polling interval while the page is visible. */
-  readonly everyMs?: number
+  readonly everyMs?: number | undefined
   /** A change of this value triggers a new read. */
   readonly revision?: string
 }

@@ -4,7 +4,7 @@ import { Spark } from '../frame/charts.tsx'
 import { Facts } from '../frame/facts.tsx'
 import { Failure } from '../frame/failure.tsx'
 import { Figure } from '../frame/figure.tsx'
-import { bytes, count, duration, number, perSecond } from '../frame/format.ts'
+import { binaryBytes, count, duration, number, perSecond } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import type { QueueReading } from './queue-history.ts'
@@ -148,7 +148,7 @@ function Settings({ queue }: Pick<QueuePanelProps, 'queue'>): JSX.Element {
           Rate: rate(rateLimit),
           'Concurrency per key': limit(keyConcurrency),
           'Rate per key': rate(keyRateLimit),
-          Size: `${bytes(queue.bytes)} of ${bytes(maxBytes)}`,
+          Size: `${binaryBytes(queue.bytes)} of ${binaryBytes(maxBytes)}`,
           'Outcomes stay': duration(retentionMs),
           'Dead letters stay': deadLetterMs === 0 ? 'not at all' : duration(deadLetterMs),
         }}

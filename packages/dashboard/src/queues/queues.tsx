@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { addressOf } from '../frame/address.ts'
 import { Failure } from '../frame/failure.tsx'
 import { count, duration, number, perSecond } from '../frame/format.ts'
+import { Split } from '../frame/split.tsx'
 import { withReadings, type QueueHistory } from './queue-history.ts'
 import { QueuePanel } from './queue-panel.tsx'
 import { useLeaderRead } from './use-leader-read.ts'
@@ -41,7 +42,7 @@ export function Queues({ view, selected }: QueuesProps): JSX.Element {
   return (
     <>
       <Failure reason={failure && `These figures are out of date: ${failure}`} />
-      <div class="split queues">
+      <Split class="queues" selected={selected}>
         <div>
           <div class="section-head">
             <h2>Queues</h2>
@@ -69,7 +70,7 @@ export function Queues({ view, selected }: QueuesProps): JSX.Element {
             onWritten={refresh}
           />
         )}
-      </div>
+      </Split>
     </>
   )
 }

@@ -1,7 +1,7 @@
 import type { QueuedTaskDetails, StepDetails } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
-import { dateAndTime, duration } from '../frame/format.ts'
+import { count, dateAndTime, duration, number } from '../frame/format.ts'
 import { spansOf, type Span } from './step-spans.ts'
 import { ErrorLine, ValueLine } from './value-lines.tsx'
 
@@ -85,8 +85,18 @@ function StepRow({ step, span, isOver, hasJobs }: StepRowProps): JSX.Element {
           {kind === 'sleep' ? 'Until' : 'At most until'} {dateAndTime(dueAtMs)}
         </p>
       )}
-      {kind !== 'sleep' && <ValueLine name="Value" value={value} />}
+      {kind === 'job' && value !== undefined && <p class="datum">{describeJob(value as JobSummary)}</p>}
+      {kind !== 'job' && kind !== 'sleep' && <ValueLine name="Value" value={value} />}
       {error !== undefined && <ErrorLine error={error} />}
     </li>
   )
+}
+
+interface JobSummary {
+  readonly taskCount: number
+  readonly failedCount: number
+}
+
+function describeJob({ taskCount, failedCount }: JobSummary): string {
+  return `${count(taskCount, 'task')}${failedCount === 0 ? '' : `, ${number(failedCount)} failed`}`
 }

@@ -4,11 +4,11 @@ import { useState } from 'preact/hooks'
 import { addressOf } from '../frame/address.ts'
 import { ConfirmButton } from '../frame/confirm-button.tsx'
 import { Failure } from '../frame/failure.tsx'
-import { count, dateAndTime, number } from '../frame/format.ts'
+import { count, dateAndTime, duration, number } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useLeaderRead } from './use-leader-read.ts'
-import { ErrorLine, ValueLine } from './value-lines.tsx'
+import { TaskValues } from './value-lines.tsx'
 
 const PAGE_TASKS = 10
 const STATES = {
@@ -17,9 +17,14 @@ const STATES = {
   running: 'Running',
   delayed: 'Delayed',
   parked: 'Parked',
+  succeeded: 'Succeeded',
+  failed: 'Failed',
+  cancelled: 'Cancelled',
 } as const
 type State = keyof typeof STATES
-const ORDER = Object.keys(STATES) as readonly State[]
+const OPEN: readonly State[] = ['dead', 'waiting', 'running', 'delayed', 'parked']
+/** The leader may read all outcomes of the cluster for one page, so the page does not poll these lists. */
+const ENDED: readonly State[] = ['succeeded', 'failed', 'cancelled']
 
 interface TaskListProps {
   readonly queue: QueueDetails
@@ -29,15 +34,17 @@ interface TaskListProps {
 
 /** The tasks of a queue in one state. It begins with the dead letters, if there are any. */
 export function TaskList({ queue, view, onWritten }: TaskListProps): JSX.Element {
-  const [state, setState] = useState(() => ORDER.find(each => queue[each] > 0) ?? 'waiting')
+  const [state, setState] = useState(() => OPEN.find(each => queue[each] > 0) ?? 'waiting')
+  const hasDeadLetters = queue.settings.deadLetterMs > 0
+  const ended = ENDED.filter(each => queue[each] > 0 && !(each === 'failed' && hasDeadLetters))
   return (
     <section aria-labelledby="h-tasks">
       <div class="section-head sub">
         <h2 id="h-tasks">{state === 'dead' ? 'Dead letters' : `${STATES[state]} tasks`}</h2>
         <div class="seg">
-          {ORDER.map(each => (
+          {[...OPEN, ...ended].map(each => (
             <button key={each} aria-pressed={each === state} onClick={() => setState(each)}>
-              {STATES[each]} {number(queue[each])}
+              {STATES[each]} {OPEN.includes(each) && number(queue[each])}
             </button>
           ))}
         </div>
@@ -53,7 +60,8 @@ function Pages({ queue, view, state, onWritten }: TaskListProps & { readonly sta
   const path = url`/queues/${queue.name}`
   const after = cursors.length === 0 ? '' : url`&after=${cursors.at(-1)!}`
   const query = `state=${state}&limit=${PAGE_TASKS}${after}`
-  const reading = useLeaderRead<QueuedTaskPage>(`${path}/tasks?${query}`, view, 2_000)
+  const isEnded = ENDED.includes(state)
+  const reading = useLeaderRead<QueuedTaskPage>(`${path}/tasks?${query}`, view, isEnded ? undefined : 2_000)
   const { tasks, next } = reading.result ?? {}
   const onDone = (): void => {
     reading.refresh()
@@ -85,6 +93,14 @@ function Pages({ queue, view, state, onWritten }: TaskListProps & { readonly sta
             </button>
           )}
         </div>
+        {isEnded && (
+          <div class="btns">
+            <span class="note">Outcomes stay for up to {duration(queue.settings.retentionMs)}.</span>
+            <button class="btn" onClick={reading.refresh}>
+              Refresh
+            </button>
+          </div>
+        )}
         {state === 'dead' && queue.dead > 0 && (
           <div class="btns writes">
             <button class="btn" disabled={isBusy} onClick={post(`${path}/dead-letters/retry`)}>
@@ -113,11 +129,13 @@ interface TaskRowProps {
 function TaskRow({ task, isBusy, onRetry }: TaskRowProps): JSX.Element {
   return (
     <li>
-      <div class="btns">
-        <a href={addressOf('tasks', task.id)}>
-          <b>{task.task}</b> {task.id}
-        </a>
-        <span class="note">{timeOf(task)}</span>
+      <div class="title">
+        <p class="btns">
+          <a href={addressOf('tasks', task.id)}>
+            <b>{task.task}</b> {task.id}
+          </a>
+          <span class="note">{timeOf(task)}</span>
+        </p>
         {task.state === 'dead' && (
           <button
             class="btn small writes"
@@ -129,14 +147,13 @@ function TaskRow({ task, isBusy, onRetry }: TaskRowProps): JSX.Element {
           </button>
         )}
       </div>
-      <ValueLine name="Input" value={task.input} />
-      {task.error !== undefined && <ErrorLine error={task.error} />}
+      <TaskValues task={task} />
     </li>
   )
 }
 
 function timeOf({ state, attempts, addedAtMs, dueAtMs, endedAtMs }: QueuedTaskDetails): string {
-  if (endedAtMs !== undefined) return `${count(attempts, 'attempt')}, until ${dateAndTime(endedAtMs)}`
+  if (endedAtMs !== undefined) return `ended ${dateAndTime(endedAtMs)}, ${count(attempts, 'attempt')}`
   return state === 'delayed' && dueAtMs !== undefined
     ? `due ${dateAndTime(dueAtMs)}`
     : `added ${dateAndTime(addedAtMs)}`

@@ -10,7 +10,7 @@ import { useAction } from '../live/use-action.ts'
 import { SendEvent } from './send-event.tsx'
 import { StepTimeline } from './step-timeline.tsx'
 import { useLeaderRead } from './use-leader-read.ts'
-import { ErrorLine, ValueLine } from './value-lines.tsx'
+import { TaskValues } from './value-lines.tsx'
 
 const VERBS: Readonly<Record<QueuedTaskDetails['state'], string>> = {
   waiting: 'waits for its turn',
@@ -47,9 +47,7 @@ export function TaskPage({ id, view, nowMs }: TaskPageProps): JSX.Element {
     <div class="task-page">
       <Head task={task} onWritten={refresh} />
       <Failure reason={failure && `This page is out of date: ${failure}`} />
-      <ValueLine name="Input" value={task.input} />
-      <ValueLine name="Result" value={task.result} />
-      {task.error !== undefined && <ErrorLine error={task.error} />}
+      <TaskValues task={task} />
       {task.steps.length > 0 && <StepTimeline task={task} nowMs={nowMs} />}
       <div class="two">
         <section aria-labelledby="h-facts">
@@ -99,7 +97,7 @@ function Head({
                 , a child of <a href={addressOf('tasks', parentId)}>{parentId}</a>
               </>
             )}
-            .{state === 'parked' && ' It waits for a child, a time or an event, and holds no slot.'}
+            .{state === 'parked' && ' It waits for a child, a job, a time or an event, and holds no slot.'}
           </p>
         </div>
         <div class="btns writes">

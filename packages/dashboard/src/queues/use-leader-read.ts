@@ -10,11 +10,11 @@ export interface LeaderReading<Result> extends Reading<Result> {
   readonly refresh: () => void
 }
 
-/** Polls something that only the leader knows. A slow answer delays the next poll, so a new leader causes a read at once. */
+/** Reads or polls something that only the leader knows. A slow answer delays the next poll, so a new leader causes a read at once. */
 export function useLeaderRead<Result>(
   path: string,
   view: ClusterView,
-  everyMs: number,
+  everyMs: number | undefined,
 ): LeaderReading<Result> {
   const [writes, setWrites] = useState(0)
   const reading = useRead<Result>(`${path}${path.includes('?') ? '&' : '?'}waitMs=${WAIT_MS}`, {

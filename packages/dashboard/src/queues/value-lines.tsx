@@ -1,20 +1,53 @@
-import type { ErrorDetails } from '@conclave/gateway'
+import type { ErrorDetails, QueuedTaskDetails } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { detailsOf } from '../frame/error-details.ts'
+import { binaryBytes } from '../frame/format.ts'
 import { spreadJson } from '../frame/json-text.ts'
+import { url } from '../live/url.ts'
 
 /** A longer text is cut in its line, and opens below it. */
 const MAX_LINE_CHARACTERS = 100
 
-/** An input or a result. It draws nothing for `undefined`. */
-export function ValueLine({
-  name,
-  value,
-}: {
+/** The input of a task, and its result or its last error. */
+export function TaskValues({ task }: { readonly task: QueuedTaskDetails }): JSX.Element {
+  return (
+    <>
+      <ValueLine name="Input" value={task.input} bytes={task.inputBytes} />
+      <ValueLine
+        name="Result"
+        value={task.result}
+        bytes={task.resultBytes}
+        href={url`/api/v1/tasks/${task.id}/result`}
+      />
+      {task.error !== undefined && <ErrorLine error={task.error} />}
+    </>
+  )
+}
+
+interface ValueLineProps {
   readonly name: string
   readonly value: unknown
-}): JSX.Element | null {
+  /** Replaces a large value. */
+  readonly bytes?: number | undefined
+  /** Where the browser gets a large value. */
+  readonly href?: string
+}
+
+/** An input or a result. It draws nothing for `undefined`. */
+export function ValueLine({ name, value, bytes, href }: ValueLineProps): JSX.Element | null {
+  if (bytes !== undefined) {
+    return (
+      <p class="datum">
+        <span class="note">{name}</span> {binaryBytes(bytes)}, too large to show.{' '}
+        {href !== undefined && (
+          <a href={href} download>
+            Download
+          </a>
+        )}
+      </p>
+    )
+  }
   if (value === undefined) return null
   const json = JSON.stringify(value)
   const line = (

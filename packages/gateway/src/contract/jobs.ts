@@ -87,6 +87,7 @@ export const JobDetails = z
     stalled: Stalled,
     retriedFrom: Count.optional().describe('Failures before this result segment do not count any more.'),
     leader: z.string().optional().describe('The only node that may lead a job with a fixed leader.'),
+    parentId: z.string().optional().describe('The queued task that has started the job with `map`.'),
     maxAttempts: Count.meta({ deprecated: true, description: 'Use `attempts`.' }),
   })
   .meta({ id: 'Job' })

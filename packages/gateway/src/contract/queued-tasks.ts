@@ -84,7 +84,7 @@ export const AddedTask = z.object({
 })
 export type AddedTask = z.infer<typeof AddedTask>
 
-/** A step, a child, a sleep or an event of a task. */
+/** A step, a child, a job, a sleep or an event of a task. */
 export const StepDetails = z.object({
   name: z.string(),
   kind: z.enum(['step', 'child', 'sleep', 'event', 'job']),
@@ -108,7 +108,7 @@ export const QueuedTaskDetails = z
     task: z.string(),
     state: z
       .enum(['waiting', 'delayed', 'running', 'parked', 'dead', 'succeeded', 'failed', 'cancelled'])
-      .describe('`parked`: it waits for a child, a time or an event. `dead`: it is a dead letter.'),
+      .describe('`parked`: it waits for a child, a job, a time or an event. `dead`: it is a dead letter.'),
     attempts: Count.describe('Attempts that have ended since the last recorded step, or the last retry.'),
     addedAtMs: TimeMs,
     dueAtMs: TimeMs.optional().describe('When a delayed task may start, or a dead letter is removed.'),
