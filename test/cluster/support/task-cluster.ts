@@ -51,11 +51,12 @@ export class TaskCluster implements AsyncDisposable {
     return node
   }
 
-  /** Replaces the server with one that has an empty data folder. */
-  async wipeServer(): Promise<void> {
+  /** Replaces the server with one that has another data folder. `prepare` runs in between, and may fill that folder. */
+  async wipeServer(folder = 'empty', prepare?: () => unknown): Promise<void> {
     const { port } = this.#server.endpoint
     await this.#server.close()
-    this.#server = await EmbeddedServer.start({ dataDir: this.path('empty'), port })
+    await prepare?.()
+    this.#server = await EmbeddedServer.start({ dataDir: this.path(folder), port })
   }
 
   path(name: string): string {

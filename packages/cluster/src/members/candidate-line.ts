@@ -1,5 +1,6 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
-import { childPath } from '@conclave/protocol'
+import { baseName, childPath } from '@conclave/protocol'
+import { isInOffice } from '@conclave/recipes'
 import type { ClusterLayout } from '../store/layout.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
 
@@ -29,6 +30,16 @@ export class CandidateLine {
     const line = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
     this.#known = new Map(line.map(place => [place.path, place]))
     return line
+  }
+
+  /** Returns the fencing token of the present leader or its stand-in, as of this call or later. */
+  async officeToken(): Promise<bigint | undefined> {
+    await this.#zk.sync(this.#path)
+    const [first] = await this.read()
+    if (first === undefined) return undefined
+    const [election, stat] = await Promise.all([this.#zk.getData(this.#path), this.#zk.exists(first.path)])
+    if (stat === null || !isInOffice(election.data, baseName(first.path))) return undefined
+    return stat.mzxid > election.stat.mzxid ? stat.mzxid : election.stat.mzxid
   }
 
   /** Returns `undefined` if there is no such candidate. It may return a candidate that has left since the last `read`. */

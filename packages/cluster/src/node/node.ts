@@ -13,7 +13,7 @@ import {
 } from '@conclave/core'
 import { reachableAddress, ServiceRegistry, type ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
-import { ensureCluster, warnOfExposure, watchClusterFormat } from '../store/access.ts'
+import { ensureCluster, warnOfExposure, watchClusterRoot } from '../store/access.ts'
 import { agentChannel } from '../agent/agent-channel.ts'
 import { DeathWatch } from '../death/death-watch.ts'
 import { endSession } from '../death/end-session.ts'
@@ -80,7 +80,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
   #worker: Worker | undefined
   #partitions: PartitionShare | undefined
   #values: NodeValues | undefined
-  #formatWatch: { close(): Promise<void> } | undefined
+  #rootWatch: { close(): Promise<void> } | undefined
   #deathWatch: DeathWatch | undefined
   #campaign: Campaign | undefined
 
@@ -156,12 +156,17 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
     warnOfExposure(zk, this.#logger)
     await ensureCluster(zk, layout)
     const { network } = this.#cluster
-    const [links, clusterId, formatWatch] = await Promise.all([
+    const [links, clusterId, rootWatch] = await Promise.all([
       network.open(),
       readOrCreate(zk, layout.values, CLUSTER_ID_BYTES),
-      watchClusterFormat(zk, layout, error => this.#fail(error)),
+      watchClusterRoot(
+        zk,
+        layout,
+        error => this.#fail(error),
+        () => this.#worker?.forgetLeaders(),
+      ),
     ])
-    this.#formatWatch = formatWatch
+    this.#rootWatch = rootWatch
     const context = { connect, session, platform, logger: this.#logger, zk }
     const line = new CandidateLine(zk, layout)
     this.#deathWatch = new DeathWatch({
@@ -204,6 +209,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       health: this.#health,
       queues: () => this.#campaign?.queues,
       session: () => shareSession(zk.session),
+      officeToken: () => line.officeToken(),
       role: () =>
         this.#campaign?.report() ?? { role: 'worker', fencingToken: null, jobs: [], sickWorkers: [] },
     })
@@ -244,7 +250,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks> {
       if (this.#worker !== undefined) await this.#leave(this.#worker)
       this.#deathWatch?.close()
       this.#values?.close()
-      await Promise.all([this.#worker?.close(), this.#cluster?.close(), this.#formatWatch?.close()])
+      await Promise.all([this.#worker?.close(), this.#cluster?.close(), this.#rootWatch?.close()])
       // The end of the session also removes the registration and the candidate.
       await this.#zk?.close()
       await this.#campaign?.ended

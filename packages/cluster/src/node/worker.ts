@@ -53,6 +53,8 @@ export interface WorkerOptions {
   readonly health?: NodeHealth | undefined
   /** The node's present session. The leader or the next candidate ends it when the death of this process is proven. */
   readonly session: () => SharedSession
+  /** Asks the servers for the fencing token of the present leader. */
+  readonly officeToken: () => Promise<bigint | undefined>
   /** Present while this node serves the queues. */
   readonly queues: () => Pick<QueueService, 'accept'> | undefined
   /** What the node's reports say about its role. */
@@ -172,6 +174,12 @@ export class Worker {
     this.#assignments.leader?.send({ type: 'session', credentials: this.#options.session() })
   }
 
+  /** The servers have lost their data, so the tasks and the token of earlier leaders mean nothing. */
+  forgetLeaders(): void {
+    this.#logger.log('warn', 'the servers have lost data, so the node drops its tasks')
+    this.#assignments.forgetLeaders()
+  }
+
   #state(): NodeState {
     const { workerId, slots, role } = this.#options
     const { queued, busySlots } = this.#runner.machine.inspect()
@@ -228,6 +236,7 @@ export class Worker {
   }
 
   #onLeader(link: WorkerLink, leader: { leaderId: string; fencingToken: bigint }): WorkerIntroduction {
+    if (leader.fencingToken < this.#assignments.leaderToken) void this.#checkDeposed(leader.fencingToken)
     const held = this.#assignments.onLeader(link, leader.fencingToken)
     this.#logger.log('info', 'linked to the leader', leader)
     const { slots, labels, session, health } = this.#options
@@ -243,6 +252,13 @@ export class Worker {
       codeVersion: this.codeVersion,
       held,
     }
+  }
+
+  /** A leader with a lower token can be in office only if the servers have started from a backup. It will connect again. */
+  async #checkDeposed(fencingToken: bigint): Promise<void> {
+    const highest = this.#assignments.leaderToken
+    const present = await this.#options.officeToken().catch(() => undefined)
+    if (present === fencingToken && this.#assignments.leaderToken === highest) this.forgetLeaders()
   }
 
   #onClose(link: WorkerLink, error?: Error): void {

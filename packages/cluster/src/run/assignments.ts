@@ -65,6 +65,15 @@ export class Assignments {
     return this.#machine.held().map(({ backlogId, items }) => ({ jobId: backlogId, items }))
   }
 
+  /** Drops all tasks and results, and accepts any token. A later leader may use their ids for other tasks. */
+  forgetLeaders(): void {
+    const link = this.#leader
+    if (link !== undefined) this.onClose(link)
+    link?.close()
+    this.#leaderToken = -1n
+    for (const { backlogId } of this.#machine.held()) this.#steps.step({ type: 'dropped', backlogId })
+  }
+
   onOpen(): void {
     this.#steps.step({ type: 'linked' })
     this.#runner.tellRelinked()

@@ -12,6 +12,7 @@ import { isLoopback, UsageError, type Logger } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { NodeCache, type CachedZnode } from '@conclave/recipes'
 import type { ClusterLayout } from './layout.ts'
+import { onDataLost } from './lost-data.ts'
 import { protectOldCluster } from './protect-old-cluster.ts'
 import { decodeRecord, encodeRecord } from './record-format.ts'
 
@@ -44,11 +45,15 @@ export async function checkClusterFormat(zk: ZooKeeper, { root }: ClusterLayout)
   }
 }
 
-/** Reports a `NewerFormatError` when a newer version takes the cluster over. Close the result after use. */
-export async function watchClusterFormat(
+/**
+ * Reports a `NewerFormatError` when a newer version takes the cluster over, and calls `onLost` when the servers have lost the
+ * cluster. Close the result after use.
+ */
+export async function watchClusterRoot(
   zk: ZooKeeper,
   { root }: ClusterLayout,
   onNewer: (error: unknown) => void,
+  onLost: () => void,
 ): Promise<Pick<NodeCache, 'close'>> {
   const cache = new NodeCache(zk, root)
   const check = ({ data }: CachedZnode): void => {
@@ -60,6 +65,7 @@ export async function watchClusterFormat(
   }
   cache.on('added', check)
   cache.on('changed', check)
+  onDataLost(cache, onLost)
   await cache.start()
   return cache
 }

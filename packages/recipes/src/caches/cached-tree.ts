@@ -103,13 +103,17 @@ export class CachedTree {
     // The parent is not cached yet. Reading its children will find this znode again.
     if (known === undefined && !this.#addToParent(path)) return []
     this.#znodes.set(path, znode)
+    // A server that has lost its data uses the same zxids again.
+    const isSame = known?.stat.ctime === stat.ctime
     const hasNewList =
       known === undefined
         ? stat.numChildren > 0 || (this.hasOneShotWatches && stat.ephemeralOwner === 0n)
-        : known.stat.pzxid !== stat.pzxid
+        : !isSame || known.stat.pzxid !== stat.pzxid
     if (hasNewList) this.#markList(path)
     if (known === undefined) return [{ type: 'added', znode }]
-    return known.stat.mzxid === stat.mzxid ? [] : [{ type: 'changed', znode }]
+    return isSame && known.stat.mzxid === stat.mzxid && known.stat.mtime === stat.mtime
+      ? []
+      : [{ type: 'changed', znode }]
   }
 
   /** Returns `false` if the parent is not cached. */

@@ -34,6 +34,14 @@ export class TaskNotFoundError extends ConclaveError {
   }
 }
 
+/** Returns the error for a task that the servers have lost. Its id may belong to another task. */
+export function lostTaskError(taskId: string): TaskNotFoundError {
+  return new TaskNotFoundError(
+    taskId,
+    `task ${taskId} is gone, because the servers have lost the data of the queues`,
+  )
+}
+
 /** A task of a queue has failed for good. */
 export class TaskFailedError extends ConclaveError {
   override readonly name = 'TaskFailedError'

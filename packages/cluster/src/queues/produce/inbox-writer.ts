@@ -5,6 +5,7 @@ import { isCommand, type Note } from '../model/messages.ts'
 import { encodeLines } from '../model/stored-lines.ts'
 import type { QueueSource } from './keeper-line.ts'
 import type { Parcel } from './outbox.ts'
+import type { Registration } from './registration.ts'
 
 /** The names of this many frames fit into one reply of a server. */
 const MAX_INBOX_FRAMES = 10_000
@@ -29,14 +30,16 @@ export class InboxWriter {
   }
 
   /** Resolves when the outcome is certain. `forgotten`: the producer's znode is gone. */
-  async write({ frame, lines }: Parcel): Promise<'written' | 'forgotten'> {
+  async write({ frame, lines }: Parcel, registration: Registration): Promise<'written' | 'forgotten'> {
     const { zk, layout } = this.#source
     const data = encodeLines(frame, lines)
     const path = `${layout.queues.inbox}/${inboxNameOf(frame, data.length)}`
     // A leader remembers the frames of a producer only while its znode exists.
     const check = { op: 'check', path: layout.queues.producer(frame.producer) } as const
+    const create = async (): Promise<unknown> =>
+      registration.hasZnode && zk.multi([check, { op: 'create', path, data }])
     try {
-      await untilAnswered(zk, () => zk.multi([check, { op: 'create', path, data }]), this.#signal)
+      if ((await untilAnswered(zk, create, this.#signal)) === false) return 'forgotten'
     } catch (error) {
       if (error instanceof MultiError && error.index === 0) return 'forgotten'
       if (!(error instanceof MultiError && error.code === 'NODE_EXISTS')) throw error

@@ -12,6 +12,7 @@ import { NodeCache } from '@conclave/recipes'
 import { ServiceLink } from '../../link/service-link.ts'
 import type { ClusterNetwork } from '../../secret/cluster-network.ts'
 import type { ClusterLayout } from '../../store/layout.ts'
+import { onDataLost } from '../../store/lost-data.ts'
 import type { ValueStore } from '../../values/value-store.ts'
 import { decodeKeeperAddress } from '../model/keeper-address.ts'
 import type { KeeperMessage, ProducerMessage } from '../model/messages.ts'
@@ -35,6 +36,8 @@ export interface KeeperLineHandler {
   onOpen(): void
   onMessage(message: KeeperMessage, lines: readonly string[]): void
   onClose(): void
+  /** The servers have lost the queues. Numbers of producers and ids of tasks begin again. */
+  onLost(): void
 }
 
 /** A link to the node that serves the queues, whichever node that is. */
@@ -57,6 +60,10 @@ export class KeeperLine {
     this.#address = new NodeCache(source.zk, source.layout.queues.keeper)
     this.#backoff = new Backoff(source.platform.random, RECONNECT_BACKOFF)
     this.#downAtMs = source.platform.clock.nowMs()
+    onDataLost(this.#address, () => {
+      this.#disconnect()
+      handler.onLost()
+    })
     for (const name of ['added', 'changed'] as const) this.#address.on(name, () => this.#connect())
   }
 

@@ -73,8 +73,8 @@ export class OutcomeWatch {
     }
   }
 
-  failAll(error: unknown): void {
-    for (const waiters of this.#waiters.values()) for (const waiter of waiters) waiter.reject(error)
+  failAll(errorFor: (id: number) => unknown): void {
+    for (const [id, waiters] of this.#waiters) for (const waiter of waiters) waiter.reject(errorFor(id))
     this.#waiters.clear()
   }
 

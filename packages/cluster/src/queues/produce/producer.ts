@@ -69,6 +69,11 @@ export class Producer {
     this.#exchange?.answer.resolve(undefined)
   }
 
+  /** The servers have lost the queues. */
+  onLost(): void {
+    this.#registration?.lose()
+  }
+
   /** Resolves when every add has its answer. */
   idle(): Promise<void> {
     return this.#isRunning ? (this.#idle ??= deferred()).promise : Promise.resolve()
@@ -138,6 +143,7 @@ export class Producer {
   }
 
   #deliver(line: KeeperLine, parcel: Parcel): Promise<Answer | undefined> {
+    if (this.#registration!.isLost) return Promise.resolve('forgotten')
     return line.isOpen ? this.#toLeader(line, parcel) : this.#toInbox(parcel)
   }
 
@@ -160,7 +166,7 @@ export class Producer {
   }
 
   async #toInbox(parcel: Parcel): Promise<Answer> {
-    if ((await this.#inbox.write(parcel)) === 'forgotten') return 'forgotten'
+    if ((await this.#inbox.write(parcel, this.#registration!)) === 'forgotten') return 'forgotten'
     this.afterInbox = true
     return []
   }

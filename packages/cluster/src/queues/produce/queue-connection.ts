@@ -10,7 +10,7 @@ import {
 import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
 import { untilAnswered } from '../../store/until-answered.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
-import { NoQueueLeaderError } from '../model/errors.ts'
+import { lostTaskError, NoQueueLeaderError } from '../model/errors.ts'
 import type { KeeperMessage, ProducerMessage, Request } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
 import type { QueueFailure } from '../model/views.ts'
@@ -39,6 +39,8 @@ interface OpenRequest {
 /** One process's connection to all queues of a cluster. It connects at its first use. */
 export class QueueConnection {
   readonly source: QueueSource
+  /** How often the servers have lost the queues. An id means the same task only while this stays the same. */
+  losses = 0
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   readonly #closing = new AbortController()
   readonly #producer: Producer
@@ -146,7 +148,7 @@ export class QueueConnection {
       const error = new ClosedError('the connection to the cluster')
       this.#closing.abort(error)
       this.#producer.close()
-      this.#outcomes.failAll(error)
+      this.#outcomes.failAll(() => error)
       for (const { answer } of this.#requests.values()) answer.reject(error)
       for (const failures of this.#followers.keys()) failures.end()
       await this.#line?.close()
@@ -157,7 +159,7 @@ export class QueueConnection {
     this.#starting ??= untilAnswered(this.source.zk, () => this.#connect(), this.#closing.signal).catch(
       (error: unknown) => {
         this.#starting = undefined
-        this.#outcomes.failAll(error)
+        this.#outcomes.failAll(() => error)
         throw error
       },
     )
@@ -167,6 +169,7 @@ export class QueueConnection {
   async #connect(): Promise<KeeperLine> {
     await ensureQueues(this.source)
     this.#closing.signal.throwIfAborted()
+    if (this.#line !== undefined) return this.#line
     const line = new KeeperLine(this.source, {
       onOpen: () => {
         this.#outcomes.onLinked()
@@ -175,6 +178,7 @@ export class QueueConnection {
       },
       onMessage: (message, lines) => this.#onMessage(message, lines),
       onClose: () => this.#producer.onUnlinked(),
+      onLost: () => this.#onLost(),
     })
     this.#line = line
     try {
@@ -185,6 +189,20 @@ export class QueueConnection {
       throw error
     }
     return line
+  }
+
+  /** The next use creates the znodes of the queues again. An idle process must not bring back a cluster that was removed. */
+  #onLost(): void {
+    this.losses++
+    this.#starting = undefined
+    this.#producer.onLost()
+    this.#outcomes.failAll(id => lostTaskError(formatTaskId(id)))
+    for (const [number, { request, answer }] of this.#requests) {
+      if (!('id' in request) || request.id === undefined) continue
+      answer.reject(lostTaskError(formatTaskId(request.id)))
+      this.#requests.delete(number)
+    }
+    if (this.#requests.size > 0) this.#start().catch(() => {})
   }
 
   #onMessage(message: KeeperMessage, lines: readonly string[]): void {

@@ -6,7 +6,7 @@ import { isTaskThread, readLending, waitLending } from '../../tasks/task-wait.ts
 import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { decodeReference, isLarge, isReference, MAX_INLINE_BYTES } from '../../values/value-reference.ts'
-import { TaskNotFoundError } from '../model/errors.ts'
+import { lostTaskError, TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
@@ -63,10 +63,12 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   readonly isDuplicate: boolean
   readonly #connection: QueueConnection
   readonly #id: number
+  readonly #losses: number
 
   constructor(connection: QueueConnection, id: number, isDuplicate = false) {
     this.#connection = connection
     this.#id = id
+    this.#losses = connection.losses
     this.isDuplicate = isDuplicate
   }
 
@@ -87,6 +89,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
 
   async #result(options: WaitOptions | undefined): Promise<Output> {
     const { source } = this.#connection
+    this.#assertNotLost()
     if (options?.timeoutMs !== undefined)
       return limited(source.platform.clock, `the result of task ${this.id}`, options, signal =>
         this.#result({ signal }),
@@ -121,6 +124,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   async cancel(options?: WaitOptions): Promise<boolean> {
+    this.#assertNotLost()
     if (await this.#connection.ask<boolean>({ type: 'cancel', id: this.#id }, options)) return true
     const { id } = await this.#view(options)
     return id !== this.#id && this.#connection.ask<boolean>({ type: 'cancel', id }, options)
@@ -141,6 +145,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     const line = encodeValue(value, 'value', options.encoding)
     if (isLarge(line))
       throw new UsageError(`the value of the event '${event}' has more than ${MAX_INLINE_BYTES} bytes`)
+    this.#assertNotLost()
     await sendCommand(this.#connection, { type: 'send', id: this.#id, event }, line, options.signal)
   }
 
@@ -149,8 +154,13 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     return (await this.#connection.ask<{ count: number }>({ type, queue, id }, options)).count > 0
   }
 
+  #assertNotLost(): void {
+    if (this.#losses !== this.#connection.losses) throw lostTaskError(this.id)
+  }
+
   /** Follows a duplicate, or a debounced task, to the task that stands for it. */
   async #view(options: WaitOptions | undefined): Promise<TaskView> {
+    this.#assertNotLost()
     for (let id = this.#id; ;) {
       const view = await this.#connection.ask<TaskView | null>({ type: 'inspect', id }, options)
       if (view === null) throw new TaskNotFoundError(this.id)

@@ -31,6 +31,7 @@ export class Registration {
   readonly #producer: number
   #frames = 0
   #usedIds = 0
+  #isLost = false
 
   private constructor(source: QueueSource, producer: number, sessionId: bigint) {
     this.#source = source
@@ -58,9 +59,22 @@ export class Registration {
 
   /** Whether it can send another frame. */
   get isUsable(): boolean {
-    return (
-      this.#source.zk.session.sessionId === this.#sessionId && this.#usedIds + MAX_FRAME_ITEMS < BLOCK_IDS
-    )
+    return this.hasZnode && this.#usedIds + MAX_FRAME_ITEMS < BLOCK_IDS
+  }
+
+  /** If not, a znode with its name can belong to another producer, because the servers have lost their data. */
+  get hasZnode(): boolean {
+    const { zk } = this.#source
+    return !this.#isLost && zk.state !== 'lost' && zk.session.sessionId === this.#sessionId
+  }
+
+  /** Whether the servers have lost the queues. No leader may then get a frame with this producer's number. */
+  get isLost(): boolean {
+    return this.#isLost
+  }
+
+  lose(): void {
+    this.#isLost = true
   }
 
   get nextFrame(): Pick<Frame, 'producer' | 'number' | 'firstId'> {
@@ -79,6 +93,6 @@ export class Registration {
   /** The znode ends with its session at the latest. */
   end(): void {
     const { zk, layout } = this.#source
-    zk.delete(layout.queues.producer(this.#producer)).catch(() => {})
+    if (this.hasZnode) zk.delete(layout.queues.producer(this.#producer)).catch(() => {})
   }
 }
