@@ -10,11 +10,11 @@ function open() {
   const outbox = new Outbox()
   /** The id or the error of each line. */
   const answers: Record<string, unknown> = {}
-  const push = (queue: 'q' | 'r' | 'command', line: string): void => {
+  const push = (queue: 'q' | 'r' | 'command', line: string, waitMs = 1_000): void => {
     const what: Entry['what'] =
       queue === 'command' ? { type: 'send', id: 1, event: 'e' } : { kind: KINDS[queue], placing: undefined }
     const answer = (value: unknown): void => void (answers[line] = value)
-    const state = { waitMs: 1_000, atMs: 0, isOver: false, isSent: false }
+    const state = { waitMs, atMs: 0, isOver: false, isSent: false }
     outbox.push({ what, line, ...state, resolve: answer, reject: answer })
   }
   return { outbox, answers, push, cut: (nowMs = 0) => outbox.cut(HEAD, nowMs)?.lines }
@@ -48,6 +48,27 @@ test('outbox - asks a queue that stays full with one task, ever more rarely, and
   const refusal = { message: "the queue 'q' is full: no room", outcome: 'not-applied' }
   expect(answers).toMatchObject({ a: refusal, b: refusal })
 })
+
+test.for(['waits', 'is in flight'])(
+  'outbox - an add times out while a more patient add before it %s',
+  what => {
+    const { outbox, answers, push, cut } = open()
+    push('q', 'patient', Infinity)
+    cut()
+    outbox.answered([[0, 'full', 'no room']], 0)
+    if (what === 'is in flight') cut(10)
+    push('q', 'hasty', 200)
+    push('q', 'later', 400)
+    outbox.expire(199)
+    expect(answers).toEqual({})
+    outbox.expire(200)
+    expect(answers).toEqual({
+      hasty: expect.objectContaining({ code: 'QUEUE_FULL', outcome: 'not-applied' }),
+    })
+    outbox.expire(400)
+    expect(Object.keys(answers)).toEqual(['hasty', 'later'])
+  },
+)
 
 test('outbox - a timeout says whether the add may have been applied', () => {
   const { outbox, answers, push } = open()

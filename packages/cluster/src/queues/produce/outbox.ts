@@ -38,6 +38,8 @@ export interface Parcel {
 interface Lane {
   readonly entries: Fifo<Entry>
   movedAtMs: number
+  /** No entry is late before this time. */
+  expiresAtMs: number
   /** Set while the queue is full. */
   full: { readonly reason: string; readonly delayMs: number; readonly retryAtMs: number } | undefined
 }
@@ -68,9 +70,13 @@ export class Outbox {
 
   push(entry: Entry): void {
     const name = laneOf(entry)
-    if (!this.#lanes.has(name))
-      this.#lanes.set(name, { entries: new Fifo(), movedAtMs: entry.atMs, full: undefined })
-    this.#lanes.get(name)!.entries.push(entry)
+    let lane = this.#lanes.get(name)
+    if (lane === undefined) {
+      lane = { entries: new Fifo(), movedAtMs: entry.atMs, expiresAtMs: Infinity, full: undefined }
+      this.#lanes.set(name, lane)
+    }
+    lane.entries.push(entry)
+    lane.expiresAtMs = Math.min(lane.expiresAtMs, entry.atMs + entry.waitMs)
   }
 
   /** Returns everything that fits into the next frame. `answered` or `failed` must follow. */
@@ -131,6 +137,7 @@ export class Outbox {
       const delayMs = Math.min(MAX_RETRY_MS, lane.full === undefined ? FIRST_RETRY_MS : 2 * lane.full.delayMs)
       lane.full = { reason, delayMs, retryAtMs: nowMs + delayMs }
       lane.entries.unshift(own)
+      for (const entry of own) lane.expiresAtMs = Math.min(lane.expiresAtMs, deadlineOf(entry, lane))
     }
     this.#dropEmptyLanes()
   }
@@ -151,8 +158,7 @@ export class Outbox {
 
   /** Rejects the entries that have waited for too long. */
   expire(nowMs: number): void {
-    const isLate = (entry: Entry): boolean =>
-      nowMs >= Math.max(entry.atMs, this.#lanes.get(laneOf(entry))!.movedAtMs) + entry.waitMs
+    const isLate = (entry: Entry): boolean => nowMs >= deadlineOf(entry, this.#lanes.get(laneOf(entry))!)
     const errorOf = (entry: Entry): Error => {
       const name = laneOf(entry)
       const { full } = this.#lanes.get(name)!
@@ -165,16 +171,31 @@ export class Outbox {
       const askedAtMs = this.#lanes.get(laneOf(entry))!.full?.retryAtMs ?? -Infinity
       if (isLate(entry) && nowMs >= askedAtMs + 20 * MAX_RETRY_MS) reject(entry, errorOf)
     }
-    const asking = new Set(this.#inFlight?.entries.filter(({ isOver }) => !isOver).map(laneOf))
-    for (const [name, { entries }] of this.#lanes)
-      while (!asking.has(name) && entries.length > 0 && (entries.first!.isOver || isLate(entries.first!)))
-        reject(entries.shift()!, errorOf)
+    for (const [name, lane] of this.#lanes) {
+      if (nowMs < lane.expiresAtMs) continue
+      // The entries of one `addMany` have the same `waitMs`, and must end in order.
+      const asking = this.#inFlight?.entries.filter(entry => !entry.isOver && laneOf(entry) === name)
+      const spared = new Set(asking?.map(({ waitMs }) => waitMs))
+      lane.expiresAtMs = Infinity
+      for (let left = lane.entries.length; left > 0; left--) {
+        const entry = lane.entries.shift()!
+        const atMs = deadlineOf(entry, lane)
+        if (nowMs >= atMs && !spared.has(entry.waitMs)) reject(entry, errorOf)
+        if (entry.isOver) continue
+        lane.entries.push(entry)
+        lane.expiresAtMs = Math.min(lane.expiresAtMs, atMs)
+      }
+    }
     if (this.#inFlight === undefined) this.#dropEmptyLanes()
   }
 
   #dropEmptyLanes(): void {
     for (const [name, { entries }] of this.#lanes) if (entries.length === 0) this.#lanes.delete(name)
   }
+}
+
+function deadlineOf({ atMs, waitMs }: Entry, { movedAtMs }: Lane): number {
+  return Math.max(atMs, movedAtMs) + waitMs
 }
 
 function laneOf({ what }: Entry): string {
