@@ -50,6 +50,12 @@ describe('queues on two nodes', () => {
     expect(open({ echo: Number })).toThrow("the schema of 'echo' is no Standard Schema")
   })
 
+  test('a misspelt name among the schemas refuses the add, and null accepts any input', async () => {
+    const queue = scene.cluster.queue('misspelt', { schemas: { ecko: z.number(), repeat: null } })
+    await expect(queue.add('echo', 'text')).rejects.toThrow("schemas names ecko, repeat, but not 'echo'")
+    expect(await (await queue.add('repeat', 2)).result()).toBe('xx')
+  })
+
   test('an order key keeps its order across retries', async () => {
     const trace = scene.path('ordered')
     const queue = scene.cluster.queue('ordered', { defaults: { orderKey: 'k', backoff: { delayMs: 20 } } })

@@ -10,8 +10,11 @@ import type { QueuedTask } from './queued-task.ts'
 export interface QueueOptions {
   /** The options of each task, unless its add has others. */
   readonly defaults?: Omit<QueuedTaskOptions, 'encoding'> | undefined
-  /** Validates the inputs of the tasks with these names, before they are added. The task gets what the schema returns. */
-  readonly schemas?: Readonly<Record<string, StandardSchemaV1>> | undefined
+  /**
+   * Validates the input of each task before it is added. The task gets what the schema returns. Adding a task that is not named
+   * here throws `UsageError`. `null` accepts any input.
+   */
+  readonly schemas?: Readonly<Record<string, StandardSchemaV1 | null>> | undefined
   /** How long an add waits while the queue is full, or nothing can store it, in milliseconds. Default 30,000. */
   readonly waitMs?: number | undefined
 }

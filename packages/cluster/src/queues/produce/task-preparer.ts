@@ -1,5 +1,5 @@
 import { messageOf, UsageError } from '@conclave/core'
-import { describeIssue, type SchemaResult } from '@conclave/recipes'
+import { describeIssue, type SchemaResult, type StandardSchemaV1 } from '@conclave/recipes'
 import { checkTaskOptions, kindOf, placingOf, type QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
@@ -49,9 +49,8 @@ export class TaskPreparer {
       return { kind, placing: placingOf(options), line }
     }
     const { schemas } = this.#options
-    const name =
-      schemas && [task, task.slice(task.indexOf('#') + 1)].find(each => Object.hasOwn(schemas, each))
-    if (name === undefined) return encode(input)
+    const schema = schemas === undefined ? null : schemaOf(schemas, task)
+    if (schema === null) return encode(input)
     const accept = (result: SchemaResult<unknown>): PreparedTask => {
       if (result.issues === undefined) return encode(result.value)
       throw new InvalidInputError(task, result.issues.map(describeIssue).join('; '), result.issues)
@@ -61,7 +60,7 @@ export class TaskPreparer {
     }
     let result
     try {
-      result = schemas![name]!['~standard'].validate(input)
+      result = schema['~standard'].validate(input)
     } catch (error) {
       return fail(error)
     }
@@ -88,6 +87,16 @@ export class TaskPreparer {
   }
 }
 
+/** A producer cannot know the names of all tasks. So only a task without an entry can reveal a misspelt name. */
+function schemaOf(schemas: NonNullable<QueueOptions['schemas']>, task: string): StandardSchemaV1 | null {
+  const name = [task, task.slice(task.indexOf('#') + 1)].find(each => Object.hasOwn(schemas, each))
+  if (name !== undefined) return schemas[name]!
+  const named = Object.keys(schemas).join(', ') || 'no task'
+  throw new UsageError(
+    `schemas names ${named}, but not '${task}'; give this task a schema, or null for any input`,
+  )
+}
+
 function checkDefaults(defaults: QueuedTaskOptions): void {
   const { dedupMs, ...others } = defaults
   checkTaskOptions('defaults', others)
@@ -99,6 +108,6 @@ function checkSchemas(schemas: NonNullable<QueueOptions['schemas']>): void {
   if ('~standard' in schemas)
     throw new UsageError('schemas must name the task of each schema, as in { deliver: schema }')
   for (const [task, schema] of Object.entries(schemas))
-    if (typeof schema?.['~standard']?.validate !== 'function')
+    if (schema !== null && typeof schema?.['~standard']?.validate !== 'function')
       throw new UsageError(`the schema of '${task}' is no Standard Schema`)
 }
