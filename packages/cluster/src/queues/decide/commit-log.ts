@@ -7,6 +7,9 @@ import { BATCH_BYTES } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { Commit, QueueEffect } from './effects.ts'
 
+/** An implied record counts like a written one, because a replay or a fold has the same work with it. */
+const IMPLIED_BYTES = 24
+
 /** A commit, and what must wait until it is durable. */
 export interface Batch extends Commit {
   /** Counts from 1 in each term. */
@@ -41,6 +44,7 @@ export class CommitLog {
   /** The oldest first. Only the first can be in flight. */
   readonly #sealed: Batch[] = []
   #open: Batch
+  #previous: LogRecord | undefined
   #isWriting = false
   #durableSerial = 0
   /** The size of the log behind the last fold. */
@@ -115,9 +119,10 @@ export class CommitLog {
 
   #append(record: LogRecord, text: string): void {
     // The ledger keeps parts of the record and changes them later, so encode it first.
-    const line = encodeRecord(record, text)
-    const bytes = Buffer.byteLength(line) + 1
-    this.#open.lines.push(line)
+    const head = encodeRecord(record, this.#open.lines.length > 0 ? this.#previous : undefined)
+    const bytes = (head === '' ? IMPLIED_BYTES : Buffer.byteLength(head)) + Buffer.byteLength(text) + 2
+    this.#previous = record
+    this.#open.lines.push(`${head}\t${text}`)
     this.#open.bytes += bytes
     this.bytes += bytes
     this.unwrittenBytes += bytes

@@ -9,7 +9,7 @@ import type { LogPosition } from '../decide/commit-log.ts'
 import type { Commit } from '../decide/effects.ts'
 import { restoreManifest, type Fold, type Manifest } from '../ledger/fold.ts'
 import { Ledger } from '../ledger/ledger.ts'
-import { decodeRecord } from '../ledger/records.ts'
+import { decodeRecords } from '../ledger/records.ts'
 import { restorePage } from '../ledger/task-page.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
@@ -179,7 +179,7 @@ export class QueueStore {
     await this.#readInOrder(paths, COMMITS_AHEAD, (data, path) => {
       position.commits++
       position.bytes += data.length
-      for (const line of decodeLines(data, path).lines) ledger.apply(...decodeRecord(line))
+      for (const [record, text] of decodeRecords(decodeLines(data, path).lines)) ledger.apply(record, text)
     })
   }
 

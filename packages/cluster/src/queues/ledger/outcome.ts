@@ -31,8 +31,13 @@ interface Header {
 }
 
 const STATUSES: readonly OutcomeStatus[] = ['succeeded', 'failed', 'cancelled', 'moved']
+/** An upper limit for an id and the separators of its line. */
+const ID_BYTES = 20
 
-/** Gathers outcomes for one znode. Each line has six numbers, the value, and the flow, with tabs between them. */
+/**
+ * Gathers outcomes for one znode. Each line has six numbers, the value, and the flow, with tabs between them. The numbers are
+ * absent if they are those of the line before.
+ */
 export class OutcomePacker {
   readonly ids: number[] = []
   bytes = 0
@@ -40,6 +45,7 @@ export class OutcomePacker {
   readonly #names = new Map<Outcome['name'], number>()
   readonly #lines: string[] = []
   readonly #baseMs: number
+  #previous: Outcome | undefined
 
   constructor(baseMs: number) {
     this.#baseMs = baseMs
@@ -47,19 +53,25 @@ export class OutcomePacker {
 
   /** Returns `false` if the page has outcomes, and would exceed `maxBytes` with this one. */
   add(outcome: Outcome, maxBytes: number): boolean {
-    const { id, name, status, value, attempts, addedAtMs, endedAtMs, expiresAtMs, flow } = outcome
-    const number = this.#names.get(name) ?? this.#names.size
-    const times = `${this.#baseMs - endedAtMs},${endedAtMs - addedAtMs},${expiresAtMs - endedAtMs}`
+    const { id, name, value, expiresAtMs, flow } = outcome
+    const numbers = haveSameNumbers(outcome, this.#previous) ? '' : this.#numbersOf(outcome)
     const rest = flow === undefined ? value : `${value}\t${JSON.stringify(flow)}`
-    const nameBytes = number === this.#names.size ? Buffer.byteLength(name.queue + name.task) + 32 : 0
-    const bytes = Buffer.byteLength(rest) + times.length + 24 + nameBytes
+    const nameBytes =
+      numbers === '' || this.#names.has(name) ? 0 : Buffer.byteLength(name.queue + name.task) + 32
+    const bytes = Buffer.byteLength(rest) + numbers.length + ID_BYTES + nameBytes
     if (this.ids.length > 0 && this.bytes + bytes > maxBytes) return false
-    if (nameBytes > 0) this.#names.set(name, number)
+    if (nameBytes > 0) this.#names.set(name, this.#names.size)
+    this.#previous = outcome
     this.ids.push(id)
-    this.#lines.push(`${number},${STATUSES.indexOf(status)},${attempts},${times}\t${rest}`)
+    this.#lines.push(`${numbers}\t${rest}`)
     this.bytes += bytes
     this.expiresAtMs = Math.max(this.expiresAtMs, expiresAtMs)
     return true
+  }
+
+  #numbersOf({ name, status, attempts, addedAtMs, endedAtMs, expiresAtMs }: Outcome): string {
+    const times = `${this.#baseMs - endedAtMs},${endedAtMs - addedAtMs},${expiresAtMs - endedAtMs}`
+    return `${this.#names.get(name) ?? this.#names.size},${STATUSES.indexOf(status)},${attempts},${times}`
   }
 
   encode(): Buffer {
@@ -76,10 +88,12 @@ export function readOutcomes(
 ): { readonly ids: readonly number[]; readonly outcomes: Outcome[] } {
   const { header, lines } = decodeLines<Header>(data, path)
   const outcomes: Outcome[] = []
+  let numbered = ''
   for (const [at, id] of header.ids.entries()) {
+    if (!lines[at]!.startsWith('\t')) numbered = lines[at]!
     if (!wanted.has(id)) continue
-    const [numbers, value, flow] = lines[at]!.split('\t')
-    const [name, status, attempts, agoMs, tookMs, keptMs] = numbers!.split(',').map(Number)
+    const [, value, flow] = lines[at]!.split('\t')
+    const [name, status, attempts, agoMs, tookMs, keptMs] = numbered.split('\t', 1)[0]!.split(',').map(Number)
     const endedAtMs = header.baseMs - agoMs!
     outcomes.push({
       id,
@@ -94,4 +108,15 @@ export function readOutcomes(
     })
   }
   return { ids: header.ids, outcomes }
+}
+
+function haveSameNumbers(a: Outcome, b: Outcome | undefined): boolean {
+  return (
+    a.endedAtMs === b?.endedAtMs &&
+    a.addedAtMs === b.addedAtMs &&
+    a.expiresAtMs === b.expiresAtMs &&
+    a.name === b.name &&
+    a.status === b.status &&
+    a.attempts === b.attempts
+  )
 }

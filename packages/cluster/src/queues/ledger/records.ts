@@ -49,11 +49,33 @@ export interface Retry {
   readonly dropped: readonly string[]
 }
 
-export function encodeRecord(record: LogRecord, text: string): string {
-  return `${JSON.stringify(record)}\t${text}`
+/**
+ * Returns the start of a line, before its tab. It is empty if the record is the previous record of its commit with the next id.
+ * That holds for most adds and ends, and JSON would cost more than all else that the leader does with them.
+ */
+export function encodeRecord(record: LogRecord, previous: LogRecord | undefined): string {
+  const isNext =
+    isPlain(record) &&
+    previous?.length === 3 &&
+    record[0] === previous[0] &&
+    record[1] === previous[1] + 1 &&
+    record[2] === previous[2]
+  return isNext ? '' : JSON.stringify(record)
 }
 
-export function decodeRecord(line: string): [record: LogRecord, text: string] {
-  const tab = line.indexOf('\t')
-  return [JSON.parse(line.slice(0, tab)) as LogRecord, line.slice(tab + 1)]
+/** Reads the lines of one commit. Throws `SyntaxError`. */
+export function* decodeRecords(lines: readonly string[]): Generator<[record: LogRecord, text: string]> {
+  let record: LogRecord | undefined
+  for (const line of lines) {
+    const tab = line.indexOf('\t')
+    record =
+      tab === 0 && record !== undefined && isPlain(record)
+        ? ([record[0], record[1] + 1, record[2]] as LogRecord)
+        : (JSON.parse(line.slice(0, tab)) as LogRecord)
+    yield [record, line.slice(tab + 1)]
+  }
+}
+
+function isPlain(record: LogRecord): record is Extract<LogRecord, readonly ['add' | 'end', ...unknown[]]> {
+  return record.length === 3 && (record[0] === 'add' || record[0] === 'end')
 }

@@ -4,7 +4,7 @@ import { silentLogger } from '@conclave/core'
 import { OutcomeArchive } from '../../../src/queues/keep/outcome-archive.ts'
 import { QueueStore } from '../../../src/queues/keep/queue-store.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
-import { decodeRecord } from '../../../src/queues/ledger/records.ts'
+import { decodeRecords } from '../../../src/queues/ledger/records.ts'
 import { decodeLines } from '../../../src/queues/model/stored-lines.ts'
 import type { Term } from '../../../src/store/duty.ts'
 import type { ClusterLayout } from '../../../src/store/layout.ts'
@@ -90,12 +90,11 @@ export class Auditor {
     if (this.#commits.size === this.#commits.add(path).size) return
     const tick = this.#history.tick()
     const { data } = await this.#zk.getData(path)
-    for (const line of decodeLines(data, path).lines) {
-      const [record, text] = decodeRecord(line)
+    for (const [record, text] of decodeRecords(decodeLines(data, path).lines)) {
       this.#history.log.push({ record, text, tick })
       if (record[0] === 'end' || record[0] === 'duplicate') this.#ended.push(record[1])
       // The ledger changes the records that it gets.
-      this.ledger.apply(...decodeRecord(line))
+      this.ledger.apply(structuredClone(record), text)
     }
   }
 }
