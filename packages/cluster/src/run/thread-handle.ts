@@ -86,18 +86,21 @@ export class ThreadHandle {
   }
 
   give(attempts: readonly Attempt[]): void {
-    const ids = attempts.map(({ id }) => id)
-    const chunk = {
-      spec: attempts[0]!.spec,
-      firstTicket: (this.#firstTicket + this.#unbegun.length) | 0,
-      ids,
-      indexes: attempts.map(({ index }) => index),
-      numbers: attempts.map(({ number }) => number),
-      inputs: attempts.map(({ input }) => input),
-      news: attempts.some(({ news }) => news !== undefined) ? attempts.map(({ news }) => news) : undefined,
+    const firstTicket = (this.#firstTicket + this.#unbegun.length) | 0
+    // `map` returns arrays that may have holes, and Node.js copies those to a thread at less than half the speed.
+    const [ids, indexes, numbers, inputs]: [number[], number[], number[], string[]] = [[], [], [], []]
+    for (const { id, index, number, input } of attempts) {
+      ids.push(id)
+      indexes.push(index)
+      numbers.push(number)
+      inputs.push(input)
+      this.#unbegun.push(id)
     }
-    for (const id of ids) this.#unbegun.push(id)
-    this.send({ type: 'run', chunk })
+    const news = attempts.some(each => each.news !== undefined) ? attempts.map(each => each.news) : undefined
+    this.send({
+      type: 'run',
+      chunk: { spec: attempts[0]!.spec, firstTicket, ids, indexes, numbers, inputs, news },
+    })
   }
 
   /** Reports the news of the thread. With `withdraw`, the thread begins none of the attempts that it has got so far. */
