@@ -36,7 +36,7 @@ export class Dispatcher<Write> {
   readonly #links: WorkerLinks
   readonly #outbox = new WorkerOutbox()
   readonly #news = new JournalMail((workerId, message, lines) =>
-    this.#outbox.post(workerId, () => this.#links.send(workerId, message, lines)),
+    this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
   )
 
   constructor(options: DispatcherOptions<Write>) {
@@ -185,6 +185,7 @@ export class Dispatcher<Write> {
   #assign(assignment: Assignment): void {
     const { store } = this.#options
     const { workerId, spec, items, begun } = assignment
+    this.#news.flush()
     const inputs = store.inputsOf(
       spec.id,
       items.map(([index]) => index),

@@ -21,14 +21,15 @@ export class JournalMail {
   }
 
   add(letter: Letter): void {
-    if (this.#bundles.size === 0) queueMicrotask(() => this.#flush())
+    if (this.#bundles.size === 0) queueMicrotask(() => this.flush())
     const key = `${letter.workerId}\n${letter.backlogId}`
     const bundle = this.#bundles.get(key)
     if (bundle === undefined) this.#bundles.set(key, [letter])
     else bundle.push(letter)
   }
 
-  #flush(): void {
+  /** Sends the letters now, so that they share a write with the next message. */
+  flush(): void {
     for (const bundle of this.#bundles.values()) {
       const { workerId, backlogId } = bundle[0]!
       for (const batch of batchesOf(bundle, ({ entries }) => entries.length))

@@ -115,6 +115,12 @@ export class WorkerLinks {
     if (peer?.isOpen === true) peer.link!.send(message, lines)
   }
 
+  /** Sends the message together with the next one, or after the present callback. */
+  sendSoon(workerId: string, message: LeaderMessage, lines: readonly string[]): void {
+    const peer = this.#peers.get(workerId)
+    if (peer?.isOpen === true) peer.link!.sendSoon(message, lines)
+  }
+
   /** For a message that nothing waits for. It keeps its place among the other messages. */
   sendLazily(workerId: string, message: LeaderMessage): void {
     const peer = this.#peers.get(workerId)

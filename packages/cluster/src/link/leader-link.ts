@@ -53,6 +53,10 @@ export class LeaderLink {
     this.#link.send(message, lines)
   }
 
+  sendSoon(message: LeaderMessage, lines: readonly string[]): void {
+    this.#link.sendSoon(message, lines)
+  }
+
   sendLazily(message: LeaderMessage): void {
     this.#link.sendLazily(message)
   }
