@@ -31,6 +31,10 @@ export class Audience {
     this.#followers.delete(visitor)
   }
 
+  isWatched(id: number): boolean {
+    return this.#watchers.size > 0 && this.#watchers.has(id)
+  }
+
   watch(visitor: number, id: number): void {
     const watched = this.#visitors.get(visitor)?.watched
     if (watched === undefined || watched.size === watched.add(id).size) return

@@ -1,5 +1,4 @@
 import { assert } from '@conclave/core'
-import type { Confirmed } from '../../dispatch/backlog.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { encodeRecord, type LogRecord } from '../ledger/records.ts'
@@ -19,8 +18,9 @@ export interface Batch extends Commit {
   needsZxid: boolean
   /** The slots that wait for this commit. */
   readonly held: number[]
-  /** The attempts that workers may forget. */
-  readonly released: Map<KindEntry, Confirmed[]>
+  /** The attempts that workers may forget. As objects, they would live long enough to fill the old generation of the heap. */
+  readonly released: Map<KindEntry, { readonly tickets: number[]; readonly workerIds: string[] }>
+  /** The outcomes that somebody watches. */
   readonly ended: { readonly id: number; readonly status: OutcomeStatus; readonly value: string }[]
   readonly effects: QueueEffect[]
 }

@@ -39,7 +39,7 @@ export function endTask(
   if (details?.parentId !== undefined) tellParent(state, slot, outcomeForParent(id, status, value))
   leave(state, slot, workerId)
   log.write(['end', id, status], value)
-  log.open.ended.push({ id, status, value })
+  state.announce(id, status, value)
   releaseJobs(state, id)
   const remembered = details?.dedupKey === undefined ? NONE : tasks.slotOf(id)
   if (remembered !== NONE) state.hold(remembered)
@@ -77,7 +77,7 @@ export function failTask(state: QueueState, slot: number, { error: whole, worker
     tellParent(state, slot, ['failed', error])
     leave(state, slot, workerId)
     log.write(['bury', id, atMs + queue.settings.deadLetterMs], error)
-    log.open.ended.push({ id, status: 'failed', value: error })
+    state.announce(id, 'failed', error)
     state.hold(slot)
   }
   log.open.needsZxid = true

@@ -290,7 +290,10 @@ export class QueueMachine {
     this.#wasCongested = isCongested
     if (changed.size === 0 && this.#released.length === 0) return undefined
     const confirmed = this.#released.flatMap(released =>
-      [...released].map(([{ id }, results]) => ({ backlogId: id, results })),
+      [...released].map(([{ id }, { tickets, workerIds }]) => ({
+        backlogId: id,
+        results: tickets.map((index, at) => ({ index, workerId: workerIds[at]! })),
+      })),
     )
     const backlogIds = [...changed].map(({ kind }) => kind.id)
     changed.clear()

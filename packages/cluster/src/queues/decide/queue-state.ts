@@ -4,6 +4,7 @@ import { grown } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { MAX_CLUSTER_BYTES, MAX_CLUSTER_TASKS } from '../model/limits.ts'
+import type { OutcomeStatus } from '../model/messages.ts'
 import { Phase, Scheduler } from '../schedule/scheduler.ts'
 import { Audience } from './audience.ts'
 import { CommitLog, type Batch, type LogPosition } from './commit-log.ts'
@@ -88,6 +89,11 @@ export class QueueState {
     ;(this.log.last?.effects ?? this.effects).push(effect)
   }
 
+  /** Tells the watchers of a task its outcome when this group is durable. Later watchers find the outcome in the ledger. */
+  announce(id: number, status: OutcomeStatus, value: string): void {
+    if (this.audience.isWatched(id)) this.log.open.ended.push({ id, status, value })
+  }
+
   /** The task goes on when the records of this group are durable. */
   hold(slot: number): void {
     this.scheduler.hold(slot)
@@ -122,9 +128,11 @@ export class QueueState {
     if (!isRunning && workerId === '') return
     const { released } = this.log.open
     const kind: KindEntry = this.tasks.kinds[slot]!
-    const attempt = { index: this.tasks.tickets[slot]!, workerId }
-    if (released.has(kind)) released.get(kind)!.push(attempt)
-    else released.set(kind, [attempt])
-    if (this.listeners.size > 0) this.listeners.delete(attempt.index)
+    const ticket = this.tasks.tickets[slot]!
+    let attempts = released.get(kind)
+    if (attempts === undefined) released.set(kind, (attempts = { tickets: [], workerIds: [] }))
+    attempts.tickets.push(ticket)
+    attempts.workerIds.push(workerId)
+    if (this.listeners.size > 0) this.listeners.delete(ticket)
   }
 }

@@ -70,7 +70,8 @@ export class TaskTable {
   readonly #byId = new SlotIndex(this.ids)
   readonly #byTicket = new SlotIndex(this.tickets)
   readonly #cache = new BlockCache()
-  readonly #free: number[] = []
+  /** The slot that was freed last, or `NONE`. In a free slot, `addedAtMs` is the slot that was freed before it. */
+  #free: number = NONE
   /** No slot from here on has been used. */
   #unused = 0
   /** Contains each slot whose task is in no page. It also contains slots that were freed, and some slots twice. */
@@ -141,7 +142,8 @@ export class TaskTable {
     if (key !== undefined && --key.tasks === 0) kind.queue.orderKeys.delete(key.text)
     this.kinds[slot] = this.orderKeys[slot] = this.details[slot] = undefined
     this.#inputs[slot] = ''
-    this.#free.push(slot)
+    this.addedAtMs[slot] = this.#free
+    this.#free = slot
     this.count--
   }
 
@@ -188,8 +190,7 @@ export class TaskTable {
   }
 
   #insert({ id, ticket, kind, addedAtMs, dueAtMs, orderKey, details }: TaskRow, inputBytes: number): number {
-    const slot = this.#free.pop() ?? this.#unused++
-    if (slot === this.capacity) this.reserve(slot + 1)
+    const slot = this.#takeSlot()
     this.ids[slot] = id
     this.tickets[slot] = ticket
     this.addedAtMs[slot] = addedAtMs
@@ -203,6 +204,13 @@ export class TaskTable {
     this.#resize(slot, TASK_BYTES + inputBytes + textBytes(orderKey) + bytesOf(details))
     kind.tasks++
     this.count++
+    return slot
+  }
+
+  #takeSlot(): number {
+    const slot = this.#free === NONE ? this.#unused++ : this.#free
+    if (slot === this.#free) this.#free = this.addedAtMs[slot]! | 0
+    else if (slot === this.capacity) this.reserve(slot + 1)
     return slot
   }
 

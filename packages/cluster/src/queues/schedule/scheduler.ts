@@ -45,6 +45,8 @@ export class Scheduler {
   /** Only in these queues does each order key have a line of its own. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
+  /** A task needs its track about ten times, and its neighbours mostly have the same. */
+  #lastTrack: Track | undefined
 
   constructor(tasks: TaskTable) {
     this.#tasks = tasks
@@ -103,6 +105,7 @@ export class Scheduler {
   close(kind: KindEntry): void {
     this.turns.closeLane(this.tracks.get(kind)!.lane)
     this.tracks.delete(kind)
+    this.#lastTrack = undefined
   }
 
   /** Places all tasks of a ledger that was loaded. */
@@ -230,7 +233,9 @@ export class Scheduler {
   }
 
   #trackOf(slot: number): Track {
-    return this.tracks.get(this.#tasks.kinds[slot]!)!
+    const kind = this.#tasks.kinds[slot]!
+    if (this.#lastTrack?.lane.kind !== kind) this.#lastTrack = this.tracks.get(kind)!
+    return this.#lastTrack
   }
 }
 
