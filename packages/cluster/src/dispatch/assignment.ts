@@ -42,7 +42,8 @@ export function assignTasks<Write>(
         ),
         isIdle: worker.inFlightCount === 0,
         take: index => {
-          const item = [index, backlog.start(index, nowMs)] as const
+          // After one large assignment, V8 would put each further literal straight into the old generation of the heap.
+          const item = Array.of(index, backlog.start(index, nowMs)) as unknown as Item
           worker.put(spec, item)
           items.push(item)
         },

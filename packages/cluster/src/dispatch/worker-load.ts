@@ -1,6 +1,7 @@
 import { assert } from '@conclave/core'
 import type { Begun } from '../store/segment.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
+import { AttemptTable } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
 import type { Wait } from './waits.ts'
@@ -37,10 +38,7 @@ export class WorkerLoad {
   /** The full names that each accepted name of a task means. */
   readonly #names = new Map<string, string[]>()
   /** The attempt of each task in flight, by backlog and index. */
-  readonly #inFlight = new Map<
-    string,
-    { readonly spec: BacklogSpec; readonly attempts: Map<number, number> }
-  >()
+  readonly #inFlight = new Map<string, { readonly spec: BacklogSpec; readonly attempts: AttemptTable }>()
   #inFlightCount = 0
   /** The tasks in flight that wait for other tasks, by index and backlog. The newest wait comes last. */
   readonly #waits = new Map<string, Wait>()
@@ -169,7 +167,7 @@ export class WorkerLoad {
   /** The worker's tasks of a backlog. */
   begunOf(backlogId: string): Begun {
     const { workerId, incarnation } = this
-    return { workerId, incarnation, items: [...(this.#inFlight.get(backlogId)?.attempts ?? [])] }
+    return { workerId, incarnation, items: this.#inFlight.get(backlogId)?.attempts.items() ?? [] }
   }
 
   hasTasksOf(backlogId: string): boolean {
@@ -182,9 +180,10 @@ export class WorkerLoad {
 
   put(spec: BacklogSpec, [index, attempt]: Item): void {
     let tasks = this.#inFlight.get(spec.id)
-    if (tasks === undefined) this.#inFlight.set(spec.id, (tasks = { spec, attempts: new Map() }))
-    if (!tasks.attempts.has(index)) this.#inFlightCount++
+    if (tasks === undefined) this.#inFlight.set(spec.id, (tasks = { spec, attempts: new AttemptTable() }))
+    const { size } = tasks.attempts
     tasks.attempts.set(index, attempt)
+    this.#inFlightCount += tasks.attempts.size - size
   }
 
   /** Returns whether the worker had the task. */
@@ -205,7 +204,7 @@ export class WorkerLoad {
 
   /** Removes all of the worker's tasks, and returns them by backlog. */
   takeAll(): [backlogId: string, items: Item[]][] {
-    const all = [...this.#inFlight].map(([id, { attempts }]): [string, Item[]] => [id, [...attempts]])
+    const all = [...this.#inFlight].map(([id, { attempts }]): [string, Item[]] => [id, attempts.items()])
     this.#inFlight.clear()
     this.#waits.clear()
     this.#inFlightCount = 0

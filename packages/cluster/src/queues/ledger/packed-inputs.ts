@@ -2,6 +2,8 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib'
 
 /** Keys visit pages in random order, so a block must be cheap to inflate for a single input. */
 const BLOCK_BYTES = 16 * 1024
+/** Each call of zlib keeps its last chunk until a major collection. */
+const CHUNK_BYTES = 4 * 1024
 const MAX_CACHED_BYTES = 8 * 1024 * 1024
 
 /** The number of rows in a block, and its compressed size. */
@@ -20,7 +22,7 @@ export class BlockCache {
   inflate(block: Block): Buffer {
     let data = this.#inflated.get(block)
     if (data !== undefined) return data
-    data = inflateRawSync(block.data, { chunkSize: BLOCK_BYTES + 1_024 })
+    data = inflateRawSync(block.data, { chunkSize: CHUNK_BYTES })
     this.#bytes += data.buffer.byteLength
     for (const [oldest, { buffer }] of this.#inflated) {
       if (this.#bytes <= MAX_CACHED_BYTES) break
@@ -87,7 +89,7 @@ export function packInputs(
   const blocks: Buffer[] = []
   for (let start = 0, end = 0; start < inputs.length; start = end) {
     for (let bytes = 0; end < inputs.length && bytes < BLOCK_BYTES; end++) bytes += sizes[end]!
-    const block = deflateRawSync(inputs.slice(start, end).join(''), { level: 1 })
+    const block = deflateRawSync(inputs.slice(start, end).join(''), { level: 1, chunkSize: CHUNK_BYTES })
     shapes.push([end - start, block.length])
     blocks.push(block)
   }

@@ -1,0 +1,76 @@
+import type { Item } from './backlog.ts'
+
+const FIRST_BITS = 3
+const EMPTY = -1
+
+/**
+ * The attempt of each task, by its index. This is a hash table with linear probing. A `Map` whose entries come and go copies
+ * itself again and again, and these copies would fill the old generation of the heap.
+ */
+export class AttemptTable {
+  size = 0
+  /** Each cell has an index, or `EMPTY`, and then an attempt. */
+  #cells: number[] = emptyCells(FIRST_BITS)
+  #bits = FIRST_BITS
+
+  has(index: number): boolean {
+    return this.#cells[this.#placeOf(index)] === index
+  }
+
+  set(index: number, attempt: number): void {
+    if (2 * this.size >= 1 << this.#bits) this.#grow()
+    const at = this.#placeOf(index)
+    if (this.#cells[at] === EMPTY) this.size++
+    this.#cells[at] = index
+    this.#cells[at + 1] = attempt
+  }
+
+  /** Returns whether the table had the index. */
+  delete(index: number): boolean {
+    const cells = this.#cells
+    const mask = cells.length - 1
+    let hole = this.#placeOf(index)
+    if (cells[hole] !== index) return false
+    // A search stops at an empty cell, so later cells must close the hole.
+    for (let at = (hole + 2) & mask; cells[at] !== EMPTY; at = (at + 2) & mask) {
+      if (((at - this.#homeOf(cells[at]!)) & mask) < ((at - hole) & mask)) continue
+      cells[hole] = cells[at]!
+      cells[hole + 1] = cells[at + 1]!
+      hole = at
+    }
+    cells[hole] = EMPTY
+    this.size--
+    return true
+  }
+
+  /** In the order of the indexes. */
+  items(): Item[] {
+    const items: Item[] = []
+    for (let at = 0; at < this.#cells.length; at += 2)
+      if (this.#cells[at] !== EMPTY) items.push([this.#cells[at]!, this.#cells[at + 1]!])
+    return items.sort(([a], [b]) => a - b)
+  }
+
+  /** Returns the cell that has the index, or would get it. */
+  #placeOf(index: number): number {
+    const cells = this.#cells
+    let at = this.#homeOf(index)
+    while (cells[at] !== index && cells[at] !== EMPTY) at = (at + 2) & (cells.length - 1)
+    return at
+  }
+
+  #homeOf(index: number): number {
+    return (Math.imul(index, 0x9e3779b1) >>> (32 - this.#bits)) << 1
+  }
+
+  #grow(): void {
+    const old = this.#cells
+    this.#cells = emptyCells((this.#bits += 2))
+    this.size = 0
+    for (let at = 0; at < old.length; at += 2) if (old[at] !== EMPTY) this.set(old[at]!, old[at + 1]!)
+  }
+}
+
+function emptyCells(bits: number): number[] {
+  return new Array<number>(2 << bits).fill(EMPTY)
+}
