@@ -63,6 +63,19 @@ test('large values in queues - outlive a host, and go when nothing can reach the
   expect((await done.result()) === LARGE).toBe(true)
 })
 
+test('large values in queues - an input counts towards maxBytes until its task ends, also under the next leader', async () => {
+  await using scene = await TaskCluster.start(NODE, NODE)
+  const queue = scene.cluster.queue('bounded')
+  await queue.configure({ maxBytes: LARGE.length })
+  const task = await queue.add('echo', LARGE, { delayMs: 86_400_000 })
+  await scene.nodes[0]!.close()
+  expect((await queue.stats()).bytes).toBeGreaterThan(LARGE.length)
+  const hasty = scene.cluster.queue('bounded', { waitMs: 1_000 })
+  await expect(hasty.add('echo', 1)).rejects.toMatchObject({ code: 'QUEUE_FULL' })
+  await task.cancel()
+  expect((await queue.stats()).bytes).toBe(0)
+})
+
 test('large values in queues - a later add does not overtake a large input', async () => {
   await using scene = await TaskCluster.start(NODE)
   const queue = scene.cluster.queue('ordered', { defaults: { orderKey: 'k' } })

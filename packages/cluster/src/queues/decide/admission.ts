@@ -1,5 +1,6 @@
 import { BYTES_LIMIT, MAX_JOURNAL_BYTES } from '../../tasks/journal-entry.ts'
 import type { TaskPlacing } from '../../tasks/step-request.ts'
+import { decodeReference } from '../../values/value-reference.ts'
 import { kindIdOf, type KindEntry } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
 import { entryBytes, storedBytes } from '../ledger/journal.ts'
@@ -93,6 +94,7 @@ export function addTask(state: QueueState, { id, kind, input, placing, atMs, par
     const dueAtMs = Math.ceil(placing?.atMs ?? (delayMs === 0 ? 0 : atMs + delayMs))
     const dedupUntilMs = dedupMs === undefined ? undefined : Math.ceil(atMs + dedupMs)
     const details: Details = { key, dedupKey, dedupUntilMs, debounceKey, trace, inputOwner, parentId }
+    if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
     // A change waits behind the running task with its key.
     const head = ['add', id, kind.number, dueAtMs, placing?.orderKey ?? debounceKey ?? null] as const
     state.log.write(

@@ -19,6 +19,8 @@ export interface Details {
   trace?: string | undefined
   /** See `TaskPlacing.inputOwner`. */
   inputOwner?: string | undefined
+  /** The size of a large input. It counts towards its queue's `maxBytes`, but takes none of the leader's memory. */
+  inputBytes?: number | undefined
   parentId?: number | undefined
   /** The first ticket, which orders the task. Absent while that is its ticket. */
   place?: number | undefined
@@ -139,6 +141,7 @@ export class TaskTable {
     this.#resize(slot, 0)
     const [kind, key] = [this.kinds[slot]!, this.orderKeys[slot]]
     kind.tasks--
+    kind.queue.bytes -= this.details[slot]?.inputBytes ?? 0
     if (key !== undefined && --key.tasks === 0) kind.queue.orderKeys.delete(key.text)
     this.kinds[slot] = this.orderKeys[slot] = this.details[slot] = undefined
     this.#inputs[slot] = ''
@@ -203,6 +206,7 @@ export class TaskTable {
     this.#byTicket.add(slot)
     this.#resize(slot, TASK_BYTES + inputBytes + textBytes(orderKey) + bytesOf(details))
     kind.tasks++
+    kind.queue.bytes += details?.inputBytes ?? 0
     this.count++
     return slot
   }

@@ -14,7 +14,6 @@ import { checkQueueName, checkTaskOptions } from '../../tasks/queue-options.ts'
 import { waitLending } from '../../tasks/task-wait.ts'
 import type { TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
 import type { ValueEncoding } from '../../tasks/value-encoding.ts'
-import { MAX_CLUSTER_BYTES } from '../model/limits.ts'
 import type { Note, Swept } from '../model/messages.ts'
 import type { QueueChanges, QueueSettings } from '../model/queue-settings.ts'
 import type { QueueFailure, QueueStats } from '../model/views.ts'
@@ -37,10 +36,7 @@ const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
   rateLimit: RATE_LIMIT,
   keyConcurrency: AMOUNT,
   keyRateLimit: RATE_LIMIT,
-  maxBytes: {
-    isValid: value => AMOUNT.isValid(value) && (value as number) <= MAX_CLUSTER_BYTES,
-    mustBe: `a whole number from 1 to ${MAX_CLUSTER_BYTES}`,
-  },
+  maxBytes: AMOUNT,
   // A producer asks for the result after its add, when a short task may be over.
   retentionMs: {
     isValid: value => isCount(value) && value >= 1_000,
