@@ -109,6 +109,19 @@ export function recallTasks<Write>(
   return effects
 }
 
+/** Makes the workers return each task of these backlogs that has not begun. */
+export function recallStrictly(
+  workers: Iterable<WorkerLoad>,
+  ids: readonly string[],
+): DispatchEffect<never>[] {
+  return [...workers].flatMap(worker => {
+    const backlogIds = worker.linked ? ids.filter(id => worker.hasTasksOf(id)) : []
+    return backlogIds.length === 0
+      ? []
+      : { type: 'recall', workerId: worker.workerId, backlogIds, isStrict: true }
+  })
+}
+
 /** Returns why none of the workers can run the tasks, or `undefined` if one can. */
 export function stallOf(
   { task, needs, queue }: BacklogSpec,

@@ -78,6 +78,8 @@ export interface Placement {
  */
 export interface Backlog<Write> extends Supply {
   readonly isCancelled: boolean
+  /** Workers must return the tasks that they have not begun. */
+  readonly isHalted?: boolean
   /** The size of the results that wait to be written. */
   readonly unwrittenBytes?: number
   readonly hasWrite?: boolean

@@ -32,6 +32,8 @@ export type DispatchEvent<Write> =
       readonly backlogIds: readonly string[]
       readonly confirmed: readonly { readonly backlogId: string; readonly results: readonly Confirmed[] }[]
     }
+  /** These backlogs have new limits. Workers must return the tasks that they have not begun. */
+  | { readonly type: 'backlogsRestricted'; readonly backlogIds: readonly string[] }
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
   /** The worker is in the registry, and the leader connects to it. */
   | { readonly type: 'workerFound'; readonly workerId: string }
@@ -86,8 +88,13 @@ export type DispatchEffect<Write> =
       readonly indexes: readonly number[]
     }
   | { readonly type: 'drop'; readonly workerId: string; readonly backlogId: string }
-  /** The worker must return the tasks of these backlogs that wait for a slot, because another worker is idle. */
-  | { readonly type: 'recall'; readonly workerId: string; readonly backlogIds: readonly string[] }
+  /** The worker must return the tasks of these backlogs that wait for a slot. It confirms a strict recall. */
+  | {
+      readonly type: 'recall'
+      readonly workerId: string
+      readonly backlogIds: readonly string[]
+      readonly isStrict?: true
+    }
   /** The attempt must stop waiting. */
   | ({ readonly type: 'deadlock' } & Deadlock)
   /** Tell a leaving worker that it will get no more tasks. */

@@ -1,7 +1,7 @@
 import { assert, type Machine } from '@conclave/core'
 import { MAX_SEGMENT_BYTES, type Begun } from '../store/segment.ts'
 import { Agenda } from './agenda.ts'
-import { assignTasks, recallTasks, SELF_AFTER_MS, stallOf } from './assignment.ts'
+import { assignTasks, recallStrictly, recallTasks, SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Confirmation, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { Roster } from './roster.ts'
@@ -89,6 +89,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         for (const { backlogId, results } of event.confirmed)
           this.#confirm(backlogId, { results, failures: [] })
         return
+      case 'backlogsRestricted':
+        return void this.#effects.push(...recallStrictly(workers.values(), event.backlogIds))
       case 'backlogRemoved':
         this.#forget(event.backlogId)
         return this.#dropEverywhere(event.backlogId)
@@ -190,6 +192,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         else recorded.push(item[0])
       }
       this.#release(workerId, backlogId, recorded)
+      if (backlog.isHalted === true) this.#effects.push(...recallStrictly([worker], [backlogId]))
     }
   }
 
@@ -225,7 +228,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const isInFlight = (index: number): boolean => this.#roster.isInFlight(backlogId, index)
     const from: Reporter = { workerId, codeVersion: worker?.codeVersion, isInFlight }
     const unneeded: number[] = []
-    for (const result of results) {
+    const hasReturned = results.some(({ end }) => end === 'returned')
+    // A queue puts each returned task first.
+    for (const result of hasReturned && backlog.spec.queue !== undefined ? results.toReversed() : results) {
       const { index, attempt, end } = result
       worker?.remove(backlogId, index)
       if (end === 'failed') health.failed(workerId, backlogId, index, this.#nowMs)
@@ -236,7 +241,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
     this.#release(workerId, backlogId, unneeded)
     if (worker === undefined) return
-    if (!results.some(({ end }) => end === 'returned')) worker.isCongested = false
+    if (!hasReturned) worker.isCongested = false
     else if (workerId === this.#agenda.peek(backlogId)!.begunBy)
       this.#effects.push({ type: 'keepBegun', backlogId, begun: worker.begunOf(backlogId) })
   }
@@ -290,13 +295,21 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     // A worker that has linked again reports its failure again.
     for (const { workerId, index } of failures)
       if (workers.get(workerId)?.has(backlogId, index) === false) tell(workerId, index)
+    const cancelling: string[] = []
     for (const worker of workers.values()) {
       if (!worker.hasTasksOf(backlogId)) continue
-      for (const { index, workerId } of results)
-        if (worker.remove(backlogId, index) && worker.workerId !== workerId) tell(worker.workerId, index)
+      for (const { index, workerId } of results) {
+        if (!worker.remove(backlogId, index) || worker.workerId === workerId) continue
+        tell(worker.workerId, index)
+        if (workerId === '' && worker.linked && cancelling.at(-1) !== worker.workerId)
+          cancelling.push(worker.workerId)
+      }
     }
     for (const [workerId, indexes] of byWorker)
       if (workers.get(workerId)?.linked === true) this.#release(workerId, backlogId, indexes)
+    // The answer proves that the worker has dropped the cancelled tasks.
+    for (const workerId of cancelling)
+      this.#effects.push({ type: 'recall', workerId, backlogIds: [], isStrict: true })
   }
 
   /** Recalls tasks that wait on one worker while another has an idle slot. */

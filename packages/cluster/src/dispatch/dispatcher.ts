@@ -6,6 +6,7 @@ import type { Begun } from '../store/segment.ts'
 import type { Assignment, DispatchEffect, DispatchEvent } from './dispatch-events.ts'
 import { DispatchMachine, type DispatchState } from './dispatch-machine.ts'
 import { JournalMail } from './journal-mail.ts'
+import { OpenRecalls } from './open-recalls.ts'
 import type { NeedsOfTask } from './waits.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
 import { WorkerOutbox } from './worker-outbox.ts'
@@ -34,6 +35,7 @@ export class Dispatcher<Write> {
   readonly #machine: DispatchMachine<Write>
   readonly #runner: MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>
   readonly #links: WorkerLinks
+  readonly #recalls: OpenRecalls
   readonly #outbox = new WorkerOutbox()
   readonly #news = new JournalMail((workerId, message, lines) =>
     this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
@@ -41,6 +43,7 @@ export class Dispatcher<Write> {
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
+    this.#recalls = new OpenRecalls(options.platform.clock)
     this.#machine = new DispatchMachine(options.needsOfTask)
     this.#runner = new MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>(
       this.#machine,
@@ -52,6 +55,7 @@ export class Dispatcher<Write> {
     )
     const lose = (type: 'workerUnlinked' | 'workerGone', workerId: string): void => {
       this.#outbox.drop(workerId)
+      this.#recalls.drop(workerId)
       this.step({ type, workerId })
     }
     this.#links = new WorkerLinks(options, {
@@ -87,6 +91,11 @@ export class Dispatcher<Write> {
     this.#news.add({ workerId, backlogId, index, entries })
   }
 
+  /** Resolves when the workers have confirmed the strict recalls so far. */
+  recalled(): Promise<void> {
+    return this.#recalls.confirmed()
+  }
+
   isLinked(workerId: string): boolean {
     return this.#links.isLinked(workerId)
   }
@@ -97,6 +106,7 @@ export class Dispatcher<Write> {
 
   close(): void {
     this.#runner.close()
+    this.#recalls.close()
     this.#links.close()
   }
 
@@ -124,6 +134,7 @@ export class Dispatcher<Write> {
 
   #onMessage(workerId: string, message: WorkMessage, lines: readonly string[]): void {
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
+    if (message.type === 'recalled') return this.#recalls.confirm(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
     if (message.type === 'steps') {
@@ -156,7 +167,12 @@ export class Dispatcher<Write> {
       case 'drop':
         return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId })
       case 'recall':
-        return this.#send(effect.workerId, { type: 'recall', jobIds: effect.backlogIds })
+        if (effect.isStrict) this.#recalls.add(effect.workerId)
+        return this.#send(effect.workerId, {
+          type: 'recall',
+          jobIds: effect.backlogIds,
+          isStrict: effect.isStrict,
+        })
       case 'deadlock': {
         const { workerId, backlogId: jobId, index, reason } = effect
         logger.log('error', 'a task is in a deadlock', { workerId, jobId, index, reason })

@@ -74,6 +74,7 @@ export class LeaderLink {
       case 'results':
       case 'steps':
       case 'waits':
+      case 'recalled':
       case 'leaving':
       case 'session':
         return this.#handler.onMessage(message, lines)

@@ -32,8 +32,11 @@ export type LeaderMessage =
   | { readonly type: 'release'; readonly jobId: string; readonly indexes: readonly number[] }
   /** The leader does not need this job's tasks any more. */
   | { readonly type: 'drop'; readonly jobId: string }
-  /** Return the tasks of these jobs that wait for a slot. Nodes of the release 3a6d54c ignore this message. */
-  | { readonly type: 'recall'; readonly jobIds: readonly string[] }
+  /**
+   * Return the tasks of these jobs that wait for a slot. With `isStrict`, return all that have not begun, and answer `recalled`.
+   * Nodes of the release 3a6d54c ignore this message.
+   */
+  | { readonly type: 'recall'; readonly jobIds: readonly string[]; readonly isStrict?: true | undefined }
   /** Each line is a JSON array of durable entries, for the running attempt with the index at its position. */
   | { readonly type: 'journal'; readonly jobId: string; readonly items: readonly number[] }
   /** The waits of this attempt can never end. */
@@ -48,6 +51,8 @@ export type WorkerMessage =
   | { readonly type: 'steps'; readonly jobId: string; readonly items: readonly number[] }
   /** These running attempts have begun or ceased to wait for other tasks. Leaders of the release 3a6d54c ignore this. */
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
+  /** The worker has obeyed a strict `recall`, and all messages before it. */
+  | { readonly type: 'recalled' }
   /** The worker leaves the cluster. It returns the tasks that it gets after this. */
   | { readonly type: 'leaving' }
   /** The worker has a new session, or its session has a new password. */

@@ -59,6 +59,7 @@ export class Leader {
       onFailure,
       dispatch: {
         step: event => dispatcher.step(event),
+        recalled: () => dispatcher.recalled(),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
         tellAttempt: ({ workerId, backlogId, ticket, entries }) =>

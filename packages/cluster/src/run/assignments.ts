@@ -90,7 +90,8 @@ export class Assignments {
       case 'drop':
         return this.#steps.step({ type: 'dropped', backlogId: message.jobId })
       case 'recall':
-        return this.#runner.step({ type: 'recall', ownerIds: message.jobIds })
+        this.#runner.step({ type: 'recall', ownerIds: message.jobIds, isStrict: message.isStrict })
+        return message.isStrict && link.send({ type: 'recalled' })
       case 'dismiss':
         return this.#steps.step({ type: 'dismissed' })
       case 'deadlock': {

@@ -84,8 +84,8 @@ export type RunEvent =
   | { readonly type: 'add'; readonly attempts: readonly Attempt[] }
   /** Nobody needs these attempts any more. */
   | { readonly type: 'cancel'; readonly ids: readonly number[] }
-  /** Return the assigned attempts of these owners that wait for a slot. */
-  | { readonly type: 'recall'; readonly ownerIds: readonly string[] }
+  /** Return the assigned attempts of these owners that wait for a slot. With `isStrict`, also those that wait in a thread. */
+  | { readonly type: 'recall'; readonly ownerIds: readonly string[]; readonly isStrict?: true | undefined }
   /** Return all attempts that have not begun. The others have this much time to finish. */
   | { readonly type: 'leave'; readonly withinMs: number }
   /** End all threads. */

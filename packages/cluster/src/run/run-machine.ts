@@ -89,6 +89,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       case 'cancel':
         return this.#cancel(new Set(event.ids))
       case 'recall':
+        for (const thread of this.#threads.all.values())
+          if (event.isStrict && thread.recall(event.ownerIds)) this.#withdraw(thread)
         return this.#finish(
           this.#queues.assigned.remove(({ spec }) => event.ownerIds.includes(spec.ownerId)),
           RETURNED,
@@ -197,7 +199,10 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     const runs = ids.map(id => thread.remove(id))
     for (const { attempt, aborted } of runs)
       if (aborted !== undefined) this.#finish([attempt], aborted.ending, thread)
-    this.#requeue(runs.filter(({ aborted }) => aborted === undefined).map(({ attempt }) => attempt))
+    const attemptsOf = (isRecalled: true | undefined): Attempt[] =>
+      runs.filter(run => run.aborted === undefined && run.isRecalled === isRecalled).map(run => run.attempt)
+    this.#finish(attemptsOf(true), RETURNED, thread)
+    this.#requeue(attemptsOf(undefined))
   }
 
   #requeue(attempts: readonly Attempt[]): void {

@@ -23,6 +23,8 @@ export interface Run {
   /** Set once its signal is aborted. What the task returns afterwards does not matter. */
   aborted: { readonly ending: Ending; readonly atMs: number } | undefined
   hasPrograms: boolean
+  /** If the thread gives the attempt back, it returns to the leader. */
+  isRecalled?: true
 }
 
 /** One task thread as the machine sees it: its attempts, and whether it makes progress. */
@@ -123,6 +125,15 @@ export class ThreadLoad {
     this.#counts[run.attempt.spec.lane]--
     if (!run.isBegun) this.#unbegun--
     return run
+  }
+
+  /** Marks the attempts of these owners that have not begun. Returns whether there are any. */
+  recall(ownerIds: readonly string[]): boolean {
+    const runs = [...this.runs.values()].filter(
+      run => !run.isBegun && ownerIds.includes(run.attempt.spec.ownerId),
+    )
+    for (const run of runs) run.isRecalled = true
+    return runs.length > 0
   }
 
   /** Compares the pulse with that of the last check. The time that one attempt blocks the thread is not its neighbours' time. */

@@ -106,6 +106,34 @@ test('concurrency - a cancelled task keeps its place until its attempt is aborte
   expect(runsOf(first)[0]!.abortTick).toBeLessThan(runsOf(second)[0]!.startTick)
 })
 
+test.for(['pause', 'cancel'])(
+  '%s - resolves only when a distant worker has given its tasks up',
+  async what => {
+    await using scene = await start(2)
+    const { world, producer, runsOf, untilBegun } = scene
+    const adds = Array.from({ length: 3 }, () => producer.add({ runMs: 300 }))
+    await untilBegun(adds[1]!)
+    // The third task gets its slot before the worker hears of the change.
+    ;[...world.nodes][1]!.toPeers.delay(500)
+    const change = what === 'pause' ? producer.queue().pause() : adds[2]!.task!.cancel()
+    const tick = await world.passing(change.then(() => world.history.tick()))
+    await world.advance(2_000)
+    expect(runsOf(adds[2]!)).toHaveLength(1)
+    expect(runsOf(adds[2]!)[0]!.startTick).toBeLessThan(tick)
+  },
+)
+
+test('pause - reaches a worker that had no link at that time', async () => {
+  await using scene = await start(2)
+  const { world, producer, runsOf, untilBegun } = scene
+  const adds = Array.from({ length: 3 }, () => producer.add({ runMs: 5_000 }))
+  await untilBegun(adds[1]!)
+  world.kill(world.leader!)
+  await world.passing(producer.queue().pause())
+  await world.advance(10_000)
+  expect(adds.map(add => runsOf(add).length)).toEqual([1, 1, 0])
+})
+
 test('debouncing - a new leader does not replace a change that still runs', async () => {
   await using scene = await start(3)
   const { world, producer, runsOf, untilBegun } = scene

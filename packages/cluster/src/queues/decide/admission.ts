@@ -6,7 +6,7 @@ import { NONE } from '../ledger/columns.ts'
 import { entryBytes, storedBytes } from '../ledger/journal.ts'
 import type { Details } from '../ledger/task-table.ts'
 import { isCommand, refusedAdds, type Command, type Frame, type Note } from '../model/messages.ts'
-import { withChanges } from '../model/queue-settings.ts'
+import { isStricter, withChanges } from '../model/queue-settings.ts'
 import { cancelTask, endTask } from './endings.ts'
 import { stir } from './journal-news.ts'
 import { forgetUnusedKinds, internKind, queueProblem } from './kinds.ts'
@@ -154,8 +154,15 @@ function obey(state: QueueState, command: Command, line: string, index: number):
     const problem = queueProblem(state, command.queue)
     if (problem !== undefined) return [[index, 'refused', problem]]
     const queue = state.ledger.catalogue.queue(command.queue)
+    const before = queue.settings
     state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes)])
     state.scheduler.reconsider(queue)
+    if (isStricter(queue.settings, before)) {
+      const backlogIds = [...state.scheduler.tracks.keys()].flatMap(kind =>
+        kind.queue === queue ? kind.id : [],
+      )
+      state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
+    }
     return []
   }
   // A dead letter keeps the event for its retry.

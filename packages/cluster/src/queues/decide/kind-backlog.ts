@@ -44,6 +44,10 @@ export class KindBacklog implements Backlog<never> {
     return (rateLimit ?? keyRateLimit) !== undefined
   }
 
+  get isHalted(): boolean {
+    return this.#track.lane.kind.queue.settings.isPaused
+  }
+
   get fencingToken(): bigint | undefined {
     return this.#state.fencingToken
   }
@@ -112,6 +116,9 @@ export class KindBacklog implements Backlog<never> {
     if (slot === NONE) return 'release'
     if (end === 'returned') {
       if (!isInFlight(ticket)) this.takeBack([ticket, 0])
+      // Otherwise a pause would move the oldest tasks behind the whole backlog.
+      if (state.scheduler.phaseOf(slot) === Phase.ready)
+        state.scheduler.turns.putFirst(this.#track.lane, state.scheduler.keyOf(slot), slot)
       return 'release'
     }
     this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT

@@ -21,6 +21,8 @@ import { Visitors } from './visitors.ts'
 /** What the queues need of the dispatcher. */
 export interface QueueDispatch {
   step(event: DispatchEvent<never>): void
+  /** Resolves when the workers have obeyed the pauses, limits and cancellations so far. */
+  recalled(): Promise<void>
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
@@ -70,6 +72,7 @@ export class QueueService {
       inbox: this.#inbox,
       archive: this.#archive,
       stalls,
+      obeyed: () => this.#durable().then(() => dispatch.recalled()),
       unusedOwners: owners =>
         unusedOwners(
           { term, inspection: machine.inspection, inbox: this.#inbox, archive: this.#archive },

@@ -14,6 +14,8 @@ export interface VisitorsOptions {
   readonly archive: OutcomeArchive
   /** Why no node can run the tasks of each backlog. */
   readonly stalls: () => ReadonlyMap<string, string | undefined>
+  /** Resolves when the changes so far are durable, and the workers have obeyed them. */
+  readonly obeyed: () => Promise<void>
   readonly unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>
   /** The machine has effects. */
   readonly onChange: () => void
@@ -117,7 +119,7 @@ export class Visitors {
   }
 
   #answerOf(request: Request): unknown {
-    const { machine, archive, stalls, unusedOwners } = this.#options
+    const { machine, archive, stalls, obeyed, unusedOwners } = this.#options
     switch (request.type) {
       case 'inspect':
         return this.#inspect(request.id)
@@ -132,7 +134,9 @@ export class Visitors {
       case 'list':
         return machine.inspection.list(request)
       case 'cancel':
-        return machine.cancel(request.id)
+        return machine.cancel(request.id) && obeyed().then(() => true)
+      case 'awaitWorkers':
+        return obeyed()
       case 'retry':
       case 'discard':
         return machine.sweepDeadLetters(request)

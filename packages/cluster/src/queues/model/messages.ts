@@ -96,6 +96,8 @@ export type Request =
       readonly limit: number
     }
   | { readonly type: 'cancel'; readonly id: number }
+  /** The leader answers when the workers have returned the tasks that a pause or a new limit must hold back. */
+  | { readonly type: 'awaitWorkers' }
   /** Which of these owners of large values are gone for good. */
   | { readonly type: 'unusedOwners'; readonly owners: readonly string[] }
   /** Without `id`: the dead letters of the queue. `before` continues an earlier request. */

@@ -37,3 +37,19 @@ export function withChanges(stored: Partial<QueueSettings>, changes: QueueChange
     all.filter(([name, value]) => value !== null && value !== DEFAULT_SETTINGS[name as keyof QueueSettings]),
   )
 }
+
+/** Whether the tasks that workers hold in advance could break the new settings. */
+export function isStricter(after: QueueSettings, before: QueueSettings): boolean {
+  const isLower = (name: 'concurrency' | 'keyConcurrency'): boolean =>
+    (after[name] ?? Infinity) < (before[name] ?? Infinity)
+  const isNew = (name: 'rateLimit' | 'keyRateLimit'): boolean =>
+    after[name] !== undefined &&
+    (after[name].max !== before[name]?.max || after[name].durationMs !== before[name].durationMs)
+  return (
+    after.isPaused ||
+    isLower('concurrency') ||
+    isLower('keyConcurrency') ||
+    isNew('rateLimit') ||
+    isNew('keyRateLimit')
+  )
+}

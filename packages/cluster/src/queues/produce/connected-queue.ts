@@ -190,6 +190,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       '',
       options.signal,
     )
+    await this.#connection.awaitWorkers(options.signal)
   }
 
   pause(): Promise<void> {

@@ -23,6 +23,8 @@ import { ensureQueues } from './registration.ts'
 
 /** How long a request waits for a leader, unless its caller says otherwise. A takeover takes less. */
 const REQUEST_TIMEOUT_MS = 15_000
+/** Longer than the leader waits for a worker. */
+const AWAIT_WORKERS_MS = 5_000
 /** How long `close` waits for the adds that are on their way. */
 const CLOSE_MS = 5_000
 /** A follower that is slower than the failures misses those beyond this number. */
@@ -99,6 +101,13 @@ export class QueueConnection {
     } finally {
       this.#requests.delete(number)
     }
+  }
+
+  /** Resolves when the workers obey the changes of this process, as far as a leader can tell in time. */
+  async awaitWorkers(signal: AbortSignal | undefined): Promise<void> {
+    // The change is durable, so its caller must not get an error.
+    if (this.#line?.isOpen === true)
+      await this.ask({ type: 'awaitWorkers' }, { signal, timeoutMs: AWAIT_WORKERS_MS }).catch(() => {})
   }
 
   /** Returns the owners whose large values the nodes may remove. Throws `NoQueueLeaderError`. */

@@ -76,7 +76,7 @@ export interface Queue<Tasks = AnyTaskModule> {
   ): Promise<QueuedTask<TaskOutput<Tasks, Name, Encoding>>[]>
   /** Changes the settings that are given, for the whole cluster. It needs no node. */
   configure(changes: QueueChanges, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
-  /** Hands out no more tasks. The tasks that workers already have still run. */
+  /** Once this resolves, no worker that the leader reaches begins an attempt. Running attempts go on. */
   pause(): Promise<void>
   resume(): Promise<void>
   stats(options?: WaitOptions): Promise<QueueStats>

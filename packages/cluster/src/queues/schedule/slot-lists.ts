@@ -23,6 +23,14 @@ export class SlotLists {
     list.tail = slot
   }
 
+  unshift(list: SlotList, slot: number): void {
+    this.#previous[slot] = NONE
+    this.#next[slot] = list.head
+    if (list.head === NONE) list.tail = slot
+    else this.#previous[list.head] = slot
+    list.head = slot
+  }
+
   remove(list: SlotList, slot: number): void {
     const previous = this.#previous[slot]!
     const next = this.#next[slot]!

@@ -120,6 +120,13 @@ export class Turns {
     }
   }
 
+  /** Moves a ready task to the front of its line. */
+  putFirst(lane: Lane, key: string | undefined, slot: number): void {
+    const line = lineOf(lane.gate.groups.get(key)!, lane)!
+    this.#lists.remove(line, slot)
+    this.#lists.unshift(line, slot)
+  }
+
   /** Gives a task another key. `slot` is `NONE` if the task runs. */
   move(
     lane: Lane,
