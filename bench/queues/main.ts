@@ -8,7 +8,7 @@
 import { Choice, readArguments } from '../arguments.ts'
 import { compare } from './harness/compare.ts'
 import { installed } from './harness/installed.ts'
-import type { Settings } from './harness/stage.ts'
+import { TURN_OPTIONS, type Settings } from './harness/stage.ts'
 import type { System } from './harness/system.ts'
 import { awaited } from './rows/awaited.ts'
 import { measureBacklog } from './rows/backlog.ts'
@@ -36,15 +36,11 @@ const { only, systems, seconds, turns, backlog, minutes, profile } = readArgumen
   {
     only: rowChoice,
     systems: new Choice(Object.keys(SYSTEMS)),
-    /** The length of a turn. */
-    seconds: 2,
-    turns: 3,
+    ...TURN_OPTIONS,
     /** The tasks of the row `backlog`. */
     backlog: 1_000_000,
     /** The length of the row `endurance`, for each engine. */
     minutes: 10,
-    /** A folder for CPU profiles of Conclave's nodes and producers. */
-    profile: '',
   },
 )
 

@@ -6,7 +6,7 @@
 import { Choice, readArguments } from '../arguments.ts'
 import { compare } from '../queues/harness/compare.ts'
 import { installed } from '../queues/harness/installed.ts'
-import type { Settings } from '../queues/harness/stage.ts'
+import { TURN_OPTIONS, type Settings } from '../queues/harness/stage.ts'
 import type { System } from '../queues/harness/system.ts'
 import { awaited } from '../queues/rows/awaited.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
@@ -26,13 +26,9 @@ const ROWS = ['steps', 'children', 'one', 'sleeping'] as const
 const { only, systems, seconds, turns, sleeping, profile } = readArguments('npm run bench:steps --', {
   only: new Choice(ROWS),
   systems: new Choice(Object.keys(SYSTEMS)),
-  /** The length of a turn. */
-  seconds: 2,
-  turns: 3,
+  ...TURN_OPTIONS,
   /** The tasks of the row `sleeping`. */
   sleeping: 100_000,
-  /** A folder for CPU profiles of Conclave's nodes and producers. */
-  profile: '',
 })
 
 const chosen = installed(SYSTEMS, systems)

@@ -3,8 +3,8 @@ import { CPU_COLUMNS, cpuPerTask, printLine, sumOf } from './report.ts'
 import { Stage, type Measured, type Settings } from './stage.ts'
 import type { System } from './system.ts'
 
-/** V8 and Java compile the code during this time. */
-export const WARM_UP_SECONDS = 3
+/** V8 and Java compile the code during this time. Rates still rise after half of it. */
+export const WARM_UP_SECONDS = 10
 
 export interface Turn {
   readonly tasks: number

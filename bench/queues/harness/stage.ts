@@ -18,6 +18,15 @@ export interface Settings {
   readonly profile: string
 }
 
+/** The options that each benchmark with a `Stage` has, with their defaults. */
+export const TURN_OPTIONS = {
+  /** The length of a turn. */
+  seconds: 2,
+  turns: 5,
+  /** A folder for CPU profiles of Conclave's nodes and producers. */
+  profile: '',
+}
+
 export interface Measured<T> {
   readonly value: T
   readonly seconds: number

@@ -17,8 +17,9 @@ export function awaited(title: string, load: AwaitedLoad): Comparison {
     detail: '99th percentile, ms',
     processes: load.processes,
     async prepare(stage) {
-      // Each of many processes runs only a small share of the tasks, so it warms up more slowly.
-      await addAndAwait(stage, { ...load, seconds: WARM_UP_SECONDS * Math.min(load.processes, 2) })
+      // A process that runs few tasks warms up more slowly.
+      const isSlow = load.processes > 1 || load.producers === 1
+      await addAndAwait(stage, { ...load, seconds: WARM_UP_SECONDS * (isSlow ? 2 : 1) })
       return () => addAndAwait(stage, load)
     },
   }

@@ -1,4 +1,4 @@
-import type { Comparison, Turn } from '../harness/compare.ts'
+import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
 
 const FIRST_COUNT = 2_000
 
@@ -22,9 +22,9 @@ export function bulk(seconds: number): Comparison {
         count = Math.ceil((tasks * seconds * 1_000) / (performance.now() - startMs))
         return { tasks, detail: tasks }
       }
-      // The first run is cold, so the second one finds the number.
-      await runTurn()
-      await runTurn()
+      // These turns also find the number of tasks.
+      for (const endMs = performance.now() + WARM_UP_SECONDS * 1_000; performance.now() < endMs;)
+        await runTurn()
       return runTurn
     },
   }
