@@ -138,8 +138,8 @@ export class Link {
     this.#unansweredPings = 0
     try {
       this.#decoder.push(bytes, (buffer, start, end) => {
-        const [json, ...lines] = buffer.toString('utf8', start, end).split('\n')
-        const header = JSON.parse(json!) as { readonly type: string }
+        const lines = buffer.toString('utf8', start, end).split('\n')
+        const header = JSON.parse(lines.shift()!) as { readonly type: string }
         if (header.type === PING.type || this.#failure instanceof NewerFormatError) return
         if (this.#hasCheckedFormat) this.#handler.onMessage(header, lines)
         else this.#onFirstMessage(header, lines)
