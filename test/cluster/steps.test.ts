@@ -186,8 +186,7 @@ describe('steps', () => {
 
   test.each([
     ['fansOut', { count: 1_001 }, 'at most 1000 steps'],
-    ['hoards', { count: 1, size: 600_000 }, 'at most 512 KiB'],
-    ['hoards', { count: 3, size: 200_000 }, 'at most 512 KiB'],
+    ['hoards', { count: 700, size: 500 }, 'at most 512 KiB; use map'],
   ])('%s with %j exceeds the journal, and is not tried again', async (name, input, limit) => {
     const task = await add(name, input)
     expect(await errorOf(task)).toMatchObject({

@@ -117,7 +117,7 @@ export const fansOut = ({ count, size = 0 }, { spawn }) =>
 export const lengthOf = text => text.length
 
 export async function hoards({ count, size }, { step }) {
-  for (let at = 0; at < count; at++) await step(`step ${at}`, () => 'x'.repeat(size))
+  await Promise.all(Array.from({ length: count }, (_, at) => step(`step ${at}`, () => 'x'.repeat(size))))
 }
 
 export async function strays({ gate }, { step, waitFor }) {

@@ -37,5 +37,20 @@ export async function talks({ gate }, { log, progress, signal }) {
 
 export const repeat = count => 'x'.repeat(count)
 
-export const spawnsRepeat = (count, { spawn }) =>
-  spawn('child', 'repeat', count).catch(({ message }) => message)
+/** Each value is large. The run that returns gets all of them from the journal. */
+export async function passesLarge(count, { step, spawn, waitFor }) {
+  const made = await spawn('make', repeat, count)
+  const echoed = await spawn('echo', echo, `${made}y`)
+  const stepped = await step('step', () => new Map([[1n, `${echoed}z`]]), { encoding: 'rich' })
+  const events = [await waitFor('first', { event: 'e' }), await waitFor('second', { event: 'e' })]
+  await waitFor('go')
+  return [made, echoed, stepped.get(1n), ...events].map(text => `${text.length} ${text.at(-1)}`)
+}
+
+/** Together, the values would not fit into a journal. */
+export async function gathers({ count, size }, { step, spawn }) {
+  const names = Array.from({ length: count }, (_, at) => String(at))
+  const values = await Promise.all(names.map(name => spawn(`child ${name}`, repeat, size)))
+  for (const name of names) values.push(await step(`step ${name}`, () => '"'.repeat(size)))
+  return values.join('').length
+}

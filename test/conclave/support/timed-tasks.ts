@@ -32,6 +32,6 @@ export async function flow(_: unknown, { step, spawn, sleep, waitFor }: TaskCont
 
 export async function mapThenSleep(task: string, { map, sleep }: TaskContext): Promise<number> {
   const job = await map('all', task, Array.from({ length: 300 }).keys())
-  await sleep('rest', 86_400_000)
+  await sleep('rest', DAY)
   return job.taskCount
 }

@@ -5,15 +5,32 @@ export const MAX_JOURNAL_ENTRIES = 1_000
 /** With the input and an error, a journal must fit into one znode. */
 export const MAX_JOURNAL_BYTES = 512 * 1024
 
+/** What an entry needs besides its texts. It includes room for a short error, so that each entry can end. */
+export const ENTRY_BYTES = 400
+/** The reference to a shorter value would save next to nothing. */
+export const ALWAYS_INLINE_BYTES = 512
+
+const ADVICE = 'use map for many inputs, or split the work among children'
 /** The limits, as errors state them. */
-export const ENTRIES_LIMIT = `a task has at most ${MAX_JOURNAL_ENTRIES} steps, children, sleeps and events`
-export const BYTES_LIMIT = `the journal of a task has at most ${MAX_JOURNAL_BYTES / 1024} KiB`
+export const ENTRIES_LIMIT = `a task has at most ${MAX_JOURNAL_ENTRIES} steps, children, sleeps and events; ${ADVICE}`
+export const BYTES_LIMIT = `the journal of a task has at most ${MAX_JOURNAL_BYTES / 1024} KiB; ${ADVICE}`
+
+/**
+ * How large each of `count` further values may be, to go into a journal of this size. A larger value is stored like a large
+ * result, and the journal gets its reference. Values fill only half of a journal, so that later entries find room.
+ */
+export function inlineBytesOf(journalBytes: number, count = 1): number {
+  return Math.max(
+    ALWAYS_INLINE_BYTES,
+    Math.floor((MAX_JOURNAL_BYTES / 2 - journalBytes) / Math.max(1, count)),
+  )
+}
 
 export type EntryKind = 'step' | 'child' | 'sleep' | 'event' | 'job'
 
 export interface EntryEnd {
   readonly status: TaskEnd
-  /** The encoded value, or the `TaskError` as JSON. */
+  /** The encoded value or its reference, or the `TaskError` as JSON. */
   readonly value: string
   readonly atMs: number
   /** Ends count from 0. A replay delivers them in this order, so that `Promise.race` has the same winner. */

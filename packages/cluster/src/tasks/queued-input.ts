@@ -5,6 +5,8 @@ export interface QueuedExtras {
   /** The W3C `traceparent` of the add. */
   readonly trace?: string | undefined
   readonly journal?: readonly JournalEntry[] | undefined
+  /** Only for a child: a larger result goes into the journal of its parent as a reference. */
+  readonly inlineBytes?: number | undefined
 }
 
 /** The line that a leader sends for a task of a queue. */

@@ -1,11 +1,12 @@
 /**
- * A large value of a queue has an owner in the place of a job id: the task that has returned it, or the add that has brought it.
- * No job id contains a slash. Nodes of 3a6d54c refuse such an owner, and would otherwise remove its values.
+ * A large value of a queue has an owner in the place of a job id: the task that has made it, or the add or event that has
+ * brought it. No job id contains a slash. Nodes of 3a6d54c refuse such an owner, and would otherwise remove its values.
  */
 export const QUEUED_PREFIX = 'queues/'
 
 const RESULT_PREFIX = `${QUEUED_PREFIX}result-`
 
+/** Also owns the large values of the task's steps, and the large inputs of its children. */
 export function resultOwnerOf(taskId: string): string {
   return RESULT_PREFIX + taskId
 }

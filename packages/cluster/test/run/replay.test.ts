@@ -25,8 +25,9 @@ class Attempt {
   needsTurn = false
   #ends: number
 
-  constructor(task, journal = []) {
+  constructor(task, journal = [], values?) {
     this.replay = new Replay({
+      values,
       queue: 'q',
       nowMs: () => 0,
       requestTurn: () => void (this.needsTurn = true),
@@ -73,7 +74,7 @@ class Attempt {
   }
 }
 
-const run = (task, journal?) => new Attempt(task, journal).settle()
+const run = (task, journal?, values?) => new Attempt(task, journal, values).settle()
 
 function gate() {
   let open
@@ -284,5 +285,63 @@ describe('replay - errors', () => {
   ])('a wrong call is refused with "%s"', async (text, task) => {
     const { ending } = await run(task)
     expect(ending.value).toMatchObject({ name: 'UsageError', message: expect.stringContaining(text) })
+  })
+})
+
+describe('replay - large values', () => {
+  const REFERENCE = ' {"owner":"queues/result-1"}'
+  const LARGE = 'x'.repeat(300_000)
+  const stored = (kind, name, order) => ({
+    ...entry(kind, name),
+    end: { status: 'succeeded', value: REFERENCE, atMs: 0, order },
+  })
+
+  test('a large value keeps its place in a race, and the task does not park while it loads', async () => {
+    const loading = gate()
+    const attempt = await run(
+      ({ spawn, waitFor }) => Promise.race([waitFor('open'), spawn('small', 'work'), spawn('large', 'work')]),
+      [entry('event', 'open'), entry('child', 'small', 1), stored('child', 'large', 0)],
+      { load: () => loading },
+    )
+    expect(attempt.ending).toBeUndefined()
+    loading.open('"loaded"')
+    expect((await attempt.settle()).ending).toEqual({ end: 'succeeded', value: 'loaded' })
+  })
+
+  test('a child does not overtake a large input, and the task does not end before both are added', async () => {
+    const storing = gate()
+    const attempt = await run(
+      ({ spawn }) => void [spawn('large', 'work', LARGE), spawn('small', 'work', 1)],
+      [],
+      { store: () => storing },
+    )
+    expect([attempt.sent, attempt.ending]).toEqual([[], undefined])
+    storing.open(REFERENCE)
+    expect((await attempt.settle()).sent[0].requests).toMatchObject([
+      { name: 'large', input: REFERENCE, placing: { inputOwner: 'queues/result-1' } },
+      { name: 'small', input: '1' },
+    ])
+    expect((await attempt.confirm()).ending.end).toBe('succeeded')
+  })
+
+  test.each([
+    ['of a step cannot be stored', ({ step }) => step('a', () => LARGE), []],
+    [
+      'of an input cannot be stored',
+      ({ spawn }) => Promise.all([spawn('a', 'work', LARGE), spawn('b', 'work')]),
+      [],
+    ],
+    ['cannot be loaded', ({ step }) => step('a', never), [stored('step', 'a', 0)]],
+  ])('if the value %s, the attempt fails, and the task cannot catch that', async (_, task, journal) => {
+    const fail = () => Promise.reject(new Error('the disk has failed'))
+    const attempt = await run(functions => task(functions).catch(() => 'caught'), journal, {
+      store: fail,
+      load: fail,
+    })
+    expect(attempt.sent.flatMap(({ requests }) => requests)).toEqual([])
+    expect(attempt.ending).toMatchObject({
+      end: 'failed',
+      value: { message: expect.stringContaining('is not available: the disk has failed') },
+    })
   })
 })

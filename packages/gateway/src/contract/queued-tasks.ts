@@ -96,6 +96,7 @@ export const StepDetails = z.object({
   dueAtMs: TimeMs.optional().describe('When a sleep ends, or the wait for an event fails.'),
   endedAtMs: TimeMs.optional(),
   value: Value,
+  valueBytes: z.int().optional().describe('Replaces a `value` that is stored outside of the journal.'),
   error: ErrorDetails.optional(),
 })
 export type StepDetails = z.infer<typeof StepDetails>
@@ -122,7 +123,7 @@ export const QueuedTaskDetails = z
     resultBytes: z
       .int()
       .optional()
-      .describe('Replaces a `result` of more than 256 KiB. The route of the result returns it.'),
+      .describe('Replaces a large `result`. The route of the result returns it.'),
     error: ErrorDetails.optional(),
     steps: z.array(StepDetails).readonly().describe('In the order of their start. Empty in lists of tasks.'),
   })

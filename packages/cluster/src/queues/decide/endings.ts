@@ -2,7 +2,6 @@ import { isRepeatable } from '../../tasks/journal-entry.ts'
 import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { backoffMs } from '../../tasks/task-options.ts'
-import { isReference, MAX_INLINE_BYTES } from '../../values/value-reference.ts'
 import { NONE } from '../ledger/columns.ts'
 import { lastFailures } from '../ledger/journal.ts'
 import { CALLS_QUEUE, toCallError } from '../model/calls-queue.ts'
@@ -123,11 +122,6 @@ function outcomeForParent(
   status: OutcomeStatus,
   value: string,
 ): ['succeeded' | 'failed', string] {
-  // A replay cannot wait for a disk, and the value belongs to the child.
-  if (status === 'succeeded' && isReference(value)) {
-    const message = `the result of the child ${formatTaskId(id)} has more than ${MAX_INLINE_BYTES} bytes, so its parent cannot get it`
-    return ['failed', JSON.stringify({ name: 'JournalLimitError', message })]
-  }
   if (status === 'succeeded' || status === 'failed') return [status, value]
   return [
     'failed',

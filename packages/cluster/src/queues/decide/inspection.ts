@@ -1,3 +1,4 @@
+import { decodeReference, isReference } from '../../values/value-reference.ts'
 import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
 import type { Outcome } from '../ledger/outcome.ts'
@@ -107,11 +108,17 @@ export class Inspection {
     return this.#state.ledger.outcomes.values()
   }
 
-  /** Returns the owners of the large inputs of live tasks and dead letters. */
-  inputOwners(): Set<string> {
+  /** Returns the owners of the large values that live tasks and dead letters need: their inputs, and those in their journals. */
+  neededOwners(): Set<string> {
     const owners = new Set<string>()
-    for (const details of this.#state.tasks.details)
+    const note = (value: string): void =>
+      void (isReference(value) && owners.add(decodeReference(value).owner!))
+    for (const details of this.#state.tasks.details) {
       if (details?.inputOwner !== undefined) owners.add(details.inputOwner)
+      if (details?.journal === undefined) continue
+      for (const { end } of details.journal.entries) note(end?.value ?? '')
+      for (const [, value] of details.journal.early) note(value)
+    }
     return owners
   }
 

@@ -1,4 +1,9 @@
-import { BYTES_LIMIT, MAX_JOURNAL_BYTES, type JournalEntry } from '../../tasks/journal-entry.ts'
+import {
+  BYTES_LIMIT,
+  inlineBytesOf,
+  MAX_JOURNAL_BYTES,
+  type JournalEntry,
+} from '../../tasks/journal-entry.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import { NONE } from '../ledger/columns.ts'
 import { storedBytes } from '../ledger/journal.ts'
@@ -18,12 +23,18 @@ export function settleEntry(
   if (value.length < 32 || bytes + storedBytes(value) <= MAX_JOURNAL_BYTES)
     state.log.write(['settle', id, entry.name, status], value)
   else {
-    const message = `${BYTES_LIMIT}, and this ${status === 'failed' ? 'error' : 'value'} has ${value.length} characters`
+    const message = `the ${status === 'failed' ? 'error' : 'value'} cannot be recorded: ${BYTES_LIMIT}`
     state.log.write(
       ['settle', id, entry.name, 'failed'],
       JSON.stringify({ name: 'JournalLimitError', message, code: 'JOURNAL_LIMIT' }),
     )
   }
+}
+
+/** How large the result of a child may be in the journal of its parent. All open entries share the room. */
+export function inlineBytesForChild({ ledger, tasks }: QueueState, parentId: number): number | undefined {
+  const journal = tasks.details[ledger.find(parentId)]?.journal
+  return journal && inlineBytesOf(journal.bytes, journal.entries.length - journal.ends)
 }
 
 /** Gives the outcome of a child to its parent, in the same commit. So the parent does not depend on retention. */

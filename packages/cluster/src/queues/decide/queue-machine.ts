@@ -20,7 +20,7 @@ import { removeTask, sweepDeadLetters } from './dead-letters.ts'
 import type { QueueEffect } from './effects.ts'
 import { cancelTask } from './endings.ts'
 import { Inspection } from './inspection.ts'
-import { settleDue } from './journal-news.ts'
+import { inlineBytesForChild, settleDue } from './journal-news.ts'
 import { KindBacklog } from './kind-backlog.ts'
 import { forgetUnusedKinds } from './kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
@@ -165,9 +165,13 @@ export class QueueMachine {
     let isDurable = true
     const lines = tickets.map(ticket => {
       const slot = tasks.slotOfTicket(ticket)
-      const { trace, journal } = tasks.details[slot] ?? {}
+      const { trace, journal, parentId } = tasks.details[slot] ?? {}
       if (journal !== undefined) isDurable &&= this.#state.isDurable(slot)
-      const extras = (trace ?? journal) === undefined ? undefined : { trace, journal: journal?.entries }
+      const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(this.#state, parentId)
+      const extras =
+        (trace ?? journal ?? inlineBytes) === undefined
+          ? undefined
+          : { trace, journal: journal?.entries, inlineBytes }
       return encodeQueuedInput({ taskId: formatTaskId(tasks.ids[slot]!), input: tasks.inputOf(slot), extras })
     })
     return { lines, isDurable }

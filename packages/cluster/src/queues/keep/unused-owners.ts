@@ -26,14 +26,15 @@ export async function unusedOwners(
   // A deposed leader does not know the tasks of its successor.
   await applyFenced(term.zk, term.lease.check, [])
   const ids = owners.map(owner => parseTaskId(taskIdOfOwner(owner) ?? ''))
-  const inputs = ids.includes(undefined) ? inspection.inputOwners() : undefined
+  const needed = inspection.neededOwners()
   const ended = new Set(
     ids.filter((id): id is number => id !== undefined && inspection.inspect(id) === undefined),
   )
   const archived = await archive.find([...ended])
   return owners.filter((owner, at) => {
+    if (needed.has(owner)) return false
     const id = ids[at]
-    if (id === undefined) return !uploads.has(ownerNameOf(owner)) && !inputs!.has(owner)
+    if (id === undefined) return !uploads.has(ownerNameOf(owner))
     const outcome = archived.get(id)
     return ended.has(id) && (outcome === undefined || inspection.viewOfOutcome(outcome) === undefined)
   })

@@ -1,7 +1,5 @@
-import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
+import { ENTRY_BYTES, type EntryEnd, type JournalEntry } from '../../tasks/journal-entry.ts'
 
-/** What an entry needs besides its texts. It includes room for a short error, so that each entry can end. */
-const ENTRY_BYTES = 400
 /** A replay costs about this much for each entry. A parent waits as long for further children, so replays stay rare. */
 const GATHER_MS_PER_ENTRY = 1
 

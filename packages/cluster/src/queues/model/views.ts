@@ -79,6 +79,8 @@ export interface StepInfo {
   readonly dueAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
   readonly value?: unknown
+  /** Replaces a `value` that is stored outside of the journal. */
+  readonly valueBytes?: number | undefined
   readonly error?: TaskError | undefined
 }
 

@@ -1,5 +1,5 @@
 import { NodeExistsError } from '@conclave/client'
-import { ClosedError, orAborted, sleep, uuid } from '@conclave/core'
+import { ClosedError, orAborted, sleep, UsageError, uuid } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { untilAnswered } from '../../store/until-answered.ts'
 import { inputOwnerOf, ownerNameOf } from '../../values/queued-owner.ts'
@@ -7,7 +7,6 @@ import { ValueClient } from '../../values/value-client.ts'
 import { chunksOf } from '../../values/value-files.ts'
 import { encodeReference, isLarge } from '../../values/value-reference.ts'
 import { InvalidInputError } from '../model/errors.ts'
-import type { Command } from '../model/messages.ts'
 import type { QueueSource } from './keeper-line.ts'
 import type { Entry } from './outbox.ts'
 import type { Producer } from './producer.ts'
@@ -16,22 +15,22 @@ import { ensureQueues } from './registration.ts'
 /** How often an upload looks whether its add is over. */
 const CHECK_MS = 100
 
-/** A large input on its way into a queue. */
+/** A large input, or the large value of an event, on its way into a queue. */
 interface Upload {
   readonly owner: string
-  readonly task: string
+  readonly what: Entry['what']
   readonly text: string
   /** The session of the znode that keeps the nodes from sweeping the input. */
   sessionId?: bigint
 }
 
-/** Replaces large inputs with references, before the producer gets them. The adds to a queue keep their order. */
+/** Replaces large inputs with references, before the producer gets them. The adds to a queue keep their order, like the events of a task. */
 export class LargeInputs {
   readonly #source: QueueSource
   readonly #producer: Pick<Producer, 'push' | 'isSending'>
   readonly #signal: AbortSignal
-  /** The last add of each queue that has an upload. */
-  readonly #tails = new Map<string, Promise<void>>()
+  /** The last entry of each lane that has an upload. See `laneOf`. */
+  readonly #tails = new Map<string | number, Promise<void>>()
 
   /** `signal` aborts when the connection closes. */
   constructor(source: QueueSource, producer: Pick<Producer, 'push' | 'isSending'>, signal: AbortSignal) {
@@ -41,16 +40,15 @@ export class LargeInputs {
   }
 
   push(entry: Entry): void {
-    const { what } = entry
-    if ((this.#tails.size === 0 && !isLarge(entry.line)) || !('kind' in what))
+    if (this.#tails.size === 0 && !isLarge(entry.line)) return this.#producer.push(entry)
+    const lane = laneOf(entry)
+    if (lane === undefined || (!this.#tails.has(lane) && !isLarge(entry.line)))
       return this.#producer.push(entry)
-    const { queue } = what.kind
-    if (!this.#tails.has(queue) && !isLarge(entry.line)) return this.#producer.push(entry)
-    const tail = (this.#tails.get(queue) ?? Promise.resolve()).then(async () => {
-      await this.#forward(entry, what)
-      if (this.#tails.get(queue) === tail) this.#tails.delete(queue)
+    const tail = (this.#tails.get(lane) ?? Promise.resolve()).then(async () => {
+      await this.#forward(entry)
+      if (this.#tails.get(lane) === tail) this.#tails.delete(lane)
     })
-    this.#tails.set(queue, tail)
+    this.#tails.set(lane, tail)
   }
 
   /** Resolves when the producer has all adds. */
@@ -58,16 +56,17 @@ export class LargeInputs {
     await Promise.all(this.#tails.values())
   }
 
-  async #forward(entry: Entry, { kind, placing }: Exclude<Entry['what'], Command>): Promise<void> {
+  async #forward(entry: Entry): Promise<void> {
+    const { what } = entry
     const { clock, random } = this.#source.platform
     if (entry.isOver) return
     const upload = isLarge(entry.line)
-      ? { owner: inputOwnerOf(uuid(random)), task: kind.task, text: entry.line }
+      ? { owner: inputOwnerOf(uuid(random)), what, text: entry.line }
       : undefined
     try {
       if (upload !== undefined) {
         entry.line = await this.#store(upload, entry.waitMs)
-        entry.what = { kind, placing: { ...placing, inputOwner: upload.owner } }
+        if ('kind' in what) entry.what = { ...what, placing: { ...what.placing, inputOwner: upload.owner } }
       }
       this.#signal.throwIfAborted()
       entry.atMs = clock.nowMs()
@@ -83,7 +82,8 @@ export class LargeInputs {
   /** Returns the reference. */
   #store(upload: Upload, timeoutMs: number): Promise<string> {
     const { zk, layout, platform, valueStore } = this.#source
-    const { owner, task, text } = upload
+    const { owner, what, text } = upload
+    const name = 'kind' in what ? `the input of '${what.kind.task}'` : 'the value of the event'
     const claim = async (): Promise<void> => {
       await ensureQueues(this.#source)
       await zk
@@ -96,18 +96,19 @@ export class LargeInputs {
     const copy = async (): Promise<string> => {
       const chunks = (): Iterable<Uint8Array> => chunksOf(text)
       const reference = await new ValueClient(this.#source).copy(owner, chunks, { copies: 2 })
-      if (reference === undefined)
-        throw new InvalidInputError(
-          task,
-          `it has ${text.length} characters, and no node can keep it: start one first`,
-        )
+      if (reference === undefined) {
+        const reason = `has ${text.length} characters, and no node can keep it: start one first`
+        throw 'kind' in what
+          ? new InvalidInputError(what.kind.task, `it ${reason}`)
+          : new UsageError(`${name} ${reason}`)
+      }
       // Only a host with a copy deletes a value from the store, and the task may never run.
       if (valueStore !== undefined)
         await new ValueClient({ ...this.#source, valueStore: undefined }).copy(owner, chunks, { copies: 1 })
       return encodeReference({ ...reference, owner })
     }
     const limits = { timeoutMs: Number.isFinite(timeoutMs) ? timeoutMs : undefined, signal: this.#signal }
-    return limited(platform.clock, `storing the input of '${task}'`, limits, async signal => {
+    return limited(platform.clock, `storing ${name}`, limits, async signal => {
       await untilAnswered(zk, claim, signal)
       return orAborted(copy(), signal)
     })
@@ -132,4 +133,10 @@ export class LargeInputs {
       // The znode ends with its session at the latest.
     }
   }
+}
+
+/** The queue of an add, or the task of an event. */
+function laneOf({ what }: Entry): string | number | undefined {
+  if ('kind' in what) return what.kind.queue
+  return what.type === 'send' ? what.id : undefined
 }

@@ -5,7 +5,7 @@ import { queuedEventsId, type TaskEvent } from '../../tasks/task-event.ts'
 import { isTaskThread, readLending, waitLending } from '../../tasks/task-wait.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import { ValueClient } from '../../values/value-client.ts'
-import { decodeReference, isLarge, isReference, MAX_INLINE_BYTES } from '../../values/value-reference.ts'
+import { decodeReference, isReference } from '../../values/value-reference.ts'
 import { lostTaskError, TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
@@ -143,8 +143,6 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     if (typeof event !== 'string' || event === '' || event.length > MAX_EVENT_CHARS)
       throw new UsageError(`the name of an event must be a text of 1 to ${MAX_EVENT_CHARS} characters`)
     const line = encodeValue(value, 'value', options.encoding)
-    if (isLarge(line))
-      throw new UsageError(`the value of the event '${event}' has more than ${MAX_INLINE_BYTES} bytes`)
     this.#assertNotLost()
     await sendCommand(this.#connection, { type: 'send', id: this.#id, event }, line, options.signal)
   }

@@ -45,7 +45,10 @@ function stepInfoOf({
     state: end?.status ?? 'pending',
     ...(childId !== undefined && { childId: formatTaskId(childId) }),
     ...(end !== undefined && { endedAtMs: end.atMs }),
-    ...(end?.status === 'succeeded' && { value: decodeValue(end.value) }),
+    ...(end?.status === 'succeeded' &&
+      (isReference(end.value)
+        ? { valueBytes: decodeReference(end.value).bytes }
+        : { value: decodeValue(end.value) })),
     ...(end?.status === 'failed' && { error: JSON.parse(end.value) as TaskError }),
   }
 }

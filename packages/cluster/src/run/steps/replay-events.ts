@@ -12,6 +12,8 @@ export interface JobCall {
   readonly options: MapOptions
 }
 
+export type ChildCall = Unplaced<Extract<StepRequest, { readonly kind: 'child' }>>
+
 /** A call of `step`, `spawn`, `map`, `sleep` or `waitFor`. */
 export type StepCall =
   | { readonly kind: 'step'; readonly name: string }
@@ -32,6 +34,12 @@ export type ReplayEvent =
     }
   /** The submission of a job has ended. */
   | { readonly type: 'submitted'; readonly name: string; readonly submission: Submission }
+  /** The input of this child fits into a request. */
+  | { readonly type: 'prepared'; readonly call: ChildCall }
+  /** The value of this call can be delivered. */
+  | { readonly type: 'loaded'; readonly name: string }
+  /** A large value of this call could not be stored or loaded. `error` is a `TaskError` as JSON. */
+  | { readonly type: 'valueFailed'; readonly name: string; readonly error: string }
   /** Durable entries, from the assignment or from the leader. They may repeat, and some may have been lost. */
   | { readonly type: 'recorded'; readonly entries: readonly JournalEntry[] }
   /** The worker has a new link. Requests and entries may have been lost with the old link. */
@@ -47,8 +55,10 @@ export type ReplayEvent =
   | { readonly type: 'turned' }
 
 export type ReplayEffect =
-  /** Call the function of this step, or submit this job. `ran` or `submitted` follows. */
+  /** Call the function of this step, submit this job, or prepare this child. `ran`, `submitted` or `prepared` follows. */
   | { readonly type: 'run'; readonly name: string }
+  /** Fetch the value of a reference. `loaded` follows. */
+  | { readonly type: 'load'; readonly name: string; readonly reference: string }
   /** Settle the promise of this call. */
   | { readonly type: 'deliver'; readonly name: string; readonly end: EntryEnd }
   /** For the leader. `recorded` follows. */

@@ -1,9 +1,10 @@
 import { assert, type ConclaveError, type Machine } from '@conclave/core'
-import { ENTRIES_LIMIT, isRepeatable, MAX_JOURNAL_ENTRIES, type EntryEnd } from '../../tasks/journal-entry.ts'
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
+import { ENTRIES_LIMIT, ENTRY_BYTES, isRepeatable, MAX_JOURNAL_ENTRIES } from '../../tasks/journal-entry.ts'
+import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
 import { RETURNED, type Ending } from '../../tasks/outcome.ts'
 import { DuplicateStepError, JournalLimitError, withoutStack } from '../../tasks/step-errors.ts'
 import type { StepRequest } from '../../tasks/step-request.ts'
+import { isLarge, isReference } from '../../values/value-reference.ts'
 import { mismatchOf } from './mismatch.ts'
 import type { JobCall, ReplayEffect, ReplayEvent, StepCall } from './replay-events.ts'
 
@@ -15,6 +16,8 @@ interface Call {
   /** See `JournalEntry.after`. */
   readonly after: number
   isDelivered: boolean
+  /** Only if its value is a reference. */
+  value?: 'loading' | 'loaded'
 }
 
 /**
@@ -36,13 +39,17 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
   readonly #due: { readonly name: string; readonly end: EntryEnd }[] = []
   /** The calls that the task waits for. */
   readonly #awaited = new Set<string>()
-  /** The steps whose functions run, and the jobs that are being submitted. */
+  /** The steps whose functions run, the jobs that are being submitted, and the children that are being prepared. */
   readonly #running = new Set<string>()
+  /** The children with a large input that is not stored yet, and those behind them. So children keep their order. */
+  readonly #preparing = new Set<string>()
   readonly #unconfirmed = new Map<string, StepRequest>()
   #unsent: StepRequest[] = []
   /** Whether the present leader sends new ends to this attempt. Each message subscribes. */
   #isSubscribed = false
   #finish: { readonly ending: Ending; readonly waitsForSteps: boolean } | undefined
+  /** Replaces whatever the task returns afterwards. */
+  #valueFailure: Ending | undefined
   #isAborted = false
   #hasEnded = false
   #needsTurn = false
@@ -50,6 +57,15 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
 
   get needsTurn(): boolean {
     return this.#needsTurn && !this.#hasEnded
+  }
+
+  /** Estimates the size of the journal with all requests. */
+  get journalBytes(): number {
+    let bytes = this.#calls.size * ENTRY_BYTES
+    for (const { end } of this.#entries.values()) bytes += Buffer.byteLength(end?.value ?? '')
+    for (const request of this.#unconfirmed.values())
+      if (request.kind === 'step') bytes += Buffer.byteLength(request.value)
+    return bytes
   }
 
   step(event: ReplayEvent): readonly ReplayEffect[] {
@@ -86,6 +102,19 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
           ...submission,
         })
       }
+      case 'prepared': {
+        const { name } = event.call
+        this.#stopRunning(name)
+        return this.#request({ ...event.call, after: this.#calls.get(name)!.after })
+      }
+      case 'loaded':
+        this.#calls.get(event.name)!.value = 'loaded'
+        return
+      case 'valueFailed':
+        this.#stopRunning(event.name)
+        // The task must not take this for a failed step, but another attempt may fare better.
+        this.#valueFailure ??= { end: 'failed', json: event.error }
+        return this.#finished(this.#valueFailure, undefined)
       case 'recorded':
         return this.#recorded(event.entries)
       case 'relinked':
@@ -123,11 +152,21 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
     if (entry !== undefined) {
       this.#compare(call, entry)
       if (entry.end !== undefined && entry.end.order < this.#seen) this.#makeDue(name, entry.end)
-    } else if (call.kind !== 'step' && call.kind !== 'job') this.#request({ ...call, after: this.#after })
-    else {
-      this.#running.add(name)
-      this.#effects.push({ type: 'run', name })
-    }
+    } else if (call.kind === 'step' || call.kind === 'job') this.#run(name)
+    else if (call.kind === 'child' && (this.#preparing.size > 0 || isLarge(call.input))) {
+      this.#preparing.add(name)
+      this.#run(name)
+    } else this.#request({ ...call, after: this.#after })
+  }
+
+  #run(name: string): void {
+    this.#running.add(name)
+    this.#effects.push({ type: 'run', name })
+  }
+
+  #stopRunning(name: string): void {
+    this.#running.delete(name)
+    this.#preparing.delete(name)
   }
 
   #request(request: StepRequest): void {
@@ -168,8 +207,8 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
     const isFinal = entry !== undefined && !isRepeated
     // The next attempt would run the siblings of a failed step again, while they still run here.
     this.#finish = {
-      ending: isFinal ? { ...ending, end: 'unrecoverable' } : ending,
-      waitsForSteps: isRepeated,
+      ending: this.#valueFailure ?? (isFinal ? { ...ending, end: 'unrecoverable' } : ending),
+      waitsForSteps: isRepeated || this.#valueFailure !== undefined,
     }
     this.#turned()
   }
@@ -183,7 +222,8 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
       const { ending, waitsForSteps } = this.#finish
       const isNeeded = ({ kind }: StepRequest): boolean =>
         kind === 'child' || (kind === 'step' && ending.end !== 'succeeded')
-      if ((waitsForSteps && !isIdle) || [...this.#unconfirmed.values()].some(isNeeded)) this.#send()
+      const isBusy = waitsForSteps ? !isIdle : this.#preparing.size > 0
+      if (isBusy || [...this.#unconfirmed.values()].some(isNeeded)) this.#send()
       else this.#end(ending)
     } else if (this.#due.length > 0) this.#deliver()
     else if (isIdle && this.#awaited.size > 0) this.#park()
@@ -191,8 +231,16 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
   }
 
   #deliver(): void {
-    const { name, end } = this.#due.pop()!
-    this.#calls.get(name)!.isDelivered = true
+    const { name, end } = this.#due.at(-1)!
+    const call = this.#calls.get(name)!
+    // Later ends wait behind a large value, because their order decides races.
+    if (isReference(end.value) && call.value !== 'loaded') {
+      if (call.value === undefined) this.#effects.push({ type: 'load', name, reference: end.value })
+      call.value = 'loading'
+      return this.#send()
+    }
+    this.#due.pop()
+    call.isDelivered = true
     this.#awaited.delete(name)
     this.#after = Math.max(this.#after, end.order + 1)
     this.#needsTurn = true

@@ -1,18 +1,19 @@
-import { UsageError } from '@conclave/core'
+import { messageOf, UsageError } from '@conclave/core'
 import {
-  BYTES_LIMIT,
-  MAX_JOURNAL_BYTES,
+  ALWAYS_INLINE_BYTES,
+  inlineBytesOf,
   type EntryEnd,
   type JournalEntry,
 } from '../../tasks/journal-entry.ts'
 import type { JobSummary, MapInputs, MapOptions, MappedJob } from '../../tasks/mapped-job.ts'
 import type { Ending, TaskEnd } from '../../tasks/outcome.ts'
-import { JournalLimitError, reviveError, withoutStack } from '../../tasks/step-errors.ts'
+import { reviveError } from '../../tasks/step-errors.ts'
 import type { SpawnOptions, StepFunctions, StepOptions, WaitForOptions } from '../../tasks/step-functions.ts'
 import type { StepRequests, Submission } from '../../tasks/step-request.ts'
 import { describeThrown, type TaskError } from '../../tasks/task-error.ts'
 import { decodeValue, encodeValue } from '../../tasks/value-encoding.ts'
-import type { JobCall, ReplayEvent, StepCall } from './replay-events.ts'
+import { decodeReference, isLarge } from '../../values/value-reference.ts'
+import type { ChildCall, JobCall, ReplayEvent, StepCall } from './replay-events.ts'
 import { ReplayMachine } from './replay-machine.ts'
 import { childCall, eventCall, jobCall, sleepCall, stepCall } from './step-calls.ts'
 import { WatchedPromise } from './watched-promise.ts'
@@ -24,11 +25,19 @@ export interface JobPorts {
   open(summary: JobSummary): MappedJob<unknown>
 }
 
+/** Keeps the values that are too large for the log. */
+export interface ValuePorts {
+  /** Resolves to a reference, which stays valid for as long as a task needs it. */
+  store(text: string): Promise<string>
+  load(reference: string): Promise<string>
+}
+
 /** What a `Replay` needs from the place where it runs. */
 export interface ReplayPorts {
   /** The queue of the task. */
   readonly queue: string
   readonly jobs: JobPorts
+  readonly values: ValuePorts
   nowMs(): number
   /** Call `turn` once, when no microtask is left. */
   requestTurn(): void
@@ -51,20 +60,21 @@ export class Replay {
   #thrownBy: Map<unknown, string> | undefined
   /** The names of the calls of `map`. */
   #jobs: Set<string> | undefined
+  /** The large values that wait for their delivery, by name. */
+  #loaded: Map<string, string> | undefined
+  /** Resolves when the last child is prepared. */
+  #preparing: Promise<void> | undefined
   #isTurnRequested = false
 
   /** For the task's context. */
   readonly functions = {
     step: (name: string, run: () => unknown, options?: StepOptions) =>
       this.#call(stepCall(name, run, options), () => this.#run(name, run, options)),
-    spawn: (name: string, task: unknown, input?: unknown, options?: SpawnOptions) =>
-      this.#call(
-        childCall(
-          name,
-          { task: this.#nameOf(task, 'spawn'), input, parentQueue: this.#ports.queue },
-          options,
-        ),
-      ),
+    spawn: (name: string, task: unknown, input?: unknown, options?: SpawnOptions) => {
+      const child = { task: this.#nameOf(task, 'spawn'), input, parentQueue: this.#ports.queue }
+      const call = childCall(name, child, options)
+      return this.#call(call, () => this.#prepare(call))
+    },
     map: (name: string, task: unknown, inputs: MapInputs<unknown>, options?: MapOptions) => {
       const call = jobCall(name, this.#nameOf(task, 'map'), inputs, options)
       ;(this.#jobs ??= new Set()).add(name)
@@ -129,6 +139,7 @@ export class Replay {
     for (const effect of this.#machine.step(event)) {
       if (effect.type === 'run') run!()
       else if (effect.type === 'deliver') this.#deliver(effect.name, effect.end)
+      else if (effect.type === 'load') this.#load(effect.name, effect.reference)
       else if (effect.type === 'send') this.#ports.send(effect.requests)
       else this.#ports.end(effect.ending)
     }
@@ -139,11 +150,8 @@ export class Replay {
 
   #run(name: string, run: () => unknown, options: StepOptions | undefined): void {
     const startedAtMs = this.#ports.nowMs()
-    const record = (status: TaskEnd, value: string): void => {
-      if (value.length <= MAX_JOURNAL_BYTES)
-        return this.#step({ type: 'ran', name, status, value, runMs: this.#ports.nowMs() - startedAtMs })
-      this.#break(withoutStack(new JournalLimitError(`'${name}' cannot be recorded: ${BYTES_LIMIT}`)))
-    }
+    const record = (status: TaskEnd, value: string): void =>
+      this.#step({ type: 'ran', name, status, value, runMs: this.#ports.nowMs() - startedAtMs })
     const fail = (error: unknown): void => record('failed', JSON.stringify(describeThrown(error)))
     const succeed = (value: unknown): void => {
       let text: string
@@ -153,7 +161,12 @@ export class Replay {
       } catch (error) {
         return this.#break(describeThrown(error))
       }
-      record('succeeded', text)
+      const bytes = Buffer.byteLength(text)
+      if (bytes <= ALWAYS_INLINE_BYTES || bytes <= inlineBytesOf(this.#machine.journalBytes))
+        return record('succeeded', text)
+      this.#ports.values
+        .store(text)
+        .then(reference => record('succeeded', reference), this.#valueFailure(name))
     }
     try {
       Promise.resolve(this.#ports.runStep(name, run)).then(succeed, fail)
@@ -172,6 +185,36 @@ export class Replay {
     )
   }
 
+  /** After a failure, the later children fail too, because they would overtake this child. */
+  #prepare(call: ChildCall): void {
+    const prepared = Promise.resolve(this.#preparing).then(async () => {
+      if (!isLarge(call.input)) return this.#step({ type: 'prepared', call })
+      const input = await this.#ports.values.store(call.input)
+      const placing = { ...call.placing, inputOwner: decodeReference(input).owner }
+      this.#step({ type: 'prepared', call: { ...call, input, placing } })
+    })
+    this.#preparing = prepared
+    prepared.catch(this.#valueFailure(call.name))
+  }
+
+  #load(name: string, reference: string): void {
+    this.#ports.values.load(reference).then(text => {
+      ;(this.#loaded ??= new Map()).set(name, text)
+      this.#step({ type: 'loaded', name })
+    }, this.#valueFailure(name))
+  }
+
+  #valueFailure(name: string): (cause: unknown) => void {
+    return cause => {
+      const message = `the large value of '${name}' is not available: ${messageOf(cause)}`
+      this.#step({
+        type: 'valueFailed',
+        name,
+        error: JSON.stringify({ name: 'Error', message } satisfies TaskError),
+      })
+    }
+  }
+
   /** A further attempt would repeat the effects of the step, and could not record it either. */
   #break(error: TaskError): void {
     this.#step({ type: 'broken', error: JSON.stringify(error) })
@@ -180,7 +223,8 @@ export class Replay {
   #deliver(name: string, { status, value }: EntryEnd): void {
     const promise = this.#promises.get(name)!
     if (status === 'succeeded') {
-      const decoded = decodeValue(value)
+      const decoded = decodeValue(this.#loaded?.get(name) ?? value)
+      this.#loaded?.delete(name)
       return promise.resolve(
         this.#jobs?.has(name) === true ? this.#ports.jobs.open(decoded as JobSummary) : decoded,
       )

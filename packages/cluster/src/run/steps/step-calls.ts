@@ -4,8 +4,7 @@ import type { MapOptions } from '../../tasks/mapped-job.ts'
 import { checkQueueName, checkTaskOptions, kindOf, placingOf } from '../../tasks/queue-options.ts'
 import type { SpawnOptions, StepOptions, WaitForOptions } from '../../tasks/step-functions.ts'
 import { encodeValue, isValueEncoding } from '../../tasks/value-encoding.ts'
-import { isLarge, MAX_INLINE_BYTES } from '../../values/value-reference.ts'
-import type { JobCall, StepCall } from './replay-events.ts'
+import type { ChildCall, JobCall, StepCall } from './replay-events.ts'
 
 // These functions check the arguments of a task's calls. They throw `UsageError`.
 
@@ -40,7 +39,7 @@ export function childCall(
   name: string,
   { task, input, parentQueue }: { task: string; input: unknown; parentQueue: string },
   options: SpawnOptions = {},
-): StepCall {
+): ChildCall {
   checkName('a child', name)
   checkTaskOptions('spawn', options, ['queue'])
   for (const key of ['dedupKey', 'debounceKey'])
@@ -49,8 +48,6 @@ export function childCall(
   if (options.queue !== undefined) checkQueueName(options.queue)
   const child = kindOf(options.queue ?? parentQueue, task, options)
   const line = encodeValue(input, 'input', options.encoding)
-  if (isLarge(line))
-    throw new UsageError(`the input of the child '${name}' has more than ${MAX_INLINE_BYTES} bytes`)
   const trace = traceOfSpawn()
   const placing = trace === undefined ? placingOf(options) : { ...placingOf(options), trace }
   return { kind: 'child', name, child, input: line, ...(placing && { placing }) }

@@ -60,6 +60,7 @@ export class AttemptHost {
     )
     this.#jobs = new ThreadJobs(this.#values, (number, question) => send({ type: 'job', number, question }))
     const steps = new StepHost({
+      values: this.#values,
       jobsOf: attempt => this.#jobs.portsOf(attempt),
       send,
       wakeNode: () => this.#wakeNodeSoon(),
@@ -190,12 +191,12 @@ export class AttemptHost {
   }
 
   #encode(
-    { spec, context, replay }: RunningAttempt,
+    { spec, context, replay, inlineBytes }: RunningAttempt,
     value: unknown,
     input: string,
   ): string | Promise<string> {
     const json = encodeValue(value, 'result', encodingOf(input))
-    if (!isLarge(json)) return json
+    if (inlineBytes === undefined ? !isLarge(json) : Buffer.byteLength(json) <= inlineBytes) return json
     replay?.onReturning()
     if (context.taskId !== undefined) return this.#values.store(resultOwnerOf(context.taskId), json)
     if (spec.lane !== 'call') return this.#values.store(spec.ownerId, json)

@@ -31,6 +31,8 @@ export class RunningAttempt {
   readonly input: string
   /** The durable entries that the task had when this attempt began. */
   readonly journal: readonly JournalEntry[] | undefined
+  /** See `QueuedExtras.inlineBytes`. */
+  readonly inlineBytes: number | undefined
   /** Present while something traces the tasks of queues. */
   readonly diagnostics: AttemptDiagnostics | undefined
   /** Set once the task uses steps. */
@@ -54,6 +56,7 @@ export class RunningAttempt {
     const news = chunk.news?.[at]?.flatMap(line => JSON.parse(line) as JournalEntry[])
     this.journal =
       news === undefined ? queued?.extras?.journal : [...(queued?.extras?.journal ?? []), ...news]
+    this.inlineBytes = queued?.extras?.inlineBytes
     const place = {
       jobId: queued?.taskId ?? chunk.spec.ownerId,
       index: queued === undefined ? this.index : 0,

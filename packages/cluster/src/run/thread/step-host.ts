@@ -3,11 +3,14 @@ import { nodeClock, UsageError } from '@conclave/core'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { Ending } from '../../tasks/outcome.ts'
 import type { StepFunctions } from '../../tasks/step-functions.ts'
+import { resultOwnerOf } from '../../values/queued-owner.ts'
+import type { ThreadValues } from '../../values/thread-values.ts'
 import { Replay, type JobPorts, type ReplayPorts } from '../steps/replay.ts'
 import type { StepLine, ThreadMessage } from '../thread-messages.ts'
 import type { RunningAttempt } from './attempt.ts'
 
 export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep'> {
+  readonly values: ThreadValues
   send(message: ThreadMessage): void
   /** Sends `takeLines` to the node soon. */
   wakeNode(): void
@@ -70,10 +73,14 @@ export class StepHost {
 
   #open(attempt: RunningAttempt, queue: string): Replay {
     const { id, index, spec } = attempt
-    const { nameOf, currentStep } = this.#ports
+    const { nameOf, currentStep, values } = this.#ports
     const replay: Replay = new Replay({
       queue,
       jobs: this.#ports.jobsOf(attempt),
+      values: {
+        store: text => values.store(resultOwnerOf(attempt.context.jobId), text),
+        load: reference => values.load(spec.ownerId, reference),
+      },
       nameOf,
       currentStep,
       nowMs: () => nodeClock.nowMs(),
