@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { WaitKeeper } from '../../src/dispatch/wait-keeper.ts'
 import { QueueMachine } from '../../src/queues/decide/queue-machine.ts'
 import { QueueState } from '../../src/queues/decide/queue-state.ts'
 import { QueueStore } from '../../src/queues/keep/queue-store.ts'
@@ -8,11 +9,43 @@ import { OutcomeWatch } from '../../src/queues/produce/outcome-watch.ts'
 import { OrderKeys } from '../../src/queues/schedule/order-keys.ts'
 import { Turns } from '../../src/queues/schedule/turns.ts'
 import { decodeQueuedInput, encodeQueuedInput } from '../../src/tasks/queued-input.ts'
+import type { Plan } from '../support/queues/flow-plan.ts'
 import { killFlowAtStep, simulateFlows } from '../support/queues/flow-scenarios.ts'
 import { killLeaderAtStep, simulateQueues } from '../support/queues/scenarios.ts'
 
-/** Its flow has steps, children and waits. */
-const FLOW_SEED = 2
+const FLOWS: Record<string, Plan[]> = {
+  'steps, children and waits': [
+    { kind: 'flaky', name: 'a', ms: 10 },
+    {
+      kind: 'all',
+      name: 'b',
+      parts: [
+        { kind: 'child', name: 'c', plan: { kind: 'step', name: 'c/', ms: 10 } },
+        { kind: 'doomed', name: 'd' },
+        { kind: 'event', name: 'e' },
+      ],
+    },
+    {
+      kind: 'race',
+      name: 'f',
+      parts: [
+        { kind: 'sleep', name: 'g', ms: 100 },
+        { kind: 'step', name: 'h', ms: 10 },
+      ],
+    },
+  ],
+  'a map': [{ kind: 'map', name: 'a', count: 4, ms: 10, isPadded: true }],
+  'lent slots': [
+    {
+      kind: 'all',
+      name: 'a',
+      parts: [
+        { kind: 'job', name: 'b', count: 2, ms: 10, isNested: true },
+        { kind: 'task', name: 'c', ms: 10 },
+      ],
+    },
+  ],
+}
 
 afterEach(() => void vi.restoreAllMocks())
 
@@ -30,19 +63,29 @@ test('queues - keep their guarantees under random faults', async () => {
   expect([...seen]).toEqual(expect.arrayContaining(wanted))
 })
 
-test.for(['leader', 'workers'] as const)(
-  'flow - has its result after a death of the %s at any write',
-  async victim => {
-    let step = 1
-    while (await killFlowAtStep(FLOW_SEED, step, victim)) step++
-    expect(step).toBeGreaterThan(20)
-  },
-)
+test.for(
+  Object.keys(FLOWS).flatMap(
+    name =>
+      [
+        [name, 'leader'],
+        [name, 'workers'],
+      ] as const,
+  ),
+)('flow with %s - has its result after a death of the %s at any write', async ([name, victim]) => {
+  let step = 1
+  while (await killFlowAtStep({ kind: 'sequence', name: 'flow', parts: FLOWS[name]! }, step, victim)) step++
+  expect(step).toBeGreaterThan(20)
+})
 
 test('flows - have their results under random faults', async () => {
-  let steps = 0
-  for (let seed = 100; seed < 125; seed++) steps += (await simulateFlows(seed)).stepRuns.size
-  expect(steps).toBeGreaterThan(100)
+  const totals = { steps: 0, maps: 0, loans: 0 }
+  for (let seed = 100; seed < 125; seed++) {
+    const { stepRuns, childJobs, counts } = await simulateFlows(seed)
+    totals.steps += stepRuns.size
+    totals.maps += childJobs.size
+    totals.loans += counts.get('lent slots') ?? 0
+  }
+  for (const total of Object.values(totals)) expect(total).toBeGreaterThan(50)
 })
 
 const { inputsOf } = QueueMachine.prototype
@@ -106,6 +149,16 @@ const PLANTED_BUGS: Record<
         return { lines: lines.map(withoutSteps), isDurable }
       }),
     /has run again/,
+    simulateFlows,
+  ],
+  'lends no slots': [
+    () => vi.spyOn(WaitKeeper.prototype, 'change').mockReturnValue(),
+    /no progress/,
+    simulateFlows,
+  ],
+  'keeps the jobs of ended tasks': [
+    () => vi.spyOn(QueueMachine.prototype, 'adoptJob').mockReturnValue(),
+    /has outlived/,
     simulateFlows,
   ],
 }

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { ZooKeeper } from '@conclave/client'
+import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
+import { decodeJobRecord } from '../../../src/jobs/job-record.ts'
 import { OutcomeArchive } from '../../../src/queues/keep/outcome-archive.ts'
 import { QueueStore } from '../../../src/queues/keep/queue-store.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
@@ -38,6 +39,7 @@ export class Auditor {
       }
     }
     follow().catch(this.#history.fail)
+    this.#followJobs(await this.#zk.watch(this.#layout.jobs, { recursive: true })).catch(this.#history.fail)
   }
 
   /** Loads the queues as a new leader would, and compares. Resolves to `undefined` if a leader has written meanwhile. */
@@ -83,6 +85,24 @@ export class Auditor {
     }
     this.#history.count('reloads')
     return ledger
+  }
+
+  async #followJobs(watch: Awaited<ReturnType<ZooKeeper['watch']>>): Promise<void> {
+    for await (const event of watch) {
+      const jobId = event.type === 'nodeDataChanged' && /\/jobs\/([^/]+)$/.exec(event.path)?.[1]
+      if (!jobId) continue
+      const path = this.#layout.job(jobId)
+      const tick = this.#history.tick()
+      const read = await this.#zk.getData(path).catch((error: unknown) => {
+        if (!(error instanceof NoNodeError)) throw error
+      })
+      const { state, parentId } = read ? decodeJobRecord(read.data, path) : {}
+      if (parentId === undefined || state === 'uploading' || state === 'removing') continue
+      const { childJobs } = this.#history
+      const job = childJobs.get(jobId) ?? { parentId, ticks: new Map() }
+      childJobs.set(jobId, job)
+      if (!job.ticks.has(read!.stat.czxid)) job.ticks.set(read!.stat.czxid, tick)
+    }
   }
 
   async #read(path: string): Promise<void> {

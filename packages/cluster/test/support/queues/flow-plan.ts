@@ -8,14 +8,33 @@ export type Plan = { readonly name: string } & (
   | { readonly kind: 'flaky' | 'broken'; readonly ms: number }
   /** `timeout`: the wait for an event that nobody sends. `doomed`: a child that fails. The flow catches both. */
   | { readonly kind: 'event' | 'timeout' | 'doomed' | 'throw' }
+  /** `map`: a job that the flow maps. `job`: a job that a step awaits, while its slot is lent. */
+  | ({ readonly kind: 'map' | 'job' } & JobPlan)
+  /** A queued task that a step awaits, while its slot is lent. */
+  | { readonly kind: 'task'; readonly ms: number }
   | { readonly kind: 'child'; readonly plan: Plan; readonly orderKey?: string | undefined }
   | { readonly kind: 'sequence' | 'all' | 'race'; readonly parts: readonly Plan[] }
 )
+
+export interface JobPlan {
+  readonly count: number
+  /** The time for each task, and for reading each input. */
+  readonly ms: number
+  /** Each task awaits a job of its own. */
+  readonly isNested?: boolean
+  /** The inputs need several writes. */
+  readonly isPadded?: boolean
+}
 
 /** What a running plan needs besides the step functions. */
 export interface FlowPorts {
   /** The body of a step. Resolves to a value that no other run of the step has. */
   work(name: string, ms: number): Promise<{ readonly value: number; readonly isFirst: boolean }>
+  inputsOf(plan: JobPlan): AsyncIterable<unknown>
+  /** Submits a job, and resolves to the values of its tasks. */
+  awaitJob(plan: JobPlan): Promise<unknown[]>
+  /** Adds a flow to the queue, and resolves to its result. */
+  awaitTask(plan: Plan): Promise<unknown>
   /** Every run of the task must see the same value under this name. */
   see(name: string, value: unknown): void
 }
@@ -51,6 +70,10 @@ export function randomPlan(random: () => number, name: string, depth = 3, isRoot
     'doomed',
     'keyed',
     'race',
+    'map',
+    'map',
+    'job',
+    'task',
     'event',
   ] as const
   const kind =
@@ -65,6 +88,16 @@ export function randomPlan(random: () => number, name: string, depth = 3, isRoot
       return { kind, name, parts: some(each => choose(random, [simple, simpleChild])(each)) }
     case 'child':
       return { kind, name, plan: randomPlan(random, `${name}/`, depth - 1, false) }
+    case 'map':
+    case 'job':
+      return {
+        kind,
+        name,
+        ms,
+        count: between(random, 0, 4),
+        isNested: random() < 0.3,
+        isPadded: random() < 0.1,
+      }
     case 'keyed':
       return simpleChild(name)
     default:
@@ -75,6 +108,8 @@ export function randomPlan(random: () => number, name: string, depth = 3, isRoot
 /** The result of an undisturbed run. */
 export function resultOf(plan: Plan): unknown {
   if (plan.kind === 'child') return { child: resultOf(plan.plan) }
+  if (plan.kind === 'map' || plan.kind === 'job') return Array.from({ length: plan.count }, (_, n) => n * n)
+  if (plan.kind === 'task') return `step ${plan.name}/`
   return plan.kind === 'sequence' || plan.kind === 'all'
     ? plan.parts.map(resultOf)
     : `${plan.kind} ${plan.name}`
@@ -88,7 +123,7 @@ export function eventsOf(plan: Plan): string[] {
 
 /** Does what a user's task would do. */
 export async function runPlan(plan: Plan, functions: StepFunctions, ports: FlowPorts): Promise<unknown> {
-  const { step, spawn, sleep, waitFor } = functions
+  const { step, spawn, map, sleep, waitFor } = functions
   const { kind, name } = plan
   const run = (part: Plan): Promise<unknown> => runPlan(part, functions, ports)
   const caught = (promise: Promise<unknown>, expected: RegExp): Promise<unknown> =>
@@ -109,6 +144,14 @@ export async function runPlan(plan: Plan, functions: StepFunctions, ports: FlowP
       ports.see(name, await recorded)
       break
     }
+    case 'map': {
+      const job = await map(name, 'work', () => ports.inputsOf(plan), { attempts: FLOW_ATTEMPTS })
+      return step(`${name} reduce`, () => valuesOf(job.results({ ordered: true })))
+    }
+    case 'job':
+      return step(name, () => ports.awaitJob(plan))
+    case 'task':
+      return step(name, () => ports.awaitTask({ kind: 'step', name: `${name}/`, ms: plan.ms }))
     case 'sleep':
       await sleep(name, plan.ms)
       break
@@ -146,4 +189,10 @@ export async function runPlan(plan: Plan, functions: StepFunctions, ports: FlowP
     }
   }
   return `${kind} ${name}`
+}
+
+export async function valuesOf(results: AsyncIterable<{ readonly value: unknown }>): Promise<unknown[]> {
+  const values = []
+  for await (const { value } of results) values.push(value)
+  return values
 }

@@ -5,7 +5,7 @@ import { formatTaskId } from '../../../src/queues/model/task-id.ts'
 import { TaskHandle, type QueuedTask } from '../../../src/queues/produce/queued-task.ts'
 import { between, choose } from '../seeds.ts'
 import { replaceNode } from './faults.ts'
-import { eventsOf, FLOW_ATTEMPTS, randomPlan, resultOf, type Plan } from './flow-plan.ts'
+import { eventsOf, randomPlan, resultOf, type Plan } from './flow-plan.ts'
 import type { Add, History } from './history.ts'
 import { QueueWorld } from './queue-world.ts'
 import { addSleeper, finish, FOLD_AGE_MS, underFaults, unfinished } from './scenarios.ts'
@@ -16,12 +16,13 @@ export async function simulateFlows(seed: number): Promise<History> {
   const random = (): number => source.float()
   await using world = await start(seed, choose(random, [2, 5, 20]))
   const isOrderly = random() < 0.5
+  const flows: Add[] = []
   const cancelled = new Set<Add>()
   try {
     for (let count = between(random, 1, 3); count > 0; count--) world.addNode(between(random, 1, 3))
     await underFaults(world, random, isOrderly, () => {
-      if (random() < 0.25) addFlow(world, random)
-      const victim = random() < 0.03 ? world.history.adds.at(-1) : undefined
+      if (random() < 0.25) flows.push(addFlow(world, randomPlan(random, `flow${flows.length}`), random))
+      const victim = random() < 0.03 ? flows.at(-1) : undefined
       victim?.task?.cancel().catch(() => {})
       if (victim !== undefined) cancelled.add(victim)
     })
@@ -33,32 +34,32 @@ export async function simulateFlows(seed: number): Promise<History> {
 }
 
 /**
- * Runs the flow of a seed. The leader, or each worker, dies at this step: before a write, or between the write and its reply.
+ * Runs one flow. The leader, or each worker, dies at this step: before a write, or between the write and its reply.
  * Resolves to `false` if the flow has fewer steps, and so has run undisturbed.
  */
 export async function killFlowAtStep(
-  seed: number,
+  plan: Plan,
   step: number,
   victim: 'leader' | 'workers',
 ): Promise<boolean> {
-  const source = seededRandom(seed)
-  await using world = await start(seed, 6)
+  const source = seededRandom(1)
+  await using world = await start(1, 6)
   for (let count = 0; count < 3; count++) world.addNode(1)
   await world.advance(1_000)
   let steps = 0
-  world.onWrite = leader => {
+  world.onWrite = world.onWorkerWrite = writer => {
     if (++steps !== step) return 'pass'
     for (const node of [...world.nodes])
-      if ((node === leader) === (victim === 'leader')) replaceNode(world, node)
-    return victim === 'leader' ? 'cut' : 'pass'
+      if ((node.leader !== undefined) === (victim === 'leader')) replaceNode(world, node)
+    return writer.isAlive ? 'pass' : 'cut'
   }
   try {
-    addFlow(world, () => source.float())
+    addFlow(world, plan, () => source.float())
     await world.until(() => unfinished(world))
-    world.onWrite = () => 'pass'
+    world.onWrite = world.onWorkerWrite = () => 'pass'
     await finishFlows(world, true, new Set())
   } catch (cause) {
-    throw new Error(`seed ${seed}, step ${step}: ${messageOf(cause)}`, { cause })
+    throw new Error(`step ${step}: ${messageOf(cause)}`, { cause })
   }
   return steps >= step
 }
@@ -71,9 +72,8 @@ async function start(seed: number, commits: number): Promise<QueueWorld> {
 }
 
 /** Its events come before it waits for them, or after. */
-function addFlow(world: QueueWorld, random: () => number): void {
-  const plan = randomPlan(random, `flow${world.history.adds.length}`)
-  const add = world.producers[0]!.add({ task: 'flow', plan, attempts: FLOW_ATTEMPTS })
+function addFlow(world: QueueWorld, plan: Plan, random: () => number): Add {
+  const add = world.addFlow(plan)
   for (const event of eventsOf(plan)) {
     const send = (): void => {
       if (add.state === 'pending') return world.later(100, send)
@@ -85,6 +85,7 @@ function addFlow(world: QueueWorld, random: () => number): void {
     }
     world.later(choose(random, [0, 200, 2_000]), send)
   }
+  return add
 }
 
 /** A flow whose add is in doubt may exist, and must not wait for ever. */
@@ -96,6 +97,9 @@ function findInLog({ history, producers }: QueueWorld, { script }: Add): QueuedT
 async function finishFlows(world: QueueWorld, isOrderly: boolean, cancelled: Set<Add>): Promise<void> {
   await finish(world, { settings: {}, isOrderly })
   world.history.problems.push(...checkFlows(world.history, isOrderly, cancelled))
+  const { children } = await world.zk.getChildren(world.layout.jobs)
+  for (const jobId of children)
+    if (jobId.startsWith('task-')) world.history.fail(`the job ${jobId} has outlived its task`)
   world.history.assertNoProblems()
 }
 
@@ -119,6 +123,12 @@ function* checkFlows(history: History, isOrderly: boolean, cancelled: Set<Add>):
       if (isOrderly && history.stepRuns.get(name)?.some(startTick => startTick > tick))
         yield `the recorded step ${name} has run again`
     }
+  }
+  for (const [jobId, { parentId, ticks }] of history.childJobs) {
+    // An attempt that the leader has given up may submit the job again after its removal. The leader then removes that too.
+    const end = history.log.find(({ record }) => record[0] === 'end' && formatTaskId(record[1]) === parentId)
+    if ([...ticks.values()].filter(tick => tick < (end?.tick ?? Infinity)).length > 1)
+      yield `the job ${jobId} was created twice`
   }
   for (const [name, values] of history.seen)
     if (values.size > 1) yield `${name} has had the values ${[...values].join(' and ')}`

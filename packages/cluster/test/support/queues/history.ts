@@ -62,6 +62,8 @@ export class History {
   /** By task and name: the ticks at which a step has begun, and the values that the task has got. */
   readonly stepRuns = new Map<string, number[]>()
   readonly seen = new Map<string, Set<unknown>>()
+  /** By the id of the job of a `map`: its task, and the tick of each complete submission, by the zxid of its creation. */
+  readonly childJobs = new Map<string, { readonly parentId: string; readonly ticks: Map<bigint, number> }>()
   /** The ticks at which terms have begun. */
   readonly takeovers: number[] = []
   readonly problems: string[] = []

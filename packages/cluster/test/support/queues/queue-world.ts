@@ -5,7 +5,8 @@ import type { FoldLimits } from '../../../src/queues/decide/queue-machine.ts'
 import { ensureCluster } from '../../../src/store/access.ts'
 import { ClusterLayout } from '../../../src/store/layout.ts'
 import { Auditor } from './auditor.ts'
-import { History } from './history.ts'
+import { FLOW_ATTEMPTS, type Plan } from './flow-plan.ts'
+import { History, type Add } from './history.ts'
 import { SimulatedNode } from './simulated-node.ts'
 import { SimulatedProducer } from './simulated-producer.ts'
 
@@ -37,6 +38,8 @@ export class QueueWorld implements AsyncDisposable {
   readonly dead = new WeakSet<SimulatedProcess>()
   /** Called before each transaction of a leader, and again before its reply. `cut` loses the message. */
   onWrite: (leader: SimulatedNode) => 'pass' | 'cut' = () => 'pass'
+  /** The same for the other nodes, whose tasks submit jobs. */
+  onWorkerWrite: (worker: SimulatedNode) => 'pass' | 'cut' = () => 'pass'
   onProducerWrite: () => 'pass' | 'cut' = () => 'pass'
   #nodeCount = 0
   #isClosed = false
@@ -75,6 +78,10 @@ export class QueueWorld implements AsyncDisposable {
     const producer = await SimulatedProducer.connect(this, `producer${this.producers.length + 1}`)
     this.producers.push(producer)
     return producer
+  }
+
+  addFlow(plan: Plan): Add {
+    return this.producers[0]!.add({ task: 'flow', plan, attempts: FLOW_ATTEMPTS })
   }
 
   /** Before the session ends, the auditor compares what the node has left behind. */

@@ -56,9 +56,9 @@ export async function underFaults(
 ): Promise<void> {
   const faults = Object.entries(isOrderly ? DEATHS : { ...DEATHS, ...PARTITIONS })
   const [deathRate, lossRate] = [choose(random, [0, 0.01, 0.04]), choose(random, [0, 0.02])]
-  world.onWrite = leader => {
+  world.onWrite = world.onWorkerWrite = node => {
     if (random() >= deathRate) return !isOrderly && random() < lossRate ? 'cut' : 'pass'
-    replaceNode(world, leader, choose(random, [0, 500]))
+    replaceNode(world, node, choose(random, [0, 500]))
     return 'cut'
   }
   world.onProducerWrite = () => (random() < 4 * lossRate ? 'cut' : 'pass')
@@ -73,7 +73,7 @@ export async function underFaults(
     }
     await world.advance(choose(random, [0, 10, 50, 200, 800]))
   }
-  world.onWrite = world.onProducerWrite = () => 'pass'
+  world.onWrite = world.onWorkerWrite = world.onProducerWrite = () => 'pass'
 }
 
 /**

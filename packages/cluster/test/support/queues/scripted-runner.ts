@@ -1,14 +1,16 @@
 import type { Clock, Timer } from '@conclave/core'
 import type { Attempt, AttemptOutcome, RunEvent } from '../../../src/run/run-events.ts'
 import type { Replay } from '../../../src/run/steps/replay.ts'
-import type { StepLine } from '../../../src/run/thread-messages.ts'
+import type { AttemptWait, StepLine } from '../../../src/run/thread-messages.ts'
 import type { JournalEntry } from '../../../src/tasks/journal-entry.ts'
 import { RETURNED, type Ending } from '../../../src/tasks/outcome.ts'
 import { decodeQueuedInput } from '../../../src/tasks/queued-input.ts'
 import { ABORT_GRACE_MS } from '../../../src/tasks/task-abort.ts'
-import type { History, Run, Script } from './history.ts'
+import { describeThrown, failureOf } from '../../../src/tasks/task-error.ts'
+import type { Add, History, Run, Script } from './history.ts'
 import { beginFlow } from './scripted-flow.ts'
 import type { Plan } from './flow-plan.ts'
+import { ScriptedWork, type JobInput, type NodeJobs } from './scripted-work.ts'
 
 export interface ScriptedRunnerOptions {
   readonly nodeId: string
@@ -17,6 +19,9 @@ export interface ScriptedRunnerOptions {
   readonly history: History
   readonly onEnded: (outcomes: readonly AttemptOutcome[]) => void
   readonly onSteps: (lines: readonly StepLine[]) => void
+  readonly onWaits: (waits: readonly AttemptWait[]) => void
+  readonly jobs: () => NodeJobs
+  readonly addFlow: (plan: Plan) => Add
 }
 
 interface Running {
@@ -29,6 +34,10 @@ export class ScriptedRunner {
   readonly #options: ScriptedRunnerOptions
   readonly #running = new Map<number, Running>()
   readonly #flows = new Map<number, Replay>()
+  /** The attempts at flows and at the tasks of jobs. */
+  readonly #aborters = new Map<number, AbortController>()
+  /** The attempts that run in a slot of their own. The leader limits those in lent slots. */
+  readonly #inSlots = new Set<number>()
   #waiting: { readonly attempt: Attempt; readonly assignedAtMs: number }[] = []
   #nextId = 1
   #isDead = false
@@ -62,23 +71,29 @@ export class ScriptedRunner {
     for (const replay of this.#flows.values()) replay.onRelinked()
   }
 
+  tellDeadlock(_id: number, reason: string): void {
+    this.#options.history.fail(`the leader sees a deadlock: ${reason}`)
+  }
+
   die(): void {
     this.#isDead = true
     for (const { run } of this.#running.values()) run.endTick = this.#options.history.tick()
   }
 
   #fill(): void {
-    while (
-      !this.#isDead &&
-      this.#running.size + this.#flows.size < this.#options.slots &&
-      this.#waiting.length > 0
-    ) {
-      const { attempt, assignedAtMs } = this.#waiting.shift()!
+    while (!this.#isDead) {
+      const hasRoom = this.#inSlots.size < this.#options.slots
+      const at = this.#waiting.findIndex(({ attempt }) => hasRoom || attempt.spec.lane === 'lent')
+      if (at < 0) return
+      const { attempt, assignedAtMs } = this.#waiting.splice(at, 1)[0]!
+      if (attempt.spec.lane === 'lent') this.#options.history.count('lent slots')
+      else this.#inSlots.add(attempt.id)
       this.#begin(attempt, assignedAtMs)
     }
   }
 
   #begin(attempt: Attempt, assignedAtMs: number): void {
+    if (attempt.spec.queue === undefined) return this.#beginJobTask(attempt)
     const { nodeId, clock, history, onEnded } = this.#options
     const { taskId, input } = decodeQueuedInput(attempt.input)
     const { serial, runMs, failures, padding, plan } = JSON.parse(input) as Script
@@ -99,24 +114,56 @@ export class ScriptedRunner {
   }
 
   #beginFlow(attempt: Attempt, plan: Plan): void {
-    const { clock, history, onEnded, onSteps } = this.#options
-    const { id, index, spec } = attempt
-    const startedAtMs = clock.nowMs()
-    const replay = beginFlow(plan, decodeQueuedInput(attempt.input), {
+    const { clock, history, onSteps, jobs } = this.#options
+    const { id, index, spec, number } = attempt
+    const input = decodeQueuedInput(attempt.input)
+    const { work, signal, end } = this.#open(attempt)
+    const replay = beginFlow(plan, input, {
       clock,
       history,
+      work,
+      jobs: jobs().portsOf(id, { taskId: input.taskId, attempt: number }, signal),
       isAlive: () => !this.#isDead,
       send: requests => onSteps([{ id, backlogId: spec.ownerId, index, line: JSON.stringify(requests) }]),
-      end: ending => {
-        this.#flows.delete(id)
-        onEnded([{ attempt, ...ending, runMs: clock.nowMs() - startedAtMs }])
-        this.#fill()
-      },
+      end,
     })
     this.#flows.set(id, replay)
   }
 
+  #beginJobTask(attempt: Attempt): void {
+    const { work, end } = this.#open(attempt)
+    work.runTask(JSON.parse(attempt.input) as JobInput).then(
+      value => end({ end: 'succeeded', json: JSON.stringify(value) }),
+      (error: unknown) => end(failureOf(describeThrown(error))),
+    )
+  }
+
+  #open(attempt: Attempt) {
+    const { clock, onEnded, onWaits, addFlow } = this.#options
+    const { id, index, spec } = attempt
+    const jobs = this.#options.jobs()
+    const startedAtMs = clock.nowMs()
+    const { signal } = this.#aborters.set(id, new AbortController()).get(id)!
+    const work = new ScriptedWork({
+      clock,
+      signal,
+      jobs,
+      addFlow,
+      onWaits: targets => this.#isDead || onWaits([{ id, backlogId: spec.ownerId, index, targets }]),
+    })
+    const end = (ending: Ending): void => {
+      if (this.#isDead) return
+      for (const each of [this.#flows, this.#aborters, this.#inSlots]) each.delete(id)
+      const outcomes = [{ attempt, ...ending, runMs: clock.nowMs() - startedAtMs }]
+      jobs.desk.onEnded(outcomes)
+      onEnded(outcomes)
+      this.#fill()
+    }
+    return { work, signal, end }
+  }
+
   #abort(id: number): void {
+    this.#aborters.get(id)?.abort()
     this.#flows.get(id)?.abort()
     this.#waiting = this.#waiting.filter(({ attempt }) => attempt.id !== id)
     const running = this.#running.get(id)
@@ -129,6 +176,7 @@ export class ScriptedRunner {
   #stop(id: number): void {
     this.#running.get(id)!.run.endTick = this.#options.history.tick()
     this.#running.delete(id)
+    this.#inSlots.delete(id)
     this.#fill()
   }
 }

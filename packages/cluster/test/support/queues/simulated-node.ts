@@ -10,8 +10,10 @@ import type { FoldLimits } from '../../../src/queues/decide/queue-machine.ts'
 import { Assignments } from '../../../src/run/assignments.ts'
 import type { ClusterLayout } from '../../../src/store/layout.ts'
 import { holdOffice, standIn, type Office } from '../../../src/store/office.ts'
-import type { History } from './history.ts'
+import type { Plan } from './flow-plan.ts'
+import type { Add, History } from './history.ts'
 import { ScriptedRunner } from './scripted-runner.ts'
+import { NodeJobs } from './scripted-work.ts'
 
 export const SESSION_TIMEOUT_MS = 4_000
 const SESSION = { sessionId: '0x1', sessionPassword: '' }
@@ -28,6 +30,8 @@ export interface NodeWorld {
   readonly leaders: Set<Leader>
   readonly dead: WeakSet<SimulatedProcess>
   onWrite(leader: SimulatedNode): 'pass' | 'cut'
+  onWorkerWrite(worker: SimulatedNode): 'pass' | 'cut'
+  addFlow(plan: Plan): Add
 }
 
 /** A node with a real election, a real `Leader` and real links. Only its threads and the registry are simulated. */
@@ -44,23 +48,34 @@ export class SimulatedNode {
   readonly #slots: number
   readonly #runner: ScriptedRunner
   readonly #assignments: Assignments
+  #jobs: NodeJobs | undefined
   readonly #death = new AbortController()
 
   constructor(world: NodeWorld, id: string, slots: number) {
     this.id = id
     this.#world = world
     this.#slots = slots
-    const atWrite = (operation: string): 'pass' | 'cut' =>
-      operation === 'multi' && this.leader !== undefined && this.isAlive ? world.onWrite(this) : 'pass'
+    const atWrite = (operation: string): 'pass' | 'cut' => {
+      if (operation !== 'multi' || !this.isAlive) return 'pass'
+      return this.leader === undefined ? world.onWorkerWrite(this) : world.onWrite(this)
+    }
     this.toServer = world.simulated.process({
       onRequest: ({ operation }) => atWrite(operation),
       onReply: ({ operation }) => atWrite(operation),
     })
     this.toPeers = world.simulated.process()
     const { clock } = this.toPeers.platform
-    const onEnded: Assignments['onEnded'] = outcomes => this.#assignments.onEnded(outcomes)
-    const onSteps: Assignments['onSteps'] = lines => this.#assignments.onSteps(lines)
-    this.#runner = new ScriptedRunner({ nodeId: id, slots, clock, history: world.history, onEnded, onSteps })
+    this.#runner = new ScriptedRunner({
+      nodeId: id,
+      slots,
+      clock,
+      history: world.history,
+      onEnded: outcomes => this.#assignments.onEnded(outcomes),
+      onSteps: lines => this.#assignments.onSteps(lines),
+      onWaits: waits => this.#assignments.onWaits(waits),
+      jobs: () => this.#jobs!,
+      addFlow: plan => world.addFlow(plan),
+    })
     this.#assignments = new Assignments(this.#runner, clock)
   }
 
@@ -80,12 +95,13 @@ export class SimulatedNode {
   async start(): Promise<void> {
     const { simulated, layout } = this.#world
     const { platform } = this.toServer
-    await this.toPeers.platform.network.listen(this.endpoint, connection => this.#accept(connection))
     const options = { platform, sessionTimeoutMs: SESSION_TIMEOUT_MS }
     let zk
     // A partition can outlast the patience of `connect`.
     while (zk === undefined) zk = await ZooKeeper.connect(simulated.connectString, options).catch(unlessLost)
     this.zk = zk
+    this.#jobs = new NodeJobs({ zk, layout, platform, logger: silentLogger, network: undefined! })
+    await this.toPeers.platform.network.listen(this.endpoint, connection => this.#accept(connection))
     while (this.isAlive) {
       const lease = await new LeaderElection(zk, layout.election).campaign()
       await holdOffice(zk, lease, office => this.#lead(office))
