@@ -7,6 +7,8 @@ const { connectCluster, isTransient, nodeClock, sleep } = await import(library)
 
 const KEYS = 8
 const FLOW_EVERY = 10
+/** See `EXTRAS` in tasks.mjs. */
+const EXTRAS = ['map', 'loan', undefined, 'map', 'loan', 'large value']
 /** So that the backlog of a long fault drains soon. */
 const MAX_OPEN = 150
 const MAY_PASS = ['TIMEOUT', 'ADD_UNKNOWN', 'NO_QUEUE_LEADER']
@@ -29,11 +31,14 @@ async function untilServed(action) {
 const cluster = await untilServed(() => connectCluster({ connect }))
 const tasks = cluster.queue('tasks', { defaults: { attempts: 1_000 } })
 const flows = cluster.queue('flows', { defaults: { attempts: 1_000 } })
+// Only its parent then keeps a large result. Otherwise each replaced host would hand over the values of the whole run.
+await untilServed(() => cluster.queue('large').configure({ retentionMs: 1_000 }))
 
 async function produce(serial) {
   const isFlow = serial % FLOW_EVERY === 0
   const key = isFlow ? undefined : `key ${serial % KEYS}`
-  const input = { journal, serial }
+  const extra = isFlow && { extra: EXTRAS[(serial / FLOW_EVERY) % EXTRAS.length], library, connect }
+  const input = { journal, serial, ...extra }
   let task
   try {
     task = await (isFlow ? flows.add('publish', input) : tasks.add('deliver', input, { orderKey: key }))
