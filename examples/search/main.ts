@@ -33,6 +33,7 @@ const HELP = `Searches a folder of text on a cluster of this machine, and shows 
   --top <count>        how many hits to show (default: 10)
   --nodes <count>      how many nodes to start (default: 4)
   --data-dir <folder>  where the coordination server keeps its data (default: a temporary folder)
+  --connect <servers>  search on a cluster that runs already; the search then survives this process
   --exit               end after the search; so it does where there is no terminal
   --help
 
@@ -46,6 +47,7 @@ interface Options {
   readonly top: number
   readonly nodes: number
   readonly dataDir: string | undefined
+  readonly connect: string | undefined
   readonly exit: boolean
 }
 
@@ -90,6 +92,7 @@ function readOptions(): Options | undefined {
         top: { type: 'string', default: '10' },
         nodes: { type: 'string', default: '4' },
         'data-dir': { type: 'string' },
+        connect: { type: 'string' },
         exit: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
       },
@@ -104,9 +107,9 @@ function readOptions(): Options | undefined {
       throw new UsageError(`--${name} must be a whole number from 1 up`)
   }
   if (queryTerms(values.query).length === 0) throw new UsageError('--query must have a word in it')
-  const { dir, query, 'data-dir': dataDir } = values
+  const { dir, query, connect, 'data-dir': dataDir } = values
   const folder = dir === undefined ? undefined : resolve(dir)
-  return { folder, query, top, nodes, dataDir, exit: values.exit || !process.stdout.isTTY }
+  return { folder, query, top, nodes, dataDir, connect, exit: values.exit || !process.stdout.isTTY }
 }
 
 async function main(options: Options): Promise<void> {
@@ -120,6 +123,7 @@ async function main(options: Options): Promise<void> {
     terms: queryTerms(query),
     top,
   }
+  if (options.connect !== undefined) return searchOn(options.connect, search)
   const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), 'conclave-search-')))
   const startedMs = performance.now()
   try {
@@ -163,6 +167,16 @@ async function announceLeader(cluster: Cluster<Tasks>, nodes: number, startedMs:
 async function runSearch(cluster: Cluster<Tasks>, search: Search): Promise<void> {
   const { signal } = interrupted
   const task = await cluster.queue('searches').add('search', search, { signal })
+  await follow(cluster, task, search.terms, signal)
+}
+
+/** The nodes belong to another process, so this process may die. */
+async function searchOn(connect: string, search: Search): Promise<void> {
+  const { signal } = interrupted
+  await using cluster = await connectCluster<Tasks>({ connect, signal })
+  const task = await cluster.queue('searches').add('search', search, { signal })
+  console.log('The search goes on even if this process dies. To get its report then:')
+  console.log(`  npm run conclave -- queues result ${task.id} --connect '${connect}'`)
   await follow(cluster, task, search.terms, signal)
 }
 

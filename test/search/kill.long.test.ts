@@ -27,7 +27,7 @@ const tasks = new URL('../../examples/dist/search/tasks.js', import.meta.url)
 const folder = fileURLToPath(new URL('../../packages/server', import.meta.url))
 const NODES = 4
 const TERMS = ['leader', 'election', 'session']
-const SUBMITTER = fileURLToPath(new URL('./dying-submitter.js', import.meta.url))
+const MAIN = fileURLToPath(new URL('../../examples/dist/search/main.js', import.meta.url))
 
 interface Outcome {
   readonly ranking: readonly Hit[]
@@ -195,12 +195,12 @@ for (const { name, tags, start } of engines) {
       const queue = running.cluster.queue('searches')
       // The search must not be over before its submitter is dead.
       await queue.pause()
-      const input = JSON.stringify({ folder, isProject: false, terms: TERMS, top: 20 })
-      const submitter = new TestProcess(process.execPath, [SUBMITTER, engine.connect, input], {
-        name: 'the submitter',
-      })
+      const flags = ['--connect', engine.connect, '--dir', folder, '--query', TERMS.join(' '), '--top', '20']
+      const submitter = new TestProcess(process.execPath, [MAIN, ...flags], { name: 'the submitter' })
+      const id = await eventually(() => /queues result (\S+) --connect/.exec(submitter.stdout)?.[1])
+      submitter.signal('SIGKILL')
       expect(await submitter.ended).toEqual({ code: null, signal: 'SIGKILL' })
-      const task = running.cluster.task<Report>(submitter.stdout.trim())
+      const task = running.cluster.task<Report>(id)
       await queue.resume()
       await eventually(async () => (await task.info()).steps.length > 0)
       await kill(running, 'leader')
