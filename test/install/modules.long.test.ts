@@ -117,6 +117,19 @@ describe.each([
   })
 })
 
+test('install - the types of steps hold with TypeScript 5', async () => {
+  const checks = readFileSync(join(root, 'test/cluster/support/step-types.ts'), 'utf8')
+  project.write({
+    'step-types.mts': checks
+      .replace('@conclave/cluster', 'conclave')
+      .replace("'vitest'", JSON.stringify(join(root, 'node_modules/vitest/dist/index.js'))),
+  })
+  const flags = '--noEmit --strict --skipLibCheck --module nodenext --target es2022 --types node'.split(' ')
+  expect(
+    await project.run([process.execPath, 'node_modules/typescript/bin/tsc', ...flags, 'step-types.mts']),
+  ).toEqual([])
+})
+
 test('install - programs that import the tarballs of the parts share their classes with conclave', async () => {
   await using parts = new Project()
   const whole = await parts.pack()

@@ -47,3 +47,26 @@ export const byHand: TaskContext = {
 }
 declare const functions: StepFunctions
 export const withSteps: TaskContext = { ...byHand, ...functions }
+
+export class FakeContext implements TaskContext {
+  readonly jobId = 'job'
+  readonly index = 0
+  readonly attempt = 1
+  readonly workerId = 'node'
+  readonly fencingToken = 1n
+  readonly signal = byHand.signal
+  progress(): void {}
+  log(): void {}
+}
+export const changed: TaskContext = { ...byHand, attempt: 2 }
+/** The upgrade guide names this cast. */
+export const overridden = (more: Partial<TaskContext>) => ({ ...byHand, ...more }) as TaskContext
+
+interface OwnContext extends TaskContext {
+  readonly database: string
+}
+export const helpers = [
+  ({ step }: OwnContext) => step('a', () => 1),
+  ({ step }: Pick<TaskContext, 'step'>) => step('a', () => 1),
+  ({ step }: Omit<TaskContext, 'log'>) => step('a', () => 1),
+]
