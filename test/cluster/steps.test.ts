@@ -220,6 +220,22 @@ describe('steps', () => {
     expect(await task.info()).toMatchObject({ state: 'parked', steps: [{ name: 'go' }] })
   })
 
+  test('work outside of a step after a race repeats when the loser ends, and the step behind it runs once', async () => {
+    const task = await add('straysAfterRace', { trace: scene.path('loser'), gate: scene.path('loser-gate') })
+    await eventually(async () =>
+      expect(await task.info()).toMatchObject({
+        state: 'parked',
+        steps: [{ state: 'pending' }, { state: 'succeeded' }],
+      }),
+    )
+    scene.write('loser-gate')
+    await eventually(() => scene.logs.some(({ task: name }) => name === 'straysAfterRace'))
+    expect(scene.lines('loser')).toEqual(['outside'])
+    await task.send('loser')
+    await task.result()
+    expect(scene.lines('loser')).toEqual(['outside', 'outside', 'step'])
+  })
+
   test('a task that loses its thread to a neighbour keeps its recorded steps', async () => {
     const task = await add('bystander', {
       trace: scene.path('bystander'),

@@ -125,6 +125,13 @@ export async function strays({ gate }, { step, waitFor }) {
   return step('last', () => 'last')
 }
 
+export async function straysAfterRace({ trace, gate }, { step, sleep, waitFor }) {
+  await Promise.race([waitFor('loser'), sleep('winner', 0)])
+  await pass(gate)
+  appendFileSync(trace, 'outside\n')
+  return step('last', () => appendFileSync(trace, 'step\n'))
+}
+
 export const nests = (_input, { step, sleep }) =>
   step('outer', async () => {
     await setTimeout(1)

@@ -238,7 +238,7 @@ export class TaskRunner {
         return this.#options.logger.log('warn', 'a task has parked while it awaited work outside of a step', {
           task: report.task,
           taskId: report.taskId,
-          advice: 'move that work into a step',
+          advice: 'move that work into a step; the task stays parked until its open wait ends',
         })
       case 'waits':
         // An attempt may wait for a task behind it in its own chunk.
