@@ -142,6 +142,14 @@ describe('conclave queues', () => {
     expect(await listed('failed')).toMatch(/flaky +3 .* Error: attempt 3 is too early/)
   })
 
+  test('the timeline shows the size of a large event', async () => {
+    const id = await add('large-events', 'flow', '-i', 'null')
+    await queues('send', id, 'approved', '-i', JSON.stringify('x'.repeat(300 * 1024)))
+    await local.skip(DAY)
+    expect((await queues('task', id)).stdout).toMatch(/approved +event +succeeded +\(300 KiB\)$/m)
+    await queues('cancel', id)
+  })
+
   test('configure changes and resets settings, and warns of a new name', async () => {
     const { stderr } = await queues('configure', 'limits', '--concurrency', '2', '--key-rate', '10/min')
     expect(stderr).toContain("Warning: the queue 'limits' is new")

@@ -51,7 +51,7 @@ interface StepRowProps {
 }
 
 function StepRow({ step, span, isOver, hasJobs }: StepRowProps): JSX.Element {
-  const { name, kind, state, subject, childId, jobId, dueAtMs, value, error } = step
+  const { name, kind, state, subject, childId, jobId, dueAtMs, value, valueBytes, error } = step
   const isPending = state === 'pending'
   const word = isPending ? (isOver ? 'unfinished' : 'pending') : state === 'failed' ? 'failed' : undefined
   const jobAddress = jobId === undefined || !hasJobs ? undefined : addressOf('jobs', jobId)
@@ -86,7 +86,7 @@ function StepRow({ step, span, isOver, hasJobs }: StepRowProps): JSX.Element {
         </p>
       )}
       {kind === 'job' && value !== undefined && <p class="datum">{describeJob(value as JobSummary)}</p>}
-      {kind !== 'job' && kind !== 'sleep' && <ValueLine name="Value" value={value} />}
+      {kind !== 'job' && kind !== 'sleep' && <ValueLine name="Value" value={value} bytes={valueBytes} />}
       {error !== undefined && <ErrorLine error={error} />}
     </li>
   )

@@ -95,8 +95,8 @@ function outcomeOf({ step, child }: Row): string {
   return dueAtMs === undefined ? '' : `until ${timeOf(dueAtMs)}`
 }
 
-function successOf({ kind, value }: StepDetails): string {
-  if (kind !== 'job') return kind === 'sleep' ? '' : briefValue(value)
+function successOf({ kind, value, valueBytes }: StepDetails): string {
+  if (kind !== 'job') return kind === 'sleep' ? '' : briefValue(value, undefined, valueBytes)
   const { taskCount, failedCount } = value as MappedJob<unknown>
   return `${count(taskCount, 'task')}${failedCount === 0 ? '' : `, ${failedCount.toLocaleString('en')} failed`}`
 }
