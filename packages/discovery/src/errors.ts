@@ -9,7 +9,7 @@ export class ServiceUnavailableError extends ConclaveError {
   }
 }
 
-/** A `DurableRegistry` has no room for another instance. */
+/** A `DurableRegistry` has no room for another instance, or for a larger one. */
 export class RegistryFullError extends ConclaveError {
   override readonly name = 'RegistryFullError'
 

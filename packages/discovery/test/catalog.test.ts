@@ -261,3 +261,33 @@ test('durable - it refuses instances of others, wrong descriptions, and more tha
   await registry.register(web('b', { port: 81 }))
   expect(catalog.size).toBe(3)
 })
+
+test('durable - all instances together stay below maxBytes, and a full registry still takes results', async () => {
+  const { registry, catalog, the } = await start({ maxBytes: 23_000 })
+  const large = (id: string, length = 10_000) =>
+    web(id, { meta: { text: 'x'.repeat(length) }, checks: [ttl()] })
+  const full = { code: 'REGISTRY_FULL' }
+  const results = await Promise.allSettled(['a', 'b', 'c'].map(id => registry.register(large(id))))
+  expect(results).toMatchObject([{ status: 'fulfilled' }, { status: 'fulfilled' }, { reason: full }])
+  const { bytes } = catalog
+  await registry.register(large('a'))
+  expect(catalog.bytes).toBe(bytes)
+  await expect(registry.register(large('a', 20_000))).rejects.toMatchObject(full)
+  const long = 'y'.repeat(4_000)
+  await expect(registry.putCheck(the(), { ...ttl(), id: 'more', notes: long })).rejects.toMatchObject(full)
+  await registry.setCheck(the(), ttl().id, 'warning', long)
+  await registry.setMaintenance(the(), { reason: long })
+  expect(the()).toMatchObject({ checks: [{ status: 'warning', output: '' }], maintenance: { reason: '' } })
+  await registry.deregister(the())
+  await registry.register(large('c'))
+  expect(catalog.bytes).toBe(bytes)
+})
+
+test('durable - it refuses an address with a port, but no IPv6 address', async () => {
+  const { registry, catalog } = await start()
+  for (const address of ['10.0.0.3:80', 'web.example:8080', '[::1]:80', 'http://web:80/'])
+    await expect(registry.register(web('a', { address }))).rejects.toThrow('give the port in its own field')
+  for (const address of ['::1', 'fd00::80', '[fd00::1]', 'web.example'])
+    await registry.register(web(address, { address }))
+  expect(catalog.size).toBe(4)
+})

@@ -49,6 +49,8 @@ export interface RegistryOptions {
   readonly allowChecks?: readonly string[] | undefined
   /** Refuses new instances when the registry has this many. Default 20,000. */
   readonly maxInstances?: number | undefined
+  /** Refuses new and growing instances when all instances together would exceed this size. Default 128 MiB. */
+  readonly maxBytes?: number | undefined
   /** The number of blocking queries that may wait. Default 10,000. */
   readonly maxWaiting?: number | undefined
   /** The size of a request's body. Default 512 KiB. */
@@ -84,6 +86,7 @@ const OPTIONS: OptionNames<RegistryOptions> = {
   readOnly: true,
   allowChecks: true,
   maxInstances: true,
+  maxBytes: true,
   maxWaiting: true,
   maxBodyBytes: true,
   logger: true,
@@ -100,10 +103,15 @@ export function settingsOf(options: RegistryOptions): Settings {
   checkOptions('serveRegistry', options, OPTIONS)
   checkOptions('tokens', options.tokens ?? {}, { read: true, write: true })
   const { host = '127.0.0.1', basePath = '/services', datacenter = 'dc1', readOnly = false } = options
-  const { maxInstances = 20_000, maxWaiting = 10_000, maxBodyBytes = 512 << 10 } = options
+  const {
+    maxInstances = 20_000,
+    maxBytes = 128 << 20,
+    maxWaiting = 10_000,
+    maxBodyBytes = 512 << 10,
+  } = options
   const { allowChecks = isLoopback(host) ? ['private', 'loopback'] : ['private'], logger = silentLogger } =
     options
-  const limits = { maxInstances, maxWaiting, maxBodyBytes }
+  const limits = { maxInstances, maxBytes, maxWaiting, maxBodyBytes }
   for (const [name, limit] of Object.entries(limits)) {
     if (!isCount(limit)) throw new UsageError(`${name} must be a whole number from 0, not ${String(limit)}`)
   }

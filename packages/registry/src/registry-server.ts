@@ -50,11 +50,12 @@ export class RegistryServer {
   /** Use `serveRegistry` instead. */
   constructor(zk: ZooKeeper, options: RegistryOptions) {
     this.#settings = settingsOf(options)
-    const { basePath, datacenter, logger, maxInstances, maxWaiting, allowed } = this.#settings
+    const { basePath, datacenter, logger, maxInstances, maxBytes, maxWaiting, allowed } = this.#settings
     const { clock } = zk.platform
     const catalog = new ServiceCatalog(zk, basePath)
     const registry = new DurableRegistry(zk, catalog, {
       maxInstances,
+      maxBytes,
       admitCheck: check => admitCheck(check, allowed),
     })
     this.#context = { zk, basePath, catalog, registry, datacenter, clock, logger }

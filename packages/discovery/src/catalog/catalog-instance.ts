@@ -27,6 +27,7 @@ export interface CatalogInstance extends ServiceInstance {
 }
 
 const records = new WeakMap<CatalogInstance, DurableRecord>()
+const sizes = new WeakMap<CatalogInstance, number>()
 
 /** Returns `undefined` if the znode describes no instance. */
 export function toCatalogInstance(
@@ -56,12 +57,18 @@ export function toCatalogInstance(
     modifyIndex: Number(stat.mzxid),
   }
   if (record !== undefined) records.set(instance, record)
+  sizes.set(instance, stat.dataLength)
   return instance
 }
 
 /** The stored form of a durable instance. */
 export function recordOf(instance: CatalogInstance): DurableRecord | undefined {
   return records.get(instance)
+}
+
+/** The size of the instance's znode. */
+export function bytesOf(instance: CatalogInstance): number {
+  return sizes.get(instance) ?? 0
 }
 
 /** Spring Cloud Zookeeper keeps the metadata of an instance in the field `metadata` of its payload. */

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { ClosedError, deferred, Lifecycle, orAborted, TypedEmitter } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import type { CatalogInstance } from './catalog-instance.ts'
+import { bytesOf, type CatalogInstance } from './catalog-instance.ts'
 import {
   CatalogMachine,
   type CatalogService,
@@ -47,6 +47,7 @@ export class ServiceCatalog {
   readonly #byId = new MultiMap<CatalogInstance>()
   readonly #byCheck = new MultiMap<CatalogInstance>()
   #size = 0
+  #bytes = 0
   #staleSinceMs: number | undefined
   #stateChanges = 0
   #off: (() => void) | undefined
@@ -73,6 +74,11 @@ export class ServiceCatalog {
   /** The number of instances. */
   get size(): number {
     return this.#size
+  }
+
+  /** The size of all instances, as the servers store them. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   /** Whether this is only the last known state, because no server with a quorum lists the services. */
@@ -211,7 +217,9 @@ export class ServiceCatalog {
   }
 
   #reindex(instance: CatalogInstance, how: 'add' | 'delete'): void {
-    this.#size += how === 'add' ? 1 : -1
+    const sign = how === 'add' ? 1 : -1
+    this.#size += sign
+    this.#bytes += sign * bytesOf(instance)
     this.#byId[how](instance.id, instance)
     for (const { id } of instance.checks) this.#byCheck[how](id, instance)
   }

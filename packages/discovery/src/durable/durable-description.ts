@@ -110,6 +110,14 @@ export function checkDurable(description: DurableDescription): void {
   )
 }
 
+/** Throws `UsageError` for an address with a port. Clients would append the instance's port to it, and DNS would leave it out. */
+export function checkHost({ id, address }: DurableDescription): void {
+  expect(
+    !/^(?:\[.*\]|(?:\w+:\/\/)?[^:/]*):\d+\/?$/.test(address),
+    `the address of ${id} is ${JSON.stringify(address)}, but it must be only a host: give the port in its own field`,
+  )
+}
+
 /** Throws `UsageError` unless this is the status and the output of a check. */
 export function checkResult(id: string, status: CheckStatus, output: string): void {
   const isStatus = ['passing', 'warning', 'critical'].includes(status)

@@ -4,31 +4,34 @@ import { baseName, childPath } from '@conclave/protocol'
 import type { CatalogInstance } from '../catalog/catalog-instance.ts'
 import type { ServiceCatalog } from '../catalog/service-catalog.ts'
 import { withQuorum } from '../catalog/with-quorum.ts'
-import { RegistryFullError } from '../errors.ts'
 import { ServiceRegistry } from '../service-registry.ts'
 import {
   checkDurable,
+  checkHost,
   checkResult,
   type CheckDescription,
   type CheckStatus,
   type DurableDescription,
   type Maintenance,
 } from './durable-description.ts'
-import { registered, renewalsOf, storedCheck, withCheckResult, znodeNameOf } from './durable-record.ts'
+import {
+  registered,
+  renewalsOf,
+  storedCheck,
+  withCheckResult,
+  znodeNameOf,
+  type DurableRecord,
+} from './durable-record.ts'
 import { Expiry } from './expiry.ts'
 import { RecordStore, type Decide } from './record-store.ts'
+import { RegistryRoom, type RegistryLimits } from './registry-room.ts'
 
-export interface DurableRegistryOptions {
-  /** Refuses new instances when the registry has this many. Default 20,000. */
-  readonly maxInstances?: number | undefined
+export interface DurableRegistryOptions extends RegistryLimits {
   /** Called for each check before it is stored. Throw to refuse the check. Default: accepts all. */
   readonly admitCheck?: ((check: CheckDescription) => void) | undefined
 }
 
-const OPTIONS: OptionNames<DurableRegistryOptions> = { maxInstances: true, admitCheck: true }
-
-/** A list of children must fit into one reply of 1 MB. Half of that is left for other writers. */
-const MAX_LIST_BYTES = 512 << 10
+const OPTIONS: OptionNames<DurableRegistryOptions> = { maxInstances: true, maxBytes: true, admitCheck: true }
 
 /**
  * Registers instances that outlive this process, with a time to live and checks. Any process can renew or change them. Each
@@ -48,8 +51,7 @@ export class DurableRegistry {
   readonly #store: RecordStore
   readonly #expiry: Expiry
   readonly #options: DurableRegistryOptions
-  /** The new instances that the catalogue does not show yet. */
-  #arriving = 0
+  readonly #room: RegistryRoom
 
   /** The caller starts and closes the catalogue, which must use the same client. */
   constructor(zk: ZooKeeper, catalog: ServiceCatalog, options: DurableRegistryOptions = {}) {
@@ -57,6 +59,7 @@ export class DurableRegistry {
     this.#zk = zk
     this.#catalog = catalog
     this.#options = options
+    this.#room = new RegistryRoom(catalog, options)
     this.#store = new RecordStore(zk, catalog.basePath)
     this.#expiry = new Expiry(zk, catalog, this.#store)
   }
@@ -78,6 +81,7 @@ export class DurableRegistry {
   /** Adds or replaces an instance, and renews it. Rejects with `UsageError` and `RegistryFullError`. */
   async register(description: DurableDescription): Promise<void> {
     checkDurable(description)
+    checkHost(description)
     for (const check of description.checks ?? []) this.#options.admitCheck?.(check)
     const { id } = description
     const known = this.#catalog.withId(id).find(each => isSameName(each.serviceName, description.serviceName))
@@ -85,18 +89,14 @@ export class DurableRegistry {
     const path = childPath(childPath(this.#catalog.basePath, serviceName), znodeNameOf(id))
     // Readers add the brackets of an IPv6 address where they need them.
     const address = description.address.replace(/^\[(.*:.*)\]$/, '$1')
-    const arrivals = known === undefined ? 1 : 0
-    if (known === undefined) this.#checkRoom(serviceName)
-    this.#arriving += arrivals
-    try {
-      await this.#change(`registering ${id}`, path, earlier => {
+    await this.#room.during(claim => {
+      if (known === undefined) this.#room.claimInstance(claim, serviceName)
+      return this.#change(`registering ${id}`, path, earlier => {
         const made = { nowMs: this.#zk.platform.clock.wallMs(), newName: this.#newName }
         const record = registered({ ...description, serviceName, address }, earlier, made)
-        return { record, renew: renewalsOf(record) }
+        return { record: this.#room.fit(claim, earlier, record), renew: renewalsOf(record) }
       })
-    } finally {
-      this.#arriving -= arrivals
-    }
+    })
   }
 
   /** Removes an instance. Like all changes except maintenance, it rejects with `UsageError` if the instance is not durable. */
@@ -109,7 +109,10 @@ export class DurableRegistry {
     return this.#change(`renewing ${id}`, path, record => record && { record, renew: [record.renewal] })
   }
 
-  /** Sets the result of a check, and begins its time to live anew. The same result again raises no index. */
+  /**
+   * Sets the result of a check, and begins its time to live anew. The same result again raises no index. A full registry
+   * drops an output that does not fit.
+   */
   async setCheck(
     { path }: CatalogInstance,
     checkId: string,
@@ -117,10 +120,17 @@ export class DurableRegistry {
     output: string = '',
   ): Promise<boolean> {
     checkResult(checkId, status, output)
-    return this.#change(`updating the check ${checkId}`, path, record => {
-      const check = record?.checks.find(({ id }) => id === checkId)
-      return check && { record: withCheckResult(record!, checkId, status, output), renew: [check.renewal] }
-    })
+    return this.#room.during(claim =>
+      this.#change(`updating the check ${checkId}`, path, record => {
+        const check = record?.checks.find(({ id }) => id === checkId)
+        if (check === undefined) return undefined
+        const withOutput = (text: string): DurableRecord => withCheckResult(record!, checkId, status, text)
+        return {
+          record: this.#room.fit(claim, record, withOutput(output), withOutput('')),
+          renew: [check.renewal],
+        }
+      }),
+    )
   }
 
   /** Adds or replaces one check of an instance. */
@@ -130,13 +140,15 @@ export class DurableRegistry {
   ): Promise<boolean> {
     checkDurable({ serviceName, id, address, checks: [check] })
     this.#options.admitCheck?.(check)
-    return this.#change(`registering the check ${check.id}`, path, record => {
-      if (record === undefined) return undefined
-      const stored = storedCheck(check, record, this.#newName)
-      const checks = [...new Map([...record.checks, stored].map(each => [each.id, each])).values()]
-      checkDurable({ serviceName, id, address, checks })
-      return { record: { ...record, checks }, renew: [stored.renewal] }
-    })
+    return this.#room.during(claim =>
+      this.#change(`registering the check ${check.id}`, path, record => {
+        if (record === undefined) return undefined
+        const stored = storedCheck(check, record, this.#newName)
+        const checks = [...new Map([...record.checks, stored].map(each => [each.id, each])).values()]
+        checkDurable({ serviceName, id, address, checks })
+        return { record: this.#room.fit(claim, record, { ...record, checks }), renew: [stored.renewal] }
+      }),
+    )
   }
 
   /** Removes one check of an instance. */
@@ -147,12 +159,19 @@ export class DurableRegistry {
     })
   }
 
-  /** Takes any instance out of service, or puts it back with `undefined`. Only a durable instance keeps the reason. */
+  /** Takes any instance out of service, or puts it back with `undefined`. Only a durable instance keeps the reason, if it fits. */
   setMaintenance(instance: CatalogInstance, maintenance: Maintenance | undefined): Promise<boolean> {
     const { serviceName, id, path } = instance
     const what = `changing the maintenance of ${id}`
-    if (instance.isDurable)
-      return this.#change(what, path, record => record && { record: { ...record, maintenance } })
+    if (instance.isDurable) {
+      return this.#room.during(claim =>
+        this.#change(what, path, record => {
+          if (record === undefined) return undefined
+          const shorter = { ...record, maintenance: maintenance && { reason: '' } }
+          return { record: this.#room.fit(claim, record, { ...record, maintenance }, shorter) }
+        }),
+      )
+    }
     return this.#write(what, async signal => {
       // Without a quorum, the write must not wait for the next connection.
       await this.#zk.sync(path, { signal })
@@ -177,34 +196,8 @@ export class DurableRegistry {
   }
 
   readonly #newName = (): string => Buffer.from(this.#zk.platform.random.bytes(8)).toString('hex')
-
-  #checkRoom(serviceName: string): void {
-    const { maxInstances = 20_000 } = this.#options
-    if (this.#catalog.size + this.#arriving >= maxInstances)
-      throw new RegistryFullError(`the registry has its maximum of ${maxInstances} instances`)
-    const { instances } = this.#catalog.service(serviceName)
-    if (listBytes(instances, ({ path }) => baseName(path)) > MAX_LIST_BYTES)
-      throw new RegistryFullError(
-        `ZooKeeper cannot list more instances of ${serviceName}; shorter ids make room`,
-      )
-    if (
-      instances.length === 0 &&
-      listBytes(this.#catalog.current.services, ({ name }) => name) > MAX_LIST_BYTES
-    )
-      throw new RegistryFullError('ZooKeeper cannot list more services; shorter names make room')
-  }
 }
 
 function isSameName(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase()
-}
-
-const listSizes = new WeakMap<object, number>()
-
-/** The lists of the catalogue are immutable, so a burst of registrations measures each only once. */
-function listBytes<Item>(items: readonly Item[], nameOf: (item: Item) => string): number {
-  const bytes =
-    listSizes.get(items) ?? items.reduce((sum, item) => sum + 4 + Buffer.byteLength(nameOf(item)), 0)
-  listSizes.set(items, bytes)
-  return bytes
 }

@@ -18,6 +18,7 @@ interface ServeOptions extends RegistryValues, Partial<Record<RegistryProtocol, 
   readonly datacenter: string
   readonly allowChecks?: readonly string[]
   readonly maxInstances?: number
+  readonly maxSize?: number
   readonly maxWaiting?: number
   readonly maxBodySize?: number
   readonly acl?: ReturnType<typeof parseAcl>
@@ -56,6 +57,7 @@ export function serveCommand(): Command {
       list,
     )
     .option('--max-instances <number>', 'refuse more instances (default: 20000)', wholeNumber(0))
+    .option('--max-size <size>', 'the limit for all instances together (default: 128MiB)', size)
     .option('--max-waiting <number>', 'refuse more blocking queries (default: 10000)', wholeNumber(0))
     .option('--max-body-size <size>', 'refuse larger requests (default: 512KiB)', size)
     .option(
@@ -125,7 +127,13 @@ function optionsOf(values: ServeOptions): RegistryOptions {
   const tokens = tokensOfEnvironment()
   if (hasHttp && !isLoopback(host) && (tokens.read ?? tokens.write) === undefined)
     throw new UsageError(`others can reach ${host}, so set a token in ${TOKEN_VARIABLE}`)
-  const limits = { allowChecks, maxInstances, maxWaiting, maxBodyBytes: values.maxBodySize }
+  const limits = {
+    allowChecks,
+    maxInstances,
+    maxBytes: values.maxSize,
+    maxWaiting,
+    maxBodyBytes: values.maxBodySize,
+  }
   return {
     consul,
     eureka,
