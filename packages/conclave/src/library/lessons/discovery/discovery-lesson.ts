@@ -1,10 +1,10 @@
 import { ZooKeeper } from '@conclave/client'
 import { nodeClock, orAborted, sleep, type Endpoint } from '@conclave/core'
 import { ServiceRegistry } from '@conclave/discovery'
-import type { DiscoveryControls, DiscoveryView, Lesson } from '@conclave/gateway'
+import type { DiscoveryControls, DiscoveryView } from '@conclave/gateway'
 import { EmbeddedEngine } from '../../../servers/embedded-engine.ts'
-import { Latest } from '../latest.ts'
 import type { LessonFolders } from '../lesson-folders.ts'
+import { SceneLesson, type LessonScene } from '../scene-lesson.ts'
 import { ListClient, RegistryClient, RequestLog, type Client } from './clients.ts'
 import { InstanceProcess } from './instance-process.ts'
 
@@ -18,39 +18,21 @@ const REQUEST_MS = 200
  * Two clients call a service whose instances die and join. One client has a static list of addresses, and the other follows
  * the registry. The lesson starts and stops its own server.
  */
-export class DiscoveryLesson implements Lesson<unknown, DiscoveryView>, DiscoveryControls {
-  readonly #folders: LessonFolders
-  #scene: Scene | undefined
-
-  constructor(folders: LessonFolders) {
-    this.#folders = folders
-  }
-
-  async *run(_options: unknown, signal: AbortSignal): AsyncGenerator<DiscoveryView> {
-    const latest = new Latest()
-    const scene = (this.#scene = new Scene(latest.changed))
-    try {
-      yield* latest.statesDuring(
-        ending => scene.play(this.#folders, ending),
-        () => scene.view,
-        signal,
-      )
-    } finally {
-      if (this.#scene === scene) this.#scene = undefined
-    }
+export class DiscoveryLesson extends SceneLesson<DiscoveryView, Scene> implements DiscoveryControls {
+  protected createScene(onChange: () => void): Scene {
+    return new Scene(onChange)
   }
 
   kill(): boolean {
-    return this.#scene?.kill() ?? false
+    return this.scene?.kill() ?? false
   }
 
   add(): boolean {
-    return this.#scene?.add() ?? false
+    return this.scene?.add() ?? false
   }
 }
 
-/** One run of the lesson. */
-class Scene {
+class Scene implements LessonScene<DiscoveryView> {
   readonly #onChange: () => void
   readonly #instances: InstanceProcess[] = []
   readonly #logs = { list: new RequestLog(), registry: new RequestLog() }
@@ -70,7 +52,6 @@ class Scene {
     }
   }
 
-  /** Runs until the signal aborts, and then removes everything that it has started. */
   async play(folders: LessonFolders, signal: AbortSignal): Promise<void> {
     await using folder = await folders.create()
     const engine = new EmbeddedEngine(folder.path)

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { ZooKeeper } from '@conclave/client'
 import { ConclaveError, deferred, nodeClock, sleep } from '@conclave/core'
-import type { EnsembleControls, EnsembleView, Lesson } from '@conclave/gateway'
-import { Latest } from '../latest.ts'
+import type { EnsembleControls, EnsembleView } from '@conclave/gateway'
 import type { LessonFolders } from '../lesson-folders.ts'
+import { SceneLesson, type LessonScene } from '../scene-lesson.ts'
 import { TappedEnsemble } from './tapped-ensemble.ts'
 import { WriteTrace } from './write-trace.ts'
 
@@ -15,43 +15,25 @@ const WRITE_MS = 5_000
 const POLL_MS = 200
 
 /** Shows a write on its way through three servers of Apache ZooKeeper, a session that moves, and the loss of the quorum. */
-export class EnsembleLesson implements Lesson<unknown, EnsembleView>, EnsembleControls {
-  readonly #folders: LessonFolders
-  #scene: Scene | undefined
-
-  constructor(folders: LessonFolders) {
-    this.#folders = folders
-  }
-
-  async *run(_options: unknown, signal: AbortSignal): AsyncGenerator<EnsembleView> {
-    const latest = new Latest()
-    const scene = (this.#scene = new Scene(latest.changed))
-    try {
-      yield* latest.statesDuring(
-        ending => scene.play(this.#folders, ending),
-        () => scene.view,
-        signal,
-      )
-    } finally {
-      if (this.#scene === scene) this.#scene = undefined
-    }
+export class EnsembleLesson extends SceneLesson<EnsembleView, Scene> implements EnsembleControls {
+  protected createScene(onChange: () => void): Scene {
+    return new Scene(onChange)
   }
 
   write(): boolean {
-    return this.#scene?.write() ?? false
+    return this.scene?.write() ?? false
   }
 
   kill(): boolean {
-    return this.#scene?.kill() ?? false
+    return this.scene?.kill() ?? false
   }
 
   restart(): boolean {
-    return this.#scene?.restart() ?? false
+    return this.scene?.restart() ?? false
   }
 }
 
-/** One run of the lesson. */
-class Scene {
+class Scene implements LessonScene<EnsembleView> {
   readonly #onChange: () => void
   /** Rejects if a server cannot be killed or started. */
   readonly #broken = deferred<never>()
@@ -71,7 +53,6 @@ class Scene {
     return { servers: this.#servers, session: this.#session, write: this.#trace?.view ?? null }
   }
 
-  /** Runs until the signal aborts, and then removes everything that it has started. */
   async play(folders: LessonFolders, signal: AbortSignal): Promise<void> {
     // This module loads the server's package, which other lessons do not need.
     const { installedZooKeeper } = await import('../../../servers/ensemble/installed-zookeeper.ts')
