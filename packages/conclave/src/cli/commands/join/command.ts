@@ -2,66 +2,26 @@ import { orAborted } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
-import { loadNodeExports, type NodeExports } from '../../../library/local-cluster/node-exports.ts'
+import { loadNodeExports } from '../../../library/local-cluster/node-exports.ts'
 import { taskOutput } from '../../../library/json-log.ts'
 import { warningLogger } from '../../../library/local-cluster/node-log.ts'
 import { healthOf } from '../../../library/parse-check.ts'
-import {
-  advertisedHostOption,
-  checkIntervalOption,
-  checkOption,
-  clusterOption,
-  drainTimeoutOption,
-  hostOption,
-  labelsOption,
-  maxTaskHeapOption,
-  partitionsOption,
-  priorityOption,
-  slotsOption,
-  tasksOption,
-  threadsOption,
-  valuesFolderOption,
-  valueStoreOption,
-  verboseLogger,
-} from '../../input/options.ts'
+import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
+import { verboseLogger } from '../../input/options.ts'
 import { hex, say } from '../../terminal/output.ts'
 import { checkTaskModules, parseTaskModules } from '../../input/task-modules.ts'
 import { checkName } from '../../input/znode-path.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 
-interface JoinOptions extends ConnectionValues, NodeExports {
-  readonly cluster: string
-  readonly tasks: readonly string[]
-  readonly slots?: number
-  readonly threads?: number
-  readonly maxTaskHeap?: number
-  readonly labels?: readonly string[]
-  readonly check: readonly string[]
-  readonly checkInterval?: number
-  readonly priority?: number
-  readonly host?: string
-  readonly advertisedHost?: string
+interface JoinOptions extends ConnectionValues, NodeValues {
   readonly port: number
   readonly id?: string
-  readonly valuesFolder?: string
-  readonly drainTimeout?: number
 }
 
 /** `conclave join`: this process as one node of a cluster. */
 export function joinCommand(): Command {
-  return addConnectionOptions(new Command('join'))
+  return addNodeOptions(addConnectionOptions(new Command('join')))
     .description('be a node of a cluster until Ctrl-C: lead it when elected, run its tasks otherwise')
-    .addOption(clusterOption())
-    .addOption(tasksOption())
-    .addOption(slotsOption())
-    .addOption(threadsOption())
-    .addOption(maxTaskHeapOption())
-    .addOption(labelsOption())
-    .addOption(checkOption().default([], 'none'))
-    .addOption(checkIntervalOption())
-    .addOption(priorityOption())
-    .addOption(hostOption())
-    .addOption(advertisedHostOption())
     .addOption(
       new Option(
         '--port <number>',
@@ -70,10 +30,6 @@ export function joinCommand(): Command {
         .default(0)
         .argParser(wholeNumber(0, 65_535)),
     )
-    .addOption(valuesFolderOption())
-    .addOption(valueStoreOption())
-    .addOption(partitionsOption())
-    .addOption(drainTimeoutOption())
     .addOption(
       new Option(
         '--id <name>',

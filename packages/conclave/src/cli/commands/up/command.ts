@@ -3,74 +3,29 @@ import { forShell, messageOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
-import type { NodeExports } from '../../../library/local-cluster/node-exports.ts'
 import { showNodeWarnings } from '../../../library/local-cluster/node-log.ts'
-import {
-  advertisedHostOption,
-  checkIntervalOption,
-  checkOption,
-  clusterOption,
-  drainTimeoutOption,
-  hostOption,
-  labelsOption,
-  maxTaskHeapOption,
-  nodesOption,
-  partitionsOption,
-  priorityOption,
-  slotsOption,
-  tasksOption,
-  threadsOption,
-  valuesFolderOption,
-  valueStoreOption,
-  verboseLogger,
-} from '../../input/options.ts'
+import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
+import { nodesOption, verboseLogger } from '../../input/options.ts'
 import { duration, hex, say, sayAt } from '../../terminal/output.ts'
 import { tellDashboard, TOKEN_VARIABLE, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { checkTaskModules, parseTaskModules } from '../../input/task-modules.ts'
 
-interface UpOptions extends ConnectionValues, NodeExports {
+interface UpOptions extends ConnectionValues, NodeValues {
   readonly dataDir?: string
-  readonly cluster: string
   readonly nodes: number
-  readonly tasks: readonly string[]
-  readonly slots?: number
-  readonly threads?: number
-  readonly maxTaskHeap?: number
-  readonly labels?: readonly string[]
-  readonly check: readonly string[]
-  readonly checkInterval?: number
-  readonly priority?: number
-  readonly host?: string
-  readonly advertisedHost?: string
-  readonly valuesFolder?: string
-  readonly drainTimeout?: number
 }
 
 /** `conclave up`: a cluster on this machine, in the foreground. */
 export function upCommand(): Command {
-  return addConnectionOptions(new Command('up'))
+  const command = addConnectionOptions(new Command('up'))
     .description('run a cluster on this machine until Ctrl-C; nodes that die are replaced')
     .addOption(nodesOption())
-    .addOption(tasksOption())
     .option(
       '-d, --data-dir <folder>',
       "the folder of the embedded server; the same as --connect 'embedded:<folder>'",
     )
-    .addOption(clusterOption())
-    .addOption(slotsOption())
-    .addOption(threadsOption())
-    .addOption(maxTaskHeapOption())
-    .addOption(labelsOption())
-    .addOption(checkOption().default([], 'none'))
-    .addOption(checkIntervalOption())
-    .addOption(priorityOption())
-    .addOption(hostOption())
-    .addOption(advertisedHostOption())
-    .addOption(valuesFolderOption())
-    .addOption(valueStoreOption())
-    .addOption(partitionsOption())
-    .addOption(drainTimeoutOption())
+  return addNodeOptions(command)
     .addHelpText(
       'after',
       `

@@ -1,0 +1,55 @@
+import type { Command } from 'commander'
+import type { NodeExports } from '../../library/local-cluster/node-exports.ts'
+import {
+  advertisedHostOption,
+  checkIntervalOption,
+  checkOption,
+  clusterOption,
+  drainTimeoutOption,
+  hostOption,
+  labelsOption,
+  maxTaskHeapOption,
+  partitionsOption,
+  priorityOption,
+  slotsOption,
+  tasksOption,
+  threadsOption,
+  valuesFolderOption,
+  valueStoreOption,
+} from './options.ts'
+
+/** The options that `conclave join` and `conclave up` give their nodes. */
+export interface NodeValues extends NodeExports {
+  readonly cluster: string
+  readonly tasks: readonly string[]
+  readonly slots?: number
+  readonly threads?: number
+  readonly maxTaskHeap?: number
+  readonly labels?: readonly string[]
+  readonly check: readonly string[]
+  readonly checkInterval?: number
+  readonly priority?: number
+  readonly host?: string
+  readonly advertisedHost?: string
+  readonly valuesFolder?: string
+  readonly drainTimeout?: number
+}
+
+export function addNodeOptions(command: Command): Command {
+  return command
+    .addOption(clusterOption())
+    .addOption(tasksOption())
+    .addOption(slotsOption())
+    .addOption(threadsOption())
+    .addOption(maxTaskHeapOption())
+    .addOption(labelsOption())
+    .addOption(checkOption().default([], 'none'))
+    .addOption(checkIntervalOption())
+    .addOption(priorityOption())
+    .addOption(hostOption())
+    .addOption(advertisedHostOption())
+    .addOption(valuesFolderOption())
+    .addOption(valueStoreOption())
+    .addOption(partitionsOption())
+    .addOption(drainTimeoutOption())
+}
