@@ -124,7 +124,7 @@ test('priority - the waiting node with the highest priority leads next, and depo
   await join('low', { priority: 1 })
   await join('high', { priority: 5 })
   await join('none')
-  expect((await cluster.status()).leader?.nodeId).toBe('first')
+  expect(await cluster.status()).toMatchObject({ leader: { nodeId: 'first' }, successor: 'high' })
   await first.close()
   await untilLeader('high')
 })

@@ -34,6 +34,7 @@ function status(...candidates: string[]): void {
     cluster: 'test',
     leader: null,
     candidates,
+    successor: candidates.at(-1),
     workers: [],
     agents: [],
     partitions: [],
@@ -54,8 +55,8 @@ test('first reports - they are no events', () => {
   report('b')
   expect(model.view(nowMs)).toMatchObject({
     nodes: [
-      { id: 'a', seat: 0, place: 1 },
-      { id: 'b', seat: 1, place: 2 },
+      { id: 'a', seat: 0, place: 1, isSuccessor: false },
+      { id: 'b', seat: 1, place: 2, isSuccessor: true },
     ],
     terms: [{ nodeId: 'a', tookOverInMs: null }],
     events: [],

@@ -16,6 +16,12 @@ function priorityOf(name: string): number {
   return Number(/-p(\d+)-latch-/.exec(name)?.[1] ?? 0)
 }
 
+/** The candidate that leads after the first one: the oldest of those with the highest priority. @internal */
+export function successorAmong(waiting: readonly string[]): string | undefined {
+  const highest = Math.max(...waiting.map(priorityOf))
+  return waiting.find(name => priorityOf(name) === highest)
+}
+
 function guidOf(name: string): string {
   return name.slice(0, name.lastIndexOf(LATCH)).replace(/-(?:p\d+-|named-)?$/, '')
 }

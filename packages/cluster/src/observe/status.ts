@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { messageOf, NewerFormatError, type Logger } from '@conclave/core'
 import { decodeInstance } from '@conclave/discovery'
 import { baseName } from '@conclave/protocol'
-import { isInOffice, TreeCache, type CachedZnode } from '@conclave/recipes'
+import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
 import { decodeAgentRecord, type AgentRecord } from '../members/agent-record.ts'
 import {
   decodePlan,
@@ -48,6 +48,8 @@ export interface ClusterStatus {
   readonly leader: LeaderInfo | null
   /** The ids of all candidates. The first one leads, and each watches the one before it. */
   readonly candidates: readonly string[]
+  /** The candidate that leads next: the first waiting one with the highest `priority`. Absent if none waits. */
+  readonly successor?: string | undefined
   readonly workers: readonly WorkerInfo[]
   readonly agents: readonly AgentInfo[]
   /** The node to which each partition is assigned. The index is the number of the partition. */
@@ -115,6 +117,7 @@ export function statusOf(
     target,
     drained: drained.map(name => ({ name, isEmpty: empty.includes(name) })),
     candidates: candidates.flatMap(({ data }) => candidateOf(data)?.nodeId ?? []),
+    successor: successorOf(candidates.slice(1)),
     workers: childrenOf(`${layout.root}/${WORKERS_SERVICE}`)
       .flatMap(znode => {
         const worker = workerOf(znode)
@@ -141,6 +144,11 @@ export function statusOf(
       .sort((a, b) => a.submittedAtMs - b.submittedAtMs),
   }
   return versionProblems.length === 0 ? status : { ...status, versionProblems }
+}
+
+function successorOf(waiting: readonly CachedZnode[]): string | undefined {
+  const ids = new Map(waiting.map(({ path, data }) => [baseName(path), candidateOf(data)?.nodeId]))
+  return ids.get(successorAmong([...ids.keys()]) ?? '')
 }
 
 function settingsOf(znode: CachedZnode | undefined, refuse: (problem: string) => void): FleetSettings {

@@ -41,9 +41,8 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
       </>
     )
   }
-  const [leader, next] = view.nodes
-    .filter(({ place }) => place !== null)
-    .toSorted((a, b) => a.place! - b.place!)
+  const leader = view.nodes.find(({ place }) => place === 1)
+  const next = view.nodes.find(({ isSuccessor }) => isSuccessor === true)
   const close = (): void => {
     location.hash = 'overview'
     document.querySelector<SVGElement>(`[data-node="${CSS.escape(selected)}"]`)?.focus()

@@ -21,7 +21,7 @@ export function Crowd({ view, figures, width, height, onOpen }: CrowdProps): JSX
   const shades = Map.groupBy(seats, ({ node }) => shadeOf(node, figures))
   const holder = inOffice(view.nodes)
   const leader = seats.find(({ node }) => node === holder)
-  const next = seats.find(({ node }) => node.place === 2 && node !== holder)
+  const next = seats.find(({ node }) => node.isSuccessor === true && node !== holder)
   const hosts = panels.map(({ name, middle }) => ({ id: name, x: middle }))
   const arcs =
     leader === undefined ? new Map() : taskArcs({ id: '', x: leader.x }, hosts, { top: 46, bottom: top })

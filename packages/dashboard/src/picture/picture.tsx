@@ -152,7 +152,7 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
   const lit = Math.min(segments, Math.ceil((busy * segments) / Math.max(1, node.slots)))
   const isLeader = (node.role === 'leader' || node.isStandIn === true) && state !== 'dead'
   const condition = state === 'up' && (node.isSick || node.healthProblem !== undefined) ? 'sick' : state
-  const isNext = place === 2 && !isLeader && condition === 'up'
+  const isNext = node.isSuccessor === true && !isLeader && condition === 'up'
   const office = node.isStandIn === true ? 'stands in' : 'leader'
   const says = isLeader ? office : condition !== 'up' ? condition : isNext ? 'next in line' : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {

@@ -67,6 +67,7 @@ export const Node = z
     place: Count.nullable().describe(
       'Its place in the line for leadership. 1 leads, and each node watches the one before it.',
     ),
+    isSuccessor: z.boolean().optional().describe('The node leads next, by its priority and its place.'),
     slots: Count.describe('How many tasks it runs at a time.'),
     threads: Threads,
     codeVersion: CodeVersion,

@@ -201,6 +201,7 @@ export class ClusterModel {
         .map(node =>
           node.describe(nowMs, {
             place: places.get(node.id) ?? null,
+            isSuccessor: node.id === this.#status?.successor,
             isSick: this.#sickWorkers.has(node.id),
           }),
         ),

@@ -64,7 +64,10 @@ export class KnownNode {
     return nowMs - this.reportedAtMs > FROZEN_AFTER_MS ? 'frozen' : 'up'
   }
 
-  describe(nowMs: number, { place, isSick }: Pick<Node, 'place' | 'isSick'>): Node {
+  describe(
+    nowMs: number,
+    { place, isSuccessor, isSick }: Pick<Node, 'place' | 'isSuccessor' | 'isSick'>,
+  ): Node {
     const {
       nodeId: id,
       host,
@@ -88,6 +91,7 @@ export class KnownNode {
       isStandIn: this.report.isStandIn,
       state,
       place,
+      isSuccessor,
       slots,
       threads,
       codeVersion,

@@ -97,6 +97,10 @@ export const Status = z.object({
     .nullable(),
   standIn: z.string().optional().describe('The worker that does the work of a leader that does not answer.'),
   candidates: z.array(z.string()).describe('The first one leads, and each watches the one before it.'),
+  successor: z
+    .string()
+    .optional()
+    .describe('The candidate that leads next: the first waiting one with the highest priority.'),
   workers: z.array(
     z.object({
       nodeId: z.string(),
@@ -139,7 +143,7 @@ export const Jobs = z.array(JobDetails)
 /** `conclave jobs results` */
 export const Outcome = OutcomeDetails
 
-/** `conclave jobs logs` */
+/** `conclave jobs logs` and `conclave queues logs` */
 export const TaskEvent = EventDetails
 
 /** `conclave schedules list` */
