@@ -76,6 +76,12 @@ async function deadLetter(): Promise<string> {
   return task.id
 }
 
+async function toldTask(): Promise<string> {
+  const task = await cluster.queue('told').add('tells', 1)
+  await task.result()
+  return task.id
+}
+
 /** Runs a command with `--json`, and returns its output. */
 async function run(name: string, args: readonly string[]): Promise<string> {
   let output = ''
@@ -130,6 +136,7 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   'queues resume': () => ['paused'],
   'queues tasks': () => ['numbers'],
   'queues task': async () => [await deadLetter()],
+  'queues logs': async () => [await toldTask()],
   'queues result': async () => [await deadLetter()],
   'queues cancel': async () => [await deadLetter()],
   'queues send': async () => [await deadLetter(), 'approved'],

@@ -248,3 +248,13 @@ describe('a cluster without nodes', () => {
     expect(queues).toMatchObject({ status: 503, body: { code: 'NO_QUEUE_LEADER' } })
   })
 })
+
+test('the logs of a task stream until its end', async () => {
+  const id = await add('told', { task: 'tells', input: 'hello', delayMs: 50 })
+  const lines = (await (await fetch(`${gateway.url}/api/v1/tasks/${id}/logs`)).text()).trim().split('\n')
+  expect(lines.map(line => JSON.parse(line))).toMatchObject([
+    { type: 'progress', value: { done: 1 }, attempt: 1 },
+    { type: 'log', text: 'hello' },
+  ])
+  expect((await ask('GET', '/tasks/999-1/logs')).status).toBe(404)
+})

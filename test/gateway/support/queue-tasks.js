@@ -18,3 +18,8 @@ export async function gallery(photos, { map, waitFor }) {
   await waitFor('approved')
   return 'x'.repeat(300 * 1024)
 }
+
+export function tells(text, { log, progress }) {
+  progress({ done: 1 })
+  log(text)
+}

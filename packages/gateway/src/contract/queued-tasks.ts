@@ -35,6 +35,10 @@ export const ResultQuery = z.object({
     .describe('How long to wait for the end of the task.'),
 })
 
+export const LogsQuery = LeaderQuery.extend({
+  follow: z.stringbool().default(true).describe('Whether to wait for further events.'),
+})
+
 export const ListQuery = LeaderQuery.extend({
   state: z
     .enum(['waiting', 'delayed', 'running', 'parked', 'dead', 'succeeded', 'failed', 'cancelled'])

@@ -8,8 +8,10 @@ import {
 } from '@conclave/cluster'
 import { TimeoutError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
+import { EventDetails } from '../contract/jobs.ts'
 import {
   LeaderQuery,
+  LogsQuery,
   NewEvent,
   QueuedTaskDetails,
   QueuedTaskResult,
@@ -56,6 +58,21 @@ export function queuedTaskRoutes(cluster: Cluster): readonly Route[] {
       async handle({ params, query, signal }) {
         const wait = { timeoutMs: query.waitMs, signal }
         return taskResultOf(await find(params.id, wait), wait)
+      },
+    }),
+    route({
+      method: 'GET',
+      path: '/tasks/{id}/logs',
+      summary: 'Follow what a task tells and prints, until its end',
+      request: { params: TaskId, query: LogsQuery },
+      result: EventDetails,
+      returns: 'application/x-ndjson',
+      async handle({ params, query, signal }) {
+        const wait = { timeoutMs: query.waitMs, signal }
+        const task = await find(params.id, wait)
+        // An error has its own status only before the stream begins.
+        await task.info(wait)
+        return task.events({ follow: query.follow, signal })
       },
     }),
     ...OPERATIONS.map(([operation, summary, obstacle]) =>

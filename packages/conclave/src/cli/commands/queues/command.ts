@@ -4,6 +4,7 @@ import { configureCommand, pauseCommand } from './configure.ts'
 import { sweepCommand } from './dead-letters.ts'
 import { failuresCommand } from './failures.ts'
 import { listCommand, showCommand } from './list.ts'
+import { logsCommand } from './logs.ts'
 import { resultCommand } from './result.ts'
 import { cancelCommand, sendCommand, taskCommand } from './task.ts'
 import { deadCommand, tasksCommand } from './tasks.ts'
@@ -18,7 +19,15 @@ export function queuesCommand(): Command {
       pauseCommand('pause'),
       pauseCommand('resume'),
     ],
-    'Tasks:': [addCommand(), tasksCommand(), taskCommand(), resultCommand(), sendCommand(), cancelCommand()],
+    'Tasks:': [
+      addCommand(),
+      tasksCommand(),
+      taskCommand(),
+      logsCommand(),
+      resultCommand(),
+      sendCommand(),
+      cancelCommand(),
+    ],
     'Failures:': [failuresCommand(), deadCommand(), sweepCommand('retry'), sweepCommand('discard')],
   }
   const command = new Command('queues').description(

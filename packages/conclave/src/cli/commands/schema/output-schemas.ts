@@ -10,6 +10,7 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   'jobs show': cluster.Job,
   'jobs results': cluster.Outcome,
   'jobs logs': cluster.TaskEvent,
+  'queues logs': cluster.TaskEvent,
   'jobs pause': cluster.JobChange,
   'jobs resume': cluster.JobChange,
   'jobs retry': cluster.JobChange,
