@@ -183,6 +183,7 @@ export class Inspection {
     let dueAtMs = Infinity
     let stalled: string | undefined
     for (const kind of kinds) {
+      const waitingBefore = counts.waiting
       for (const [phase, count] of this.#state.scheduler.tracks.get(kind)!.phases.entries()) {
         const state = STATES[phase as Phase]
         if (state !== undefined) counts[state] += count
@@ -190,7 +191,8 @@ export class Inspection {
       waitMs.merge(this.#backlogs.get(kind)!.waitMs)
       runMs.merge(this.#backlogs.get(kind)!.runMs)
       dueAtMs = Math.min(dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
-      stalled ??= stallOf(kind.id)
+      // The dispatcher keeps its last reason after the waiting tasks are cancelled.
+      if (counts.waiting > waitingBefore) stalled ??= stallOf(kind.id)
     }
     const oldestWaitingMs =
       counts.waiting === 0 ? 0 : Math.max(0, Math.floor(this.#state.ports.now() - dueAtMs))
