@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
+import { connectCluster } from 'conclave'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { interruptSignal } from '../../packages/conclave/dist/cli/interrupt.js'
@@ -172,6 +173,18 @@ describe('conclave queues', () => {
     for (const { stdout, stderr } of outputs)
       expect((stdout + stderr).replaceAll('\n', '')).not.toMatch(/[\p{Cc}\u202e]/u)
     await queues('cancel', id)
+    expect((await local.cluster.queue(name).stats()).tasks[0]?.stalled).toBeUndefined()
+  })
+
+  test('a stranger learns that the cluster needs its password', async () => {
+    const auth = [{ scheme: 'digest', auth: 'owner:password' }]
+    await using owner = await connectCluster({ connect: local.connect, cluster: 'secured', auth })
+    await owner.queue('q').add('echo', 1)
+    for (const words of [['queues', 'list'], ['queues', 'task', '1-1'], ['queues', 'pause', 'q'], ['status']])
+      expect(await conclave(...words, '--cluster', 'secured')).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining('/conclave/secured belongs to other identities') as string,
+      })
   })
 
   test('looking creates no queues, and status does not wait for a missing leader', async () => {

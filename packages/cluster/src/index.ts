@@ -6,7 +6,7 @@ export { agentChannel, type AgentChannel } from './agent/agent-channel.ts'
 export * from './calls/call-errors.ts'
 export type { CallOptions } from './calls/call-options.ts'
 export { connectCluster, type Cluster, type SubmitOptions } from './connect/cluster.ts'
-export { clusterNames, hasMembers, removeCluster } from './store/clusters.ts'
+export { checkClusterAccess, clusterNames, hasMembers, removeCluster } from './store/clusters.ts'
 export type { FleetTarget } from './store/fleet-records.ts'
 export { JobStateError, type Job } from './jobs/job.ts'
 export {

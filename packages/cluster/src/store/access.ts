@@ -35,6 +35,16 @@ export async function ensureCluster(zk: ZooKeeper, layout: ClusterLayout): Promi
   await Promise.all([zk.ensurePath(jobs), zk.ensurePath(agents)])
 }
 
+/** Throws `UsageError` if the client may not read the cluster. It creates nothing. */
+export async function checkAccess(zk: ZooKeeper, { root }: ClusterLayout): Promise<void> {
+  try {
+    await zk.getData(root)
+  } catch (error) {
+    if (error instanceof NoAuthError) throw otherIdentities(root)
+    if (!(error instanceof NoNodeError)) throw error
+  }
+}
+
 /** Throws `NewerFormatError` if only a newer version may use the cluster. */
 export async function checkClusterFormat(zk: ZooKeeper, { root }: ClusterLayout): Promise<void> {
   try {

@@ -1,11 +1,16 @@
 import type { ZooKeeper } from '@conclave/client'
-import { checkClusterFormat } from './access.ts'
+import { checkAccess, checkClusterFormat } from './access.ts'
 import { CLUSTERS_PATH, ClusterLayout } from './layout.ts'
 
 /** Returns the names of all clusters on these servers, sorted. */
 export async function clusterNames(zk: ZooKeeper): Promise<string[]> {
   if ((await zk.exists(CLUSTERS_PATH)) === null) return []
   return [...(await zk.getChildren(CLUSTERS_PATH)).children].sort()
+}
+
+/** Throws `UsageError` if the cluster belongs to other identities. @internal */
+export function checkClusterAccess(zk: ZooKeeper, cluster: string): Promise<void> {
+  return checkAccess(zk, new ClusterLayout(cluster))
 }
 
 /**

@@ -24,6 +24,7 @@ export async function withCluster(
   const signal = interruptSignal()
   const { connectCluster, resolveTarget } = await import('../../library/connect.ts')
   const { checkClusterExists, checkServerRuns } = await import('./existing-cluster.ts')
+  const { checkClusterAccess } = await import('@conclave/cluster')
   const { explainConnecting } = await import('./explain-connecting.ts')
   const connection = connectionOf(values)
   const connect = resolveTarget(connection.connect)
@@ -38,5 +39,6 @@ export async function withCluster(
   })
   await using cluster = await explainConnecting(connection, connecting)
   await checkClusterExists(cluster.zk, values.cluster)
+  await checkClusterAccess(cluster.zk, values.cluster)
   await work(cluster, signal)
 }
