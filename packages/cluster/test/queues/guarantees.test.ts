@@ -94,6 +94,43 @@ test('order key - a task that is added after a cancellation waits for the aborte
   expect(runsOf(first)[0]!.endTick).toBeLessThan(runsOf(second)[0]!.startTick)
 })
 
+test.for([
+  ['after the abort', 0, 1_000],
+  ['before the abort', 900, 1_000],
+  ['after a fold', 0, 1],
+] as const)(
+  'order key - waits for an aborted attempt also if the leader dies %s',
+  async ([, delayMs, commits]) => {
+    await using scene = await start(3, { foldLimits: { ...OFTEN.foldLimits, commits } })
+    const { world, producer, runsOf, untilBegun } = scene
+    const [first, second] = [producer.add({ orderKey: 'k', runMs: 60_000 }), producer.add({ orderKey: 'k' })]
+    await untilBegun(first)
+    const worker = [...world.nodes].find(({ id }) => id === runsOf(first)[0]!.nodeId)!
+    if (delayMs > 0) worker.toPeers.hold()
+    first.task!.cancel().catch(world.history.fail)
+    await world.advance(100)
+    world.kill(world.leader!)
+    worker.toPeers.cut()
+    world.later(delayMs, () => worker.toPeers.heal())
+    await finish(world, ORDERLY)
+    expect(runsOf(first)[0]!.endTick).toBeLessThan(runsOf(second)[0]!.startTick)
+    expect(world.auditor.ledger.keptKeys.size).toBe(0)
+  },
+)
+
+test('order key - waits for an aborted attempt however long the cancellation takes to become durable', async () => {
+  await using scene = await start(2)
+  const { world, producer, runsOf, untilBegun } = scene
+  const [first, second] = [producer.add({ orderKey: 'k', runMs: 60_000 }), producer.add({ orderKey: 'k' })]
+  await untilBegun(first)
+  const { toServer } = world.leader!
+  toServer.hold()
+  world.later(1_600, () => toServer.heal())
+  await world.passing(first.task!.cancel())
+  await finish(world, ORDERLY)
+  expect(runsOf(first)[0]!.endTick).toBeLessThan(runsOf(second)[0]!.startTick)
+})
+
 test('concurrency - a cancelled task keeps its place until its attempt is aborted', async () => {
   await using scene = await start(2)
   const { world, producer, runsOf, untilBegun } = scene

@@ -1,5 +1,4 @@
 import { isRepeatable } from '../../tasks/journal-entry.ts'
-import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { backoffMs } from '../../tasks/task-options.ts'
 import { NONE } from '../ledger/columns.ts'
@@ -108,8 +107,7 @@ function leave(state: QueueState, slot: number, workerId: string): void {
     state.log.open.needsZxid = true
     // The attempt is aborted only when its end is durable. Until then it counts towards the limits.
     state.log.open.effects.push({ type: 'durable', resolve: scheduler.occupy(slot) })
-    // No worker reports when an aborted attempt has stopped.
-    scheduler.order.keep(slot, state.ports.now() + 2 * ABORT_GRACE_MS)
+    state.keepKey(slot)
   }
   state.release(slot, workerId)
   scheduler.withdraw(slot)

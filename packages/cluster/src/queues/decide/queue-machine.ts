@@ -85,7 +85,7 @@ export class QueueMachine {
 
   /** When `advance` must be called. */
   get wakeAtMs(): number {
-    return Math.min(this.nextDueAtMs, this.#foldAtMs)
+    return Math.min(this.nextDueAtMs, this.#foldAtMs, this.#state.scheduler.order.passAtMs)
   }
 
   /** Whether the leader can take frames from the inbox. */
@@ -211,6 +211,7 @@ export class QueueMachine {
     const { timers, turns } = state.scheduler
     const nowMs = state.ports.now()
     turns.advance(nowMs)
+    state.passKeys(nowMs)
     for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= nowMs; left--) {
       const slot = timers.first
       const phase = state.scheduler.phaseOf(slot)

@@ -1,4 +1,5 @@
 import { FIRST_LINKS_MS } from '../../dispatch/roster.ts'
+import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { grown } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
@@ -49,6 +50,8 @@ export class QueueState {
   readonly jobsOfTasks = new Map<number, Set<string>>()
   /** The serial of the last commit that each slot must wait for. */
   #serials: Float64Array = new Float64Array(0)
+  /** The serial of the commit with each `keep` that is not durable yet. */
+  readonly #keeping = new Map<string, number>()
   /** Earlier leaders have given out the tickets below this one. By this time, the workers have said which they hold. */
   readonly #inherited: { readonly nextTicket: number; readonly untilMs: number }
 
@@ -60,6 +63,7 @@ export class QueueState {
     this.log = new CommitLog(ledger, position, ports.now)
     this.scheduler = new Scheduler(ledger.tasks)
     this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
+    for (const name of ledger.keptKeys) this.#keep(name)
   }
 
   get isCongested(): boolean {
@@ -78,10 +82,33 @@ export class QueueState {
   /** Whether a worker has the task, or may have it from an earlier leader. */
   mayRun(slot: number): boolean {
     const phase = this.scheduler.phaseOf(slot)
-    if (phase !== Phase.ready && phase !== Phase.suspect) return phase === Phase.running
+    // An earlier leader may have passed a kept key on.
+    const isKept = phase === Phase.delayed && this.tasks.dueAtMs[slot]! <= this.ports.now()
+    if (phase !== Phase.ready && phase !== Phase.suspect && !isKept) return phase === Phase.running
     return (
       this.tasks.tickets[slot]! < this.#inherited.nextTicket && this.ports.now() < this.#inherited.untilMs
     )
+  }
+
+  /** The task's attempt will be aborted. No worker reports when it has stopped, so its order key waits for a time. */
+  keepKey(slot: number): void {
+    const name = this.scheduler.order.nameOf(slot)
+    if (name === undefined) return
+    this.log.write(['keep', name])
+    this.#keeping.set(name, this.log.open.serial)
+  }
+
+  /** Logs which order keys have waited for long enough. */
+  passKeys(nowMs: number): void {
+    for (const name of this.scheduler.order.pass(nowMs)) {
+      this.log.beginGroup()
+      if (!this.#keeping.has(name)) this.log.write(['pass', name])
+    }
+  }
+
+  /** A worker aborts the attempt when its end is durable, or when it links to this leader. */
+  #keep(name: string): void {
+    this.scheduler.order.keep(name, Math.max(this.ports.now(), this.#inherited.untilMs) + 2 * ABORT_GRACE_MS)
   }
 
   /** Gives the effect out when the present state is durable. */
@@ -114,6 +141,9 @@ export class QueueState {
   /** Lets the tasks go on that have waited for this batch, and for no later one. */
   placeHeld({ held, serial }: Batch): void {
     const nowMs = this.ports.now()
+    if (this.#keeping.size > 0)
+      for (const [name, own] of this.#keeping)
+        if (own === serial && this.#keeping.delete(name)) this.#keep(name)
     for (const slot of held)
       if (this.#serials[slot] === serial && this.scheduler.phaseOf(slot) === Phase.unwritten)
         this.scheduler.place(slot, nowMs)

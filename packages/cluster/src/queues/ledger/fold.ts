@@ -21,6 +21,7 @@ export interface Manifest {
   readonly taskCount: number
   readonly catalogue: StoredCatalogue
   readonly producers: readonly [producer: number, last: LastFrame][]
+  readonly keptKeys?: readonly string[]
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
 }
@@ -61,6 +62,7 @@ export function foldLedger(ledger: Ledger, generation: number): Fold {
     taskCount: ledger.tasks.count,
     catalogue: ledger.catalogue.store(),
     producers: [...ledger.producers],
+    keptKeys: [...ledger.keptKeys],
     pages: ledger.pages.map(page => [page.number, page.goneRows()]),
     outcomePages: ledger.outcomePages,
   }
@@ -75,6 +77,7 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.outcomePages = [...manifest.outcomePages]
   ledger.catalogue.restore(manifest.catalogue)
   ledger.tasks.reserve(manifest.taskCount)
+  for (const key of manifest.keptKeys ?? []) ledger.keptKeys.add(key)
   for (const [producer, last] of manifest.producers) ledger.producers.set(producer, last)
 }
 

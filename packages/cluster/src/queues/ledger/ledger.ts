@@ -26,6 +26,8 @@ export class Ledger {
   readonly tasks = new TaskTable()
   readonly producers = new Map<number, LastFrame>()
   readonly outcomes = new RecentOutcomes()
+  /** The order keys between their records `keep` and `pass`. */
+  readonly keptKeys = new Set<string>()
   pages: Page[] = []
   /** The oldest first. */
   outcomePages: OutcomePage[] = []
@@ -69,6 +71,10 @@ export class Ledger {
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))
       case 'remove':
         return this.#remove(this.#slotOf(record[1]))
+      case 'keep':
+        return void this.keptKeys.add(record[1])
+      case 'pass':
+        return void this.keptKeys.delete(record[1])
       case 'begun':
         this.#kindOf(record[1]).begun = record[2]
         return

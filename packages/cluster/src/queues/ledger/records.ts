@@ -40,6 +40,8 @@ export type LogRecord =
   | readonly [type: 'settle', id: number, name: string, status: TaskEnd]
   /** The text is the event's value. */
   | readonly [type: 'event', id: number, event: string]
+  /** A cancelled attempt may still run, so no leader starts a task of its order key until `pass`. See `OrderKeys.nameOf`. */
+  | readonly [type: 'keep' | 'pass', key: string]
   | readonly [type: 'begun', kind: number, begun: Begun]
 
 export interface Retry {

@@ -28,21 +28,28 @@ export class OrderKeys {
     return this.#tasks.orderKeys[slot]?.head ?? slot
   }
 
-  /** No task with the key of this task starts before this time. Unlike a due time, this is not stored. */
-  keep(slot: number, untilMs: number): void {
-    const name = this.#nameOf(slot)
-    if (name === undefined) return
+  /** When the first kept key can pass. */
+  get passAtMs(): number {
+    return this.#kept.size === 0 ? Infinity : this.#kept.values().next().value!
+  }
+
+  /** No task with this key starts before this time. It must not be earlier than that of another key. */
+  keep(name: string, untilMs: number): void {
     this.#kept.delete(name)
     this.#kept.set(name, untilMs)
   }
 
-  keptUntilMs(slot: number, nowMs: number): number {
-    if (this.#kept.size === 0) return 0
+  keptUntilMs(slot: number): number {
+    return this.#kept.size === 0 ? 0 : (this.#kept.get(this.nameOf(slot) ?? '') ?? 0)
+  }
+
+  /** Forgets the keys whose time is over, and yields their names. */
+  *pass(nowMs: number): Generator<string> {
     for (const [name, untilMs] of this.#kept) {
-      if (untilMs > nowMs) break
+      if (untilMs > nowMs) return
       this.#kept.delete(name)
+      yield name
     }
-    return this.#kept.get(this.#nameOf(slot) ?? '') ?? 0
   }
 
   /** Puts the task behind all tasks with its key. Returns whether it is the first. */
@@ -62,8 +69,8 @@ export class OrderKeys {
     return wasFirst ? key.head : NONE
   }
 
-  /** The name of a queue contains no slash. */
-  #nameOf(slot: number): string | undefined {
+  /** Identifies the task's key among all queues. The name of a queue contains no slash. */
+  nameOf(slot: number): string | undefined {
     const key = this.#tasks.orderKeys[slot]
     return key && `${this.#tasks.kinds[slot]!.queue.name}/${key.text}`
   }

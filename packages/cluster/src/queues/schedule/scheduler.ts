@@ -161,7 +161,7 @@ export class Scheduler {
       const atMs = resumeAtMs(details.journal)
       if (atMs > nowMs) return this.#wait(slot, Phase.parked, Math.min(atMs, nextDueAtMs(details.journal)))
     }
-    const startsAtMs = Math.max(dueAtMs, this.order.keptUntilMs(slot, nowMs))
+    const startsAtMs = Math.max(dueAtMs, this.order.keptUntilMs(slot))
     if (startsAtMs > nowMs) return this.#wait(slot, Phase.delayed, startsAtMs)
     const { lane, suspects } = this.#trackOf(slot)
     const isSuspect = details?.doubts !== undefined && (details.attempts ?? 0) + 1 >= lane.kind.kind.attempts

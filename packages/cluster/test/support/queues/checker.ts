@@ -30,16 +30,13 @@ export interface Rules {
 export function* checkHistory(history: History, rules: Rules): Generator<string> {
   const { lives, duplicates } = livesOf(history)
   yield* checkAdds(history, [...lives.values()], duplicates)
-  // Only the leader that has cancelled a task knows that its attempt is still stopping.
-  const isRemembered = ({ startTick, endTick = Infinity }: Run): boolean =>
-    !history.takeovers.some(tick => startTick < tick && tick < endTick)
   yield* checkResults(history, lives, duplicates)
   for (const chain of groups(lives.values(), ({ add }) => keyIn(add, orderKeyOf(add)))) {
     yield* checkOrder(
       chain.filter(({ isRevived }) => !isRevived),
       rules,
     )
-    if (rules.isOrderly) yield* checkConcurrency(chain, 1, isRemembered)
+    if (rules.isOrderly) yield* checkConcurrency(chain, 1, true)
   }
   for (const chain of groups(lives.values(), ({ add }) => keyIn(add, add.options.debounceKey)))
     if (chain.at(-1)!.ends[0]?.status === 'moved') yield `the last change, ${chain.at(-1)!.id}, was replaced`
@@ -135,14 +132,9 @@ function* checkOrder(chain: Life[], { isOrderly }: Rules): Generator<string> {
   }
 }
 
-function* checkConcurrency(
-  lives: Life[],
-  limit?: number | null,
-  countsAborted = (_run: Run) => false,
-): Generator<string> {
+function* checkConcurrency(lives: Life[], limit?: number | null, countsAborted = false): Generator<string> {
   const runs = lives.flatMap(life => life.runs)
-  const endOf = (run: Run): number =>
-    (countsAborted(run) ? undefined : run.abortTick) ?? run.endTick ?? Infinity
+  const endOf = (run: Run): number => (countsAborted ? undefined : run.abortTick) ?? run.endTick ?? Infinity
   for (const { startTick } of runs) {
     const together = runs.filter(run => run.startTick <= startTick && startTick < endOf(run))
     if (together.length > (limit ?? Infinity))
