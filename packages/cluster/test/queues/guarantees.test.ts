@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { codeOf } from '@conclave/core'
+import { expect, test, vi } from 'vitest'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
 import { TaskHandle } from '../../src/queues/produce/queued-task.ts'
 import { parseTaskId } from '../../src/queues/model/task-id.ts'
@@ -303,4 +304,49 @@ test('result - fails if the queues cannot be opened, also if another call has be
   const task = new TaskHandle((await world.addProducer()).connection, 1)
   const ends = await world.passing(Promise.allSettled([task.info(), task.result()]))
   expect(ends).toMatchObject([{ reason: { code: 'NEWER_FORMAT' } }, { reason: { code: 'NEWER_FORMAT' } }])
+})
+
+test('result - gives up a task that no node knows, and those behind it, unless its caller has set a limit', async () => {
+  await using scene = await start(2)
+  const { world, producer, untilOver } = scene
+  const unknown = producer.add({ task: 'wrok', orderKey: 'k' })
+  const [behind, slow] = [producer.add({ orderKey: 'k' }), producer.add({ runMs: 100_000 })]
+  const delayed = producer.add({ task: 'wrok', delayMs: 600_000 })
+  await world.advance(1_000)
+  const waits = Promise.allSettled([unknown.task!.result(), unknown.task!.result({ timeoutMs: 90_000 })])
+  await world.advance(58_000)
+  expect(unknown.result).toBeUndefined()
+  await untilOver(slow)
+  expect([unknown, behind, slow, delayed].map(({ result }) => result)).toMatchObject([
+    'TASK_STALLED',
+    'TASK_STALLED',
+    { serial: 2 },
+    undefined,
+  ])
+  expect(await waits).toMatchObject([
+    { reason: { message: expect.stringContaining("because no node has the task 'wrok'; the nodes have") } },
+    { reason: { code: 'TIMEOUT' } },
+  ])
+  expect(await world.passing(unknown.task!.info())).toMatchObject({ state: 'waiting' })
+})
+
+test('result - waits while no node runs, warns once, and ends with the task or with the client', async () => {
+  await using scene = await start(0)
+  const { world, producer, untilOver } = scene
+  const other = await world.addProducer()
+  const log = vi.fn()
+  Object.assign(producer.connection.source, { logger: { log } })
+  const [add, closed] = [producer.add(), other.add()]
+  const unknown = new TaskHandle(producer.connection, 77).result().catch(codeOf)
+  await world.advance(100_000)
+  expect(log.mock.calls).toEqual([['warn', 'results wait for a leader that serves the queues', { tasks: 2 }]])
+  await world.passing(other.connection.close())
+  await untilOver(closed)
+  world.addNode()
+  await untilOver(add)
+  expect([add.result, closed.result, await unknown]).toMatchObject([
+    { serial: 0 },
+    'CLOSED',
+    'TASK_NOT_FOUND',
+  ])
 })

@@ -126,6 +126,13 @@ const PLANTED_BUGS: Record<
     ],
     /has begun before the outcome/,
   ],
+  'forgets cancelled attempts in a takeover': [
+    () =>
+      vi.spyOn(Ledger.prototype, 'apply').mockImplementation(function (this: Ledger, record, text) {
+        if (record[0] !== 'keep') apply.call(this, record, text)
+      }),
+    /run together/,
+  ],
   'ignores the limits of a queue': [
     () => vi.spyOn(Turns.prototype, 'roomOf').mockReturnValue(Infinity),
     /run together|were handed out/,

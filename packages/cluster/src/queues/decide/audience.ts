@@ -31,6 +31,10 @@ export class Audience {
     this.#followers.delete(visitor)
   }
 
+  watchedBy(visitor: number): Iterable<number> {
+    return this.#visitors.get(visitor)?.watched ?? []
+  }
+
   isWatched(id: number): boolean {
     return this.#watchers.size > 0 && this.#watchers.has(id)
   }

@@ -9,7 +9,7 @@ import { foldLedger } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Outcome } from '../ledger/outcome.ts'
 import { RESERVE } from '../model/limits.ts'
-import type { Frame, KeeperMessage, Request, Swept } from '../model/messages.ts'
+import type { Frame, KeeperMessage, Request, StalledWaits, Swept } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
 import { Phase } from '../schedule/scheduler.ts'
 import { admitFrame } from './admission.ts'
@@ -26,6 +26,7 @@ import { forgetUnusedKinds } from './kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
 import { QueueState, type QueuePorts } from './queue-state.ts'
+import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from './steps.ts'
 
 /** When the leader folds the log. A takeover replays about this much. */
@@ -203,6 +204,10 @@ export class QueueMachine {
   /** Returns what must happen before a task can end. */
   needsOf(id: number): Iterable<Need> {
     return needsOf(this.#state, id)
+  }
+
+  stalledWaits(visitor: number, stalls: ReadonlyMap<string, string | undefined>): StalledWaits {
+    return stalledWaits(this.#state, visitor, stalls)
   }
 
   /** Lets time pass. */

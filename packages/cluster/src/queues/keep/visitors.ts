@@ -112,13 +112,13 @@ export class Visitors {
     const { machine, inbox } = this.#options
     if ('id' in request && request.id !== undefined && machine.inspection.inspect(request.id) === undefined)
       await inbox.drain()
-    const answering = this.#answerOf(request)
+    const answering = this.#answerOf(visitor, request)
     const answer: unknown = answering instanceof Promise ? await answering : answering
     // The answer must not show changes that happen while it waits for its commit.
     machine.tell(visitor, { type: 'answer', number }, [JSON.stringify(answer ?? null)])
   }
 
-  #answerOf(request: Request): unknown {
+  #answerOf(visitor: number, request: Request): unknown {
     const { machine, archive, stalls, obeyed, unusedOwners } = this.#options
     switch (request.type) {
       case 'inspect':
@@ -131,6 +131,8 @@ export class Visitors {
         const reasons = stalls()
         return machine.inspection.stats(request.queue, backlogId => reasons.get(backlogId))
       }
+      case 'stalledWaits':
+        return machine.stalledWaits(visitor, stalls())
       case 'list':
         return machine.inspection.list(request)
       case 'cancel':

@@ -34,14 +34,6 @@ export class TaskNotFoundError extends ConclaveError {
   }
 }
 
-/** Returns the error for a task that the servers have lost. Its id may belong to another task. */
-export function lostTaskError(taskId: string): TaskNotFoundError {
-  return new TaskNotFoundError(
-    taskId,
-    `task ${taskId} is gone, because the servers have lost the data of the queues`,
-  )
-}
-
 /** A task of a queue has failed for good. */
 export class TaskFailedError extends ConclaveError {
   override readonly name = 'TaskFailedError'
@@ -63,6 +55,20 @@ export class TaskCancelledError extends ConclaveError {
   readonly taskId: string
   constructor(taskId: string) {
     super(`task ${taskId} was cancelled`, { code: 'TASK_CANCELLED' })
+    this.taskId = taskId
+  }
+}
+
+/** Nodes run, but none of them can run this task. The task stays in its queue. */
+export class TaskStalledError extends ConclaveError {
+  override readonly name = 'TaskStalledError'
+  /** The id of the task. */
+  readonly taskId: string
+  constructor(taskId: string, reason: string) {
+    super(`task ${taskId} still waits in its queue, because ${reason}`, {
+      code: 'TASK_STALLED',
+      retryable: true,
+    })
     this.taskId = taskId
   }
 }

@@ -98,6 +98,8 @@ export type Request =
   | { readonly type: 'cancel'; readonly id: number }
   /** The leader answers when the workers have returned the tasks that a pause or a new limit must hold back. */
   | { readonly type: 'awaitWorkers' }
+  /** Which of the watched tasks no node can run. */
+  | { readonly type: 'stalledWaits' }
   /** Which of these owners of large values are gone for good. */
   | { readonly type: 'unusedOwners'; readonly owners: readonly string[] }
   /** Without `id`: the dead letters of the queue. `before` continues an earlier request. */
@@ -107,6 +109,9 @@ export type Request =
       readonly id?: number | undefined
       readonly before?: number | undefined
     }
+
+/** The answer to `stalledWaits`. */
+export type StalledWaits = readonly (readonly [reason: string, ids: readonly number[]])[]
 
 /** The answer to `retry` and `discard`. `before` is set while dead letters are left. */
 export interface Swept {

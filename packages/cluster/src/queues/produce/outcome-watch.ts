@@ -9,6 +9,8 @@ import { formatTaskId } from '../model/task-id.ts'
 export interface Waiter extends Deferred<string> {
   /** The task that it waits for now. A duplicate and a debounced task point to another task. */
   id: number
+  /** Its caller has given a timeout or a signal. */
+  isLimited?: boolean
 }
 
 /** The outcomes that this process waits for. It asks each leader for them, in batches. */
@@ -28,6 +30,11 @@ export class OutcomeWatch {
   /** Whether the next frame should ask for its outcomes, because the program has waited for most tasks of the last frame. */
   get isEager(): boolean {
     return 2 * this.#frame.waits > this.#frame.count
+  }
+
+  /** The number of tasks that somebody waits for. */
+  get size(): number {
+    return this.#waiters.size
   }
 
   /** Call this before the adds of a frame resolve. */
@@ -73,6 +80,15 @@ export class OutcomeWatch {
     }
   }
 
+  /** Ends the waits for a task that have no limit of their own. */
+  failUnlimited(id: number, error: () => Error): void {
+    for (const waiter of this.#waiters.get(id) ?? []) {
+      if (waiter.isLimited === true) continue
+      this.abandon(waiter)
+      waiter.reject(error())
+    }
+  }
+
   failAll(errorFor: (id: number) => unknown): void {
     for (const [id, waiters] of this.#waiters) for (const waiter of waiters) waiter.reject(errorFor(id))
     this.#waiters.clear()
@@ -107,6 +123,14 @@ export class OutcomeWatch {
 /** Whether an error of `result` means that the task has ended. */
 export function isEnding(error: unknown): boolean {
   return [TaskFailedError, TaskCancelledError, TaskNotFoundError].some(type => error instanceof type)
+}
+
+/** Returns the error for a task that the servers have lost. Its id may belong to another task. */
+export function lostTaskError(taskId: string): TaskNotFoundError {
+  return new TaskNotFoundError(
+    taskId,
+    `task ${taskId} is gone, because the servers have lost the data of the queues`,
+  )
 }
 
 function errorOf(id: string, status: 'failed' | 'cancelled' | 'missing', value: string): Error {

@@ -10,16 +10,17 @@ import {
 import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
 import { untilAnswered } from '../../store/until-answered.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
-import { lostTaskError, NoQueueLeaderError } from '../model/errors.ts'
-import type { KeeperMessage, ProducerMessage, Request } from '../model/messages.ts'
+import { NoQueueLeaderError } from '../model/errors.ts'
+import type { KeeperMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
 import type { QueueFailure } from '../model/views.ts'
 import { KeeperLine, type QueueSource } from './keeper-line.ts'
 import { LargeInputs } from './large-inputs.ts'
 import type { Entry } from './outbox.ts'
-import { OutcomeWatch } from './outcome-watch.ts'
+import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
 import { Producer } from './producer.ts'
 import { ensureQueues } from './registration.ts'
+import { StallWatch } from './stall-watch.ts'
 
 /** How long a request waits for a leader, unless its caller says otherwise. A takeover takes less. */
 const REQUEST_TIMEOUT_MS = 15_000
@@ -47,6 +48,7 @@ export class QueueConnection {
   readonly #closing = new AbortController()
   readonly #producer: Producer
   readonly #inputs: LargeInputs
+  readonly #stalls: StallWatch
   readonly #outcomes = new OutcomeWatch(message => this.#send(message))
   readonly #requests = new Map<number, OpenRequest>()
   /** The queue of each follower. `undefined`: all queues. */
@@ -59,6 +61,9 @@ export class QueueConnection {
     this.source = source
     this.#producer = new Producer(source, () => this.#start(), this.#outcomes)
     this.#inputs = new LargeInputs(source, this.#producer, this.#closing.signal)
+    this.#stalls = new StallWatch(source, this.#outcomes, () =>
+      this.ask<StalledWaits>({ type: 'stalledWaits' }).catch(() => undefined),
+    )
   }
 
   /** Throws `ClosedError`. */
@@ -67,13 +72,15 @@ export class QueueConnection {
     this.#inputs.push(entry)
   }
 
-  /** Resolves to the encoded result of a task. */
-  result(id: number, options: WaitOptions | undefined): Promise<string> {
+  /** Resolves to the encoded result of a task. Unless the wait `isLimited`, it ends if no node can run the task. */
+  result(id: number, options: WaitOptions | undefined, isLimited = true): Promise<string> {
     this.#lifecycle.assertOpen()
     if (this.#starting === undefined) this.#start().catch(() => {})
+    this.#stalls.start()
     if (options === undefined) return this.#outcomes.wait(id).promise
     return limited(this.source.platform.clock, `the result of task ${formatTaskId(id)}`, options, signal => {
       const waiter = this.#outcomes.wait(id)
+      waiter.isLimited = isLimited
       return orAborted(waiter.promise, signal).finally(() => this.#outcomes.abandon(waiter))
     })
   }
@@ -157,6 +164,7 @@ export class QueueConnection {
       const error = new ClosedError('the connection to the cluster')
       this.#closing.abort(error)
       this.#producer.close()
+      this.#stalls.close()
       this.#outcomes.failAll(() => error)
       for (const { answer } of this.#requests.values()) answer.reject(error)
       for (const failures of this.#followers.keys()) failures.end()

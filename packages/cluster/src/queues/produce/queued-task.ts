@@ -6,12 +6,12 @@ import { isTaskThread, readLending, waitLending } from '../../tasks/task-wait.ts
 import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { decodeReference, isReference } from '../../values/value-reference.ts'
-import { lostTaskError, TaskNotFoundError } from '../model/errors.ts'
+import { TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
 import { formatTaskId } from '../model/task-id.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
 import { sendCommand } from './commands.ts'
-import { isEnding } from './outcome-watch.ts'
+import { isEnding, lostTaskError } from './outcome-watch.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import { infoOf } from './task-info.ts'
 
@@ -37,6 +37,7 @@ export interface QueuedTask<Output = unknown> {
   /**
    * Resolves to what the task returns. Throws `TaskFailedError`, `TaskCancelledError`, and `TaskNotFoundError` if the outcome is
    * no longer kept, and `ValueLostError`. A debounced task has the result of the task that has replaced it.
+   * Without `timeoutMs` and `signal`, it throws `TaskStalledError` if nodes run, but for a minute none can run the task.
    */
   result(options?: WaitOptions): Promise<Output>
   /** Returns the state of the task, and its steps. Throws `TaskNotFoundError` and `NoQueueLeaderError`. */
@@ -82,19 +83,20 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   result(options?: WaitOptions): Promise<Output> {
-    if (!isTaskThread()) return this.#result(options)
+    const isLimited = (options?.timeoutMs ?? options?.signal) !== undefined
+    if (!isTaskThread()) return this.#result(options, isLimited)
     const target = { task: this.#id, isLimited: options?.timeoutMs !== undefined }
-    return waitLending(target, options?.signal, signal => this.#result({ ...options, signal }))
+    return waitLending(target, options?.signal, signal => this.#result({ ...options, signal }, isLimited))
   }
 
-  async #result(options: WaitOptions | undefined): Promise<Output> {
+  async #result(options: WaitOptions | undefined, isLimited: boolean): Promise<Output> {
     const { source } = this.#connection
     this.#assertNotLost()
     if (options?.timeoutMs !== undefined)
       return limited(source.platform.clock, `the result of task ${this.id}`, options, signal =>
-        this.#result({ signal }),
+        this.#result({ signal }, true),
       )
-    const line = await this.#connection.result(this.#id, options)
+    const line = await this.#connection.result(this.#id, options, isLimited)
     if (!isReference(line)) return decodeValue(line) as Output
     const reference = decodeReference(line)
     return limited(source.platform.clock, `the result of task ${this.id}`, options ?? {}, signal =>

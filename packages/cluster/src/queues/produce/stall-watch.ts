@@ -1,0 +1,64 @@
+import type { Timer } from '@conclave/core'
+import { TaskStalledError } from '../model/errors.ts'
+import type { StalledWaits } from '../model/messages.ts'
+import { formatTaskId } from '../model/task-id.ts'
+import type { QueueSource } from './keeper-line.ts'
+import type { OutcomeWatch } from './outcome-watch.ts'
+
+const CHECK_MS = 15_000
+/** During a deploy, the nodes may lack a new task for some time. */
+const PATIENCE_MS = 60_000
+
+/** Finds out why waits for results take long. It ends those that nothing else would end. */
+export class StallWatch {
+  readonly #source: QueueSource
+  readonly #outcomes: OutcomeWatch
+  readonly #ask: () => Promise<StalledWaits | undefined>
+  /** Since when each task has been stalled. */
+  #sinceMs = new Map<number, number>()
+  #hasWarned = false
+  #timer: Timer | undefined
+
+  /** `ask` resolves to `undefined` if no leader answers. */
+  constructor(source: QueueSource, outcomes: OutcomeWatch, ask: () => Promise<StalledWaits | undefined>) {
+    this.#source = source
+    this.#outcomes = outcomes
+    this.#ask = ask
+  }
+
+  /** Watches until nobody waits. */
+  start(): void {
+    if (this.#timer === undefined) this.#plan()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  #plan(): void {
+    this.#timer = this.#source.platform.clock.setTimer(CHECK_MS, () => void this.#check())
+  }
+
+  async #check(): Promise<void> {
+    const { platform, logger } = this.#source
+    const stalled = this.#outcomes.size === 0 ? [] : await this.#ask()
+    if (stalled === undefined && !this.#hasWarned && this.#outcomes.size > 0)
+      logger.log('warn', 'results wait for a leader that serves the queues', { tasks: this.#outcomes.size })
+    this.#hasWarned = stalled === undefined
+    const nowMs = platform.clock.nowMs()
+    const before = this.#sinceMs
+    this.#sinceMs = new Map()
+    for (const [reason, ids] of stalled ?? []) {
+      if (!ids.some(id => before.has(id)))
+        logger.log('warn', 'results wait for a node', { tasks: ids.length, reason })
+      for (const id of ids) {
+        const sinceMs = before.get(id) ?? nowMs
+        this.#sinceMs.set(id, sinceMs)
+        if (nowMs - sinceMs >= PATIENCE_MS)
+          this.#outcomes.failUnlimited(id, () => new TaskStalledError(formatTaskId(id), reason))
+      }
+    }
+    this.#timer = undefined
+    if (this.#outcomes.size > 0) this.#plan()
+  }
+}
