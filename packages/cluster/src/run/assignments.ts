@@ -99,12 +99,7 @@ export class Assignments {
         return id === undefined ? undefined : this.#runner.tellDeadlock(id, message.reason)
       }
       case 'journal':
-        return this.#runner.tellAttempts(
-          message.items.flatMap((index, at) => {
-            const id = this.#machine.runningId(message.jobId, index)
-            return id === undefined ? [] : [[id, lines[at]!] as const]
-          }),
-        )
+        return this.#onJournal(message, lines)
     }
   }
 
@@ -161,6 +156,15 @@ export class Assignments {
   close(): void {
     this.#steps.close()
     this.#left.resolve()
+  }
+
+  #onJournal({ jobId, items }: LeaderMessage & { readonly type: 'journal' }, lines: readonly string[]): void {
+    const news: [id: number, entries: string][] = []
+    for (const [at, index] of items.entries()) {
+      const id = this.#machine.runningId(jobId, index)
+      if (id !== undefined) news.push([id, lines[at]!])
+    }
+    this.#runner.tellAttempts(news)
   }
 
   #onAssign(message: LeaderMessage & { readonly type: 'assign' }, inputs: readonly string[]): void {

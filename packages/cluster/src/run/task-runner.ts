@@ -12,7 +12,7 @@ import { RunMachine, type RunLimits } from './run-machine.ts'
 import { describeCode, type LoadedCode, type TaskCode } from './task-code.ts'
 import type { TaskModuleError } from './task-module-error.ts'
 import { ThreadHandle, threadProgram, type ThreadReport } from './thread-handle.ts'
-import type { AttemptWait, OwnedEvents, StepLine } from './thread-messages.ts'
+import type { AttemptWait, OwnedEvents, StepLine, StepMail } from './thread-messages.ts'
 
 /** How long a thread may take to close its resources. A thread with a stuck attempt holds a slot meanwhile. */
 const CLOSE_MS: Readonly<Record<EndReason, number>> = {
@@ -233,7 +233,7 @@ export class TaskRunner {
       case 'output':
         return report.owned && this.#handler.onEvents(report.owned)
       case 'steps':
-        return this.#handler.onSteps(report.lines)
+        return this.#onSteps(report)
       case 'strayed':
         return this.#options.logger.log('warn', 'a task has parked while it awaited work outside of a step', {
           task: report.task,
@@ -252,6 +252,16 @@ export class TaskRunner {
         for (const error of report.errors)
           this.#options.logger.log('warn', 'a resource failed to close', { reason: summaryOf(error) })
     }
+  }
+
+  #onSteps({ ids, lines }: StepMail): void {
+    const own: StepLine[] = []
+    for (const [at, id] of ids.entries()) {
+      const attempt = this.machine.find(id)?.attempt
+      if (attempt !== undefined)
+        own.push({ id, backlogId: attempt.spec.ownerId, index: attempt.index, line: lines[at]! })
+    }
+    this.#handler.onSteps(own)
   }
 
   #onUncaught(

@@ -45,6 +45,12 @@ export interface StepLine {
   readonly line: string
 }
 
+/** Each line has the `StepRequests` of the attempt with the id at its position. */
+export interface StepMail {
+  readonly ids: number[]
+  readonly lines: string[]
+}
+
 /** What a running attempt waits for now. Without targets, it does not wait. */
 export interface AttemptWait {
   readonly id: number
@@ -113,7 +119,7 @@ export type ThreadMessage =
       readonly owned: OwnedEvents | undefined
     }
   /** There may also be outcomes in the shared memory. */
-  | { readonly type: 'steps'; readonly lines: readonly StepLine[] }
+  | ({ readonly type: 'steps' } & StepMail)
   /** Code of a task has gone on after its attempt has parked. */
   | { readonly type: 'strayed'; readonly task: string; readonly taskId: string }
   | { readonly type: 'waits'; readonly waits: readonly AttemptWait[] }

@@ -32,22 +32,24 @@ export type StepRequest = {
   readonly name: string
   /** See `JournalEntry.after`. */
   readonly after: number
-} & (
-  | { readonly kind: 'step'; readonly status: TaskEnd; readonly value: string; readonly runMs: number }
-  | {
-      readonly kind: 'child'
-      readonly child: TaskKind
-      readonly placing?: TaskPlacing
-      readonly input: string
-    }
-  | { readonly kind: 'sleep'; readonly forMs: number }
-  | { readonly kind: 'event'; readonly event: string; readonly timeoutMs: number }
-  | ({
-      readonly kind: 'job'
-      readonly task: string
-      readonly allowFailures?: boolean | undefined
-    } & Submission)
-)
+} &
+  /** `runMs` is a whole number. */
+  (
+    | { readonly kind: 'step'; readonly status: TaskEnd; readonly value: string; readonly runMs: number }
+    | {
+        readonly kind: 'child'
+        readonly child: TaskKind
+        readonly placing?: TaskPlacing
+        readonly input: string
+      }
+    | { readonly kind: 'sleep'; readonly forMs: number }
+    | { readonly kind: 'event'; readonly event: string; readonly timeoutMs: number }
+    | ({
+        readonly kind: 'job'
+        readonly task: string
+        readonly allowFailures?: boolean | undefined
+      } & Submission)
+  )
 
 /** The id of a job that is durable, or the `TaskError` as JSON that has ended its submission. */
 export type Submission = { readonly jobId: string } | { readonly error: string }

@@ -104,7 +104,7 @@ function record(state: QueueState, slot: number, request: StepRequest): void {
   }
   switch (request.kind) {
     case 'step':
-      return settleEntry(state, slot, begin({ startedAtMs: startedAtMs - Math.round(request.runMs) }), [
+      return settleEntry(state, slot, begin({ startedAtMs: startedAtMs - request.runMs }), [
         request.status,
         request.value,
       ])

@@ -2,6 +2,7 @@ import { ENTRY_BYTES, type EntryEnd, type JournalEntry } from '../../tasks/journ
 
 /** A replay costs about this much for each entry. A parent waits as long for further children, so replays stay rare. */
 const GATHER_MS_PER_ENTRY = 1
+const UNESCAPED_ASCII = /^[ !#-[\]-~]*$/
 
 /** The durable progress of a task that uses steps. It is plain data. */
 export interface Journal {
@@ -21,7 +22,7 @@ export function newJournal(): Journal {
 
 /** The size of a text as a string in JSON. */
 export function storedBytes(text: string): number {
-  return Buffer.byteLength(JSON.stringify(text))
+  return UNESCAPED_ASCII.test(text) ? text.length + 2 : Buffer.byteLength(JSON.stringify(text))
 }
 
 export function entryBytes({ name, subject = '' }: Pick<JournalEntry, 'name' | 'subject'>): number {
@@ -43,9 +44,13 @@ export function beginEntry(journal: Journal, entry: JournalEntry): void {
   endEntry(journal, entry, { status: 'succeeded', value, atMs: entry.startedAtMs })
 }
 
-export function endEntry(journal: Journal, entry: JournalEntry, end: Omit<EntryEnd, 'order'>): void {
-  entry.end = { ...end, order: journal.ends++ }
-  journal.bytes += storedBytes(end.value)
+export function endEntry(
+  journal: Journal,
+  entry: JournalEntry,
+  { status, value, atMs }: Omit<EntryEnd, 'order'>,
+): void {
+  entry.end = { status, value, atMs, order: journal.ends++ }
+  journal.bytes += storedBytes(value)
 }
 
 /** Ends the first wait for this event, or keeps the event. */

@@ -151,7 +151,7 @@ export class Replay {
   #run(name: string, run: () => unknown, options: StepOptions | undefined): void {
     const startedAtMs = this.#ports.nowMs()
     const record = (status: TaskEnd, value: string): void =>
-      this.#step({ type: 'ran', name, status, value, runMs: this.#ports.nowMs() - startedAtMs })
+      this.#step({ type: 'ran', name, status, value, runMs: Math.round(this.#ports.nowMs() - startedAtMs) })
     const fail = (error: unknown): void => record('failed', JSON.stringify(describeThrown(error)))
     const succeed = (value: unknown): void => {
       let text: string

@@ -236,8 +236,8 @@ export class AttemptHost {
     this.#isWakingNode = true
     setImmediate(() => {
       this.#isWakingNode = false
-      const lines = this.#services.steps.takeLines()
-      this.#send(lines === undefined ? { type: 'outcomes' } : { type: 'steps', lines })
+      const mail = this.#services.steps.takeMail()
+      this.#send(mail === undefined ? { type: 'outcomes' } : { type: 'steps', ...mail })
     })
   }
 

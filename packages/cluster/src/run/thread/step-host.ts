@@ -6,13 +6,13 @@ import type { StepFunctions } from '../../tasks/step-functions.ts'
 import { resultOwnerOf } from '../../values/queued-owner.ts'
 import type { ThreadValues } from '../../values/thread-values.ts'
 import { Replay, type JobPorts, type ReplayPorts } from '../steps/replay.ts'
-import type { StepLine, ThreadMessage } from '../thread-messages.ts'
+import type { StepMail, ThreadMessage } from '../thread-messages.ts'
 import type { RunningAttempt } from './attempt.ts'
 
 export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep'> {
   readonly values: ThreadValues
   send(message: ThreadMessage): void
-  /** Sends `takeLines` to the node soon. */
+  /** Sends `takeMail` to the node soon. */
   wakeNode(): void
   end(attempt: RunningAttempt, ending: Ending): void
   jobsOf(attempt: RunningAttempt): JobPorts
@@ -29,7 +29,7 @@ export class StepHost {
   /** The names of the tasks that the node has warned about. */
   readonly #strays = new Set<string>()
   #turning: Replay[] = []
-  readonly #lines: StepLine[] = []
+  #mail: StepMail | undefined
   #isTurnPlanned = false
 
   constructor(ports: StepHostPorts) {
@@ -58,8 +58,10 @@ export class StepHost {
   }
 
   /** Removes and returns the requests that wait for the node. */
-  takeLines(): readonly StepLine[] | undefined {
-    return this.#lines.length === 0 ? undefined : this.#lines.splice(0)
+  takeMail(): StepMail | undefined {
+    const mail = this.#mail
+    this.#mail = undefined
+    return mail
   }
 
   onJournal(ids: readonly number[], lines: readonly string[]): void {
@@ -72,7 +74,7 @@ export class StepHost {
   }
 
   #open(attempt: RunningAttempt, queue: string): Replay {
-    const { id, index, spec } = attempt
+    const { id, spec } = attempt
     const { nameOf, currentStep, values } = this.#ports
     const replay: Replay = new Replay({
       queue,
@@ -90,7 +92,9 @@ export class StepHost {
         this.#planTurn()
       },
       send: requests => {
-        this.#lines.push({ id, backlogId: spec.ownerId, index, line: JSON.stringify(requests) })
+        this.#mail ??= { ids: [], lines: [] }
+        this.#mail.ids.push(id)
+        this.#mail.lines.push(JSON.stringify(requests))
         this.#ports.wakeNode()
       },
       end: ending => {
