@@ -1,3 +1,4 @@
+import { YoungMap } from '@conclave/core'
 import type { Ending } from '../tasks/outcome.ts'
 import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
 import { IDLE, type Attempt, type EndReason, type Lane, type Pulse } from './run-events.ts'
@@ -40,7 +41,7 @@ export class ThreadLoad {
   isRetired: boolean
   hasRun = false
   /** In the order in which the thread begins them. */
-  readonly runs = new Map<number, Run>()
+  readonly runs = new YoungMap<number, Run>()
   readonly #counts: Record<Lane, number> = { call: 0, assigned: 0, lent: 0 }
   #unbegun = 0
   /** Since when the thread has had attempts that it has not begun. */

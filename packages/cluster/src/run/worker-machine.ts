@@ -1,4 +1,4 @@
-import { assert, type Machine } from '@conclave/core'
+import { assert, type Machine, YoungMap } from '@conclave/core'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
 import type { Attempt, AttemptOutcome } from './run-events.ts'
@@ -15,7 +15,7 @@ interface HeldTask {
 /** Keeps the tasks that leaders have assigned, and each result until the present leader, or a later one, has made it durable. */
 export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
   /** By backlog and index. */
-  readonly #held = new Map<string, Map<number, HeldTask>>()
+  readonly #held = new Map<string, YoungMap<number, HeldTask>>()
   /** The number of held tasks without a result. */
   #unfinished = 0
   #linked = false
@@ -93,7 +93,7 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
   #assigned(assigned: readonly Attempt[]): void {
     const backlogId = assigned[0]?.spec.ownerId
     if (backlogId === undefined) return
-    const tasks = this.#held.get(backlogId) ?? new Map<number, HeldTask>()
+    const tasks = this.#held.get(backlogId) ?? new YoungMap<number, HeldTask>()
     this.#held.set(backlogId, tasks)
     // A new leader may assign tasks that its predecessor has already assigned.
     const attempts = assigned.filter(({ index }) => !tasks.has(index))

@@ -1,4 +1,4 @@
-import { deferred, onNextTurn, type Deferred } from '@conclave/core'
+import { deferred, onNextTurn, type Deferred, YoungMap } from '@conclave/core'
 import { batchesOf } from '../../link/link.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { TaskCancelledError, TaskFailedError, TaskNotFoundError } from '../model/errors.ts'
@@ -16,7 +16,7 @@ export interface Waiter extends Deferred<string> {
 /** The outcomes that this process waits for. It asks each leader for them, in batches. */
 export class OutcomeWatch {
   readonly #send: (message: ProducerMessage) => void
-  readonly #waiters = new Map<number, Waiter[]>()
+  readonly #waiters = new YoungMap<number, Waiter[]>()
   /** The ids that the leader does not know about yet. */
   #unsent: number[] = []
 
@@ -52,7 +52,7 @@ export class OutcomeWatch {
     const { id } = waiter
     const others = this.#waiters.get(id)?.filter(each => each !== waiter)
     if (others === undefined) return
-    if (others.length > 0) return void this.#waiters.set(id, others)
+    if (others.length > 0) return this.#waiters.set(id, others)
     this.#waiters.delete(id)
     this.#miss(id)
     this.#send({ type: 'unwatch', ids: [id] })

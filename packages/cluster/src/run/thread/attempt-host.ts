@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { nodeClock } from '@conclave/core'
+import { nodeClock, YoungMap } from '@conclave/core'
 import type { Ending } from '../../tasks/outcome.ts'
 import { crashOf, PROGRAM_GRACE_MS, type AbortReason } from '../../tasks/task-abort.ts'
 import { describeThrown, failureOf } from '../../tasks/task-error.ts'
@@ -41,7 +41,7 @@ export class AttemptHost {
   readonly #resources = new ThreadResources()
   readonly #current = new AsyncLocalStorage<RunningAttempt | StepScope>()
   /** The attempts that wait for a promise, by id. */
-  readonly #waiting = new Map<number, RunningAttempt>()
+  readonly #waiting = new YoungMap<number, RunningAttempt>()
   #holders: HolderDisplay | undefined
   /** In a thread that is not shared: lets the next attempt begin. */
   #onFree: (() => void) | undefined

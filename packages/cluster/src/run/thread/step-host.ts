@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import { nodeClock, UsageError } from '@conclave/core'
+import { nodeClock, UsageError, YoungMap } from '@conclave/core'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { Ending } from '../../tasks/outcome.ts'
 import type { StepFunctions } from '../../tasks/step-functions.ts'
@@ -23,7 +23,7 @@ export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep
 export class StepHost {
   readonly #ports: StepHostPorts
   /** By the id of the attempt. */
-  readonly #replays = new Map<number, Replay>()
+  readonly #replays = new YoungMap<number, Replay>()
   /** A turn belongs to no attempt, although one of them has asked for it. */
   readonly #scope = new AsyncResource('ConclaveSteps')
   /** The names of the tasks that the node has warned about. */
