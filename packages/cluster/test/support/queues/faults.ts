@@ -17,12 +17,6 @@ export function replaceNode(world: QueueWorld, node: SimulatedNode, afterMs = 0)
 /** After these faults, no attempt goes on behind the back of the leader. */
 export const DEATHS: Readonly<Record<string, Fault>> = {
   'kill a node': (world, random) => withNode(world, random, node => replaceNode(world, node, 300)),
-  'cancel the running tasks, and kill the leader': (world, random) => {
-    const { runs, adds } = world.history
-    for (const { serial, endTick } of runs)
-      if (endTick === undefined) adds[serial]!.task?.cancel().catch(() => {})
-    world.later(choose(random, [0, 100]), () => world.leader && replaceNode(world, world.leader, 300))
-  },
   'kill all nodes': (world, random) => {
     for (const node of [...world.nodes]) replaceNode(world, node, choose(random, DURATIONS_MS))
   },

@@ -180,7 +180,17 @@ function act(world: QueueWorld, random: () => number, isLarge: boolean): void {
     const resume = (): void => void queue.resume().catch(resume)
     queue.pause().catch(ignore)
     world.later(500, resume)
-  }
+  } else if (choice < 0.28) cancelBeforeTakeover(world, random)
+}
+
+/** The next leader finds a task whose predecessor may still be stopping. */
+function cancelBeforeTakeover(world: QueueWorld, random: () => number): void {
+  const producer = choose(random, world.producers)
+  const orderKey = `behind ${world.history.adds.length}`
+  const first = producer.add({ orderKey, runMs: 2_000 })
+  producer.add({ orderKey })
+  world.later(200, () => void first.task?.cancel().catch(ignore))
+  world.later(choose(random, [200, 300]), () => world.leader && replaceNode(world, world.leader))
 }
 
 function ignore(): void {}
