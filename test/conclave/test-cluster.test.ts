@@ -92,6 +92,35 @@ describe('test cluster', () => {
   })
 })
 
+test.each(['delegate', 'mapThenSleep'])(
+  'steps - %s gives up work that no node knows after a day',
+  async name => {
+    await using local = await testCluster({ tasks })
+    const queue = local.cluster.queue('flows')
+    const parent = await queue.add(name, 'ecco')
+    await expect(local.skipAll()).rejects.toThrow("no node has the task 'ecco'")
+    const plain = await queue.add('ecco')
+    await local.skip(12 * HOUR)
+    await local.skip(11 * HOUR)
+    expect(await parent.info()).toMatchObject({ state: 'parked' })
+
+    await local.skip(2 * HOUR)
+    await expect(parent.result()).rejects.toMatchObject({
+      error: {
+        code: 'TASK_STALLED',
+        message: expect.stringContaining("a day, because no node has the task 'ecco'"),
+      },
+    })
+    expect(await plain.info()).toMatchObject({ state: 'waiting' })
+
+    await parent.retry()
+    await expect(local.skipAll()).rejects.toThrow("no node has the task 'ecco'")
+    await local.skip(HOUR)
+    await local.skip(HOUR)
+    expect(await parent.info()).toMatchObject({ state: 'parked' })
+  },
+)
+
 afterEach(() => void vi.useRealTimers())
 
 test('test cluster - works beside fake timers, keeps its time under a new leader, and leaves nothing open', async () => {

@@ -35,3 +35,5 @@ export async function mapThenSleep(task: string, { map, sleep }: TaskContext): P
   await sleep('rest', DAY)
   return job.taskCount
 }
+
+export const delegate = (task: string, { spawn }: TaskContext) => spawn('child', task, 1)

@@ -26,6 +26,7 @@ import { forgetUnusedKinds } from './kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
 import { QueueState, type QueuePorts } from './queue-state.ts'
+import { StalledChildren } from './stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from './steps.ts'
 
@@ -51,6 +52,7 @@ export class QueueMachine {
   readonly inspection: Inspection
   readonly #state: QueueState
   readonly #limits: FoldLimits
+  readonly #stalledChildren: StalledChildren
   readonly #backlogs = new Map<KindEntry, KindBacklog>()
   /** The releases that have become durable since the last `takeEffects`. */
   #released: Batch['released'][] = []
@@ -65,6 +67,7 @@ export class QueueMachine {
       close: kind => this.#closeKind(kind),
     })
     this.#limits = limits
+    this.#stalledChildren = new StalledChildren(this.#state)
     this.#foldedAtMs = ports.now()
     this.inspection = new Inspection(this.#state, this.#backlogs)
     const { scheduler } = this.#state
@@ -86,7 +89,12 @@ export class QueueMachine {
 
   /** When `advance` must be called. */
   get wakeAtMs(): number {
-    return Math.min(this.nextDueAtMs, this.#foldAtMs, this.#state.scheduler.order.passAtMs)
+    return Math.min(
+      this.nextDueAtMs,
+      this.#foldAtMs,
+      this.#state.scheduler.order.passAtMs,
+      this.#stalledChildren.checkAtMs,
+    )
   }
 
   /** Whether the leader can take frames from the inbox. */
@@ -210,13 +218,14 @@ export class QueueMachine {
     return stalledWaits(this.#state, visitor, stalls)
   }
 
-  /** Lets time pass. */
-  advance(): void {
+  /** Lets time pass. `stalls` tells why no node can run the tasks of each backlog. */
+  advance(stalls: () => ReadonlyMap<string, string | undefined>): void {
     const state = this.#state
     const { timers, turns } = state.scheduler
     const nowMs = state.ports.now()
     turns.advance(nowMs)
     state.passKeys(nowMs)
+    if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())
     for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= nowMs; left--) {
       const slot = timers.first
       const phase = state.scheduler.phaseOf(slot)

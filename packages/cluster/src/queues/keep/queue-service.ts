@@ -208,7 +208,7 @@ export class QueueService {
   #onTimer(): void {
     this.#timer?.cancel()
     this.#timerAtMs = Infinity
-    this.machine.advance()
+    this.machine.advance(() => this.#options.dispatch.stalls())
     this.#flush()
   }
 }
