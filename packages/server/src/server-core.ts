@@ -98,6 +98,7 @@ export async function openCore(
   const snapshots = new Snapshots(folder, state, commit, {
     every: settings.snapCount,
     maxLogBytes: settings.snapLogBytes,
+    isEarly: settings.hasEarlySnapshots,
     keep: settings.snapRetainCount,
     form: settings.snapshotCompression,
     since: replayedCount,

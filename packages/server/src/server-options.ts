@@ -65,7 +65,7 @@ export interface ServerOptions {
   readonly snapCount?: number | undefined
   /**
    * A snapshot is also taken after this many bytes of transactions, so that old logs can be removed. Default:
-   * 4 GB.
+   * four times the size of the data, from 128 MiB to 4 GiB. If `snapCount` is set, it is 4 GiB.
    */
   readonly snapLogBytes?: number | undefined
   /** Number of snapshots to keep. Older ones, and the logs before them, are removed. Default: 3. */
@@ -215,6 +215,9 @@ type Settled =
 /** The options with their defaults. */
 export type ServerSettings = ServerOptions & {
   readonly [Name in Settled]: NonNullable<ServerOptions[Name]>
+} & {
+  /** Whether small data get a snapshot before `snapLogBytes`, because no option says when to take one. */
+  readonly hasEarlySnapshots: boolean
 }
 
 /** Adds the defaults. Throws `UsageError` for an unknown option or an invalid value. */
@@ -262,6 +265,7 @@ export function resolveOptions(options: ServerOptions): ServerSettings {
   if (settings.dataDir === '') throw new UsageError('dataDir must name a folder')
   const resolved = {
     ...settings,
+    hasEarlySnapshots: (options.snapCount ?? options.snapLogBytes) === undefined,
     minSessionTimeoutMs: settings.minSessionTimeoutMs ?? 2 * tickTimeMs,
     maxSessionTimeoutMs: settings.maxSessionTimeoutMs ?? 20 * tickTimeMs,
     expiryStepMs: settings.expiryStepMs ?? tickTimeMs,

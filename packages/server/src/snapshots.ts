@@ -11,6 +11,11 @@ import { DataFolderError } from './storage/storage-errors.ts'
 
 /** The value does not matter, because sessions do not expire here. */
 const TICK_MS = 1_000
+/** An early snapshot writes at most a quarter of what the log has written since the last snapshot. */
+const LOG_PER_SNAPSHOT = 4
+const MIN_LOG_BYTES = 128 << 20
+/** About what a snapshot needs for a znode, besides its data. */
+const ZNODE_BYTES = 256
 
 /** A snapshot that is kept until `release` is called. */
 export interface HeldSnapshot extends ZxidFile {
@@ -24,6 +29,7 @@ export class Snapshots {
   readonly #commit: GroupCommit
   readonly #every: number
   readonly #maxLogBytes: number
+  readonly #isEarly: boolean
   readonly #retention: Retention
   readonly #form: SnapshotForm
   readonly #logger: Logger
@@ -46,6 +52,8 @@ export class Snapshots {
        * otherwise.
        */
       readonly maxLogBytes: number
+      /** Takes a snapshot once the log is much larger than the data. A queue writes gigabytes, and keeps megabytes. */
+      readonly isEarly?: boolean
       readonly keep: number
       readonly form: SnapshotForm
       readonly since: number
@@ -60,6 +68,7 @@ export class Snapshots {
     this.#commit = commit
     this.#every = options.every
     this.#maxLogBytes = options.maxLogBytes
+    this.#isEarly = options.isEarly === true
     this.#sinceBytes = commit.appendedBytes
     this.#retention = new Retention(folder, options.keep, options.clock)
     this.#form = options.form
@@ -73,12 +82,20 @@ export class Snapshots {
     // Take fewer snapshots of a large tree, so that a snapshot costs less than the transactions since the
     // previous one.
     const every = Math.max(this.#every, this.#state.tree.size / 4)
-    const isDue = ++this.#since >= every || this.#commit.appendedBytes - this.#sinceBytes > this.#maxLogBytes
+    const isDue = ++this.#since >= every || this.#isLogTooLarge
     if (!isDue || this.#running !== undefined) return
     // A failed snapshot only makes the next start slower, because the logs contain everything.
     void this.#run(() => this.#take()).catch((error: unknown) => {
       this.#logger.log('error', 'no snapshot could be taken', { error })
     })
+  }
+
+  get #isLogTooLarge(): boolean {
+    const logBytes = this.#commit.appendedBytes - this.#sinceBytes
+    if (logBytes > this.#maxLogBytes) return true
+    if (!this.#isEarly || logBytes <= MIN_LOG_BYTES) return false
+    const { dataBytes, size } = this.#state.tree
+    return logBytes > LOG_PER_SNAPSHOT * (dataBytes + size * ZNODE_BYTES)
   }
 
   /**

@@ -1,3 +1,5 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { nodeClock, type Clock } from '@conclave/core'
 import {
   addWatch,
@@ -21,7 +23,14 @@ import {
   type MultiOp,
 } from '@conclave/protocol'
 import { EmbeddedServer } from '@conclave/server'
-import { eventually, fourLetterWord, RawSession, SimulatedDisk, type CallResult } from '@conclave/testing'
+import {
+  eventually,
+  fourLetterWord,
+  RawSession,
+  SimulatedDisk,
+  temporaryFolder,
+  type CallResult,
+} from '@conclave/testing'
 import { afterEach, expect, test, vi } from 'vitest'
 import {
   MAX_ACL_ENTRIES,
@@ -366,4 +375,19 @@ test('disk - large writes cause an early snapshot, so that old logs can be remov
     await write()
     return !(await names()).includes('log.1 ')
   })
+})
+
+test.each([
+  ['by default', {}, 2],
+  ['not if snapCount is set', { snapCount: 100_000 }, 1],
+])('disk - a log of 128 MiB over small data causes a snapshot: %s', async (_name, options, snapshots) => {
+  await using folder = temporaryFolder()
+  const server = await EmbeddedServer.start({ dataDir: folder.path, port: 0, ...options })
+  await using session = await RawSession.connect(server.endpoint)
+  await make(session, '/large')
+  const data = Buffer.alloc(1_000_000)
+  for (let i = 0; i < 136; i++) await session.call(setData, { path: '/large', data, version: -1 })
+  await server.close()
+  const names = readdirSync(join(folder.path, 'version-2'))
+  expect(names.filter(name => name.startsWith('snapshot.'))).toHaveLength(snapshots)
 })
