@@ -3,6 +3,7 @@ import { messageOf, UsageError, type Disk } from '@conclave/core'
 
 /** Unlike `/tmp`, this folder is never in memory. Some systems and containers do not have it, or protect it. */
 const ON_DISK = '/var/tmp'
+const PROBE = 'conclave-write-probe-'
 
 /**
  * Returns the given folder, and creates it if necessary. Without one, returns a folder for temporary files, on disk if possible.
@@ -27,9 +28,12 @@ export async function usableFolder(disk: Disk, given: string | undefined): Promi
   return given
 }
 
+/** Also removes the probes of nodes that were killed in the middle of this. */
 async function tryToWrite(disk: Disk, folder: string): Promise<void> {
-  const path = `${folder}/conclave-${process.pid}-${process.hrtime.bigint()}`
-  const file = await disk.open(path, 'create')
+  const own = `${PROBE}${process.pid}-${process.hrtime.bigint()}`
+  const file = await disk.open(`${folder}/${own}`, 'create')
   await file.close()
-  await disk.remove(path)
+  // A probe may belong to another user, or another node may remove it first. Some folders cannot be listed.
+  for (const name of await disk.list(folder).catch(() => [own]))
+    if (name.startsWith(PROBE)) await disk.remove(`${folder}/${name}`).catch(() => {})
 }
