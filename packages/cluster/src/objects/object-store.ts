@@ -1,0 +1,15 @@
+/**
+ * A folder, or a prefix in a bucket, that belongs to one cluster. A name is a relative path of letters, digits, `-`, `_` and `.`.
+ * Each method rejects if the store fails, or when its signal aborts.
+ */
+export interface ObjectStore {
+  /** Resolves when the whole object is durable. No reader ever sees a part of it. */
+  put(name: string, data: Uint8Array, signal: AbortSignal): Promise<void>
+  /** Resolves to `undefined` if there is no such object. */
+  get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined>
+  /** Some of the objects may be gone already. */
+  delete(names: readonly string[], signal: AbortSignal): Promise<void>
+  /** Yields the names of the objects directly in this folder, with the folder's name and a slash in front. */
+  list(folder: string, signal: AbortSignal): AsyncIterable<string>
+  close(): void
+}

@@ -1,0 +1,26 @@
+/** What a read has found. `problem` is `MISSING` or `CHANGED`. */
+export type Found = { readonly data: Buffer } | { readonly problem: string }
+
+/**
+ * The leader's use of the cluster's store for the cold pages of queues. Reads and writes repeat until the store answers, and reject
+ * only when the term ends.
+ */
+export interface TermObjects {
+  /** Whether pages may move there: the cluster has a store, and no node of an earlier release. */
+  readonly isOpen: boolean
+  /** Whether all pages must return, because the operator has taken the store away. */
+  readonly isClosing: boolean
+  /** Why the store does not answer now. */
+  readonly trouble: string | undefined
+  /** Calls the listener when one of these three has changed. */
+  onChange(listener: () => void): void
+  /** Resolves to the name of a new object. No other term uses that name. */
+  write(data: Uint8Array): Promise<string>
+  read(name: string): Promise<Found>
+  /** Call this when a durable commit or manifest has stopped naming these objects, or if none has ever named them. */
+  remove(names: readonly string[]): void
+  /** Removes the objects of earlier terms, except these. Call it once, with all that the loaded ledger names. */
+  sweep(named: ReadonlySet<string>): void
+  /** Names an object for people. */
+  describe(name: string): string
+}
