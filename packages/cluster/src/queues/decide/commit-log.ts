@@ -159,7 +159,7 @@ export class CommitLog {
     this.unwrittenBytes += bytes
     this.onRecord?.(record)
     this.#ledger.apply(record, text)
-    this.#open.format = this.#ledger.format
+    this.#open.format = this.#ledger.storedFormat
   }
 
   #seal(nextGeneration: number): void {

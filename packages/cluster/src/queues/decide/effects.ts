@@ -1,7 +1,9 @@
 import type { AuditEntry } from '@conclave/core'
 import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
+import type { Found } from '../../objects/term-objects.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Fold } from '../ledger/fold.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import type { KeeperMessage } from '../model/messages.ts'
 
 /** One znode of the log. */
@@ -52,6 +54,11 @@ export type QueueEffect =
       readonly allowFailures: boolean
     }
   | { readonly type: 'removeJob'; readonly jobId: string }
+  /** See `TermObjects`. `takeEffects` must follow each `done`. */
+  | { readonly type: 'writeObject'; readonly data: Buffer; readonly done: (name: string) => void }
+  | { readonly type: 'readObject'; readonly name: string; readonly done: (found: Found) => void }
+  | { readonly type: 'removeObjects'; readonly names: readonly string[] }
+  | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
   | { readonly type: 'audit'; readonly entry: AuditEntry }
   /** Everything before `whenDurable` is durable. */
   | { readonly type: 'durable'; readonly resolve: () => void }

@@ -123,7 +123,9 @@ function leave(state: QueueState, row: Row, workerId: string): void {
   state.release(row, workerId)
   scheduler.withdraw(row)
   const next = scheduler.order.leave(row)
+  const key = state.tasks.orderKeys[row]
   if (next !== NONE) state.hold(next)
+  else if (key?.head === NONE) scheduler.shelfWaits.onKeyEmpty(state.tasks.kinds[row]!, key.text)
 }
 
 function outcomeForParent(

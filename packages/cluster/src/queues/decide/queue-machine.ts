@@ -15,6 +15,8 @@ import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
 import type { Usage } from '../model/inbox-usage.ts'
 import type { Frame, ItemStatus, KeeperMessage, Request, StalledWaits, Swept } from '../model/messages.ts'
 import { Phase } from '../schedule/scheduler.ts'
+import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
+import { Shelving } from '../shelf/shelving.ts'
 import { audit, UNKNOWN_ACTOR } from './actions.ts'
 import { admitFrame } from './admission.ts'
 import { outcomeMessages, type Subscribers, type Ending } from './subscribers.ts'
@@ -46,11 +48,15 @@ export interface FoldLimits {
   readonly ageMs: number
   /** Default: `CAPACITY`. */
   readonly capacity?: Capacity
+  /** Default: `SHELF_LIMITS`. */
+  readonly shelves?: ShelfLimits
 }
 
 const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
 /** A fold writes the whole manifest, so the log must be this many times larger. */
 const LOG_PER_MANIFEST = 4
+/** Most tasks that return from a shelf end soon, so a later fold need not pack them. */
+const LOG_WHILE_RETURNING = 12
 /** How many times one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
@@ -61,6 +67,7 @@ const STAMP_MS = 10_000
  */
 export class QueueMachine {
   readonly inspection: Inspection
+  readonly shelving: Shelving
   readonly #state: QueueState
   readonly #limits: FoldLimits
   readonly #stalledChildren: StalledChildren
@@ -84,6 +91,7 @@ export class QueueMachine {
     if (ledger.nextTicket > 1) scheduler.turns.inheritedAtMs = ports.now()
     for (const kind of ledger.catalogue.kinds.values()) this.#openKind(kind)
     scheduler.restore(ports.now())
+    this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     followAllJobs(this.#state)
     watchOutdated(this.#state)
   }
@@ -120,6 +128,7 @@ export class QueueMachine {
       this.#stampAtMs,
       this.#state.scheduler.order.passAtMs,
       this.#stalledChildren.checkAtMs,
+      this.shelving.wakeAtMs,
     )
   }
 
@@ -137,7 +146,7 @@ export class QueueMachine {
   usage(): Omit<Usage, 'serial'> {
     const { queues, kinds } = this.#state.ledger.catalogue
     const sizes = [...queues].map(
-      ([name, { bytes, settings }]) => [name, [bytes, settings.maxBytes]] as const,
+      ([name, { countedBytes, settings }]) => [name, [countedBytes, settings.maxBytes]] as const,
     )
     return { fill: this.#state.fill, kinds: kinds.size, queues: Object.fromEntries(sizes) }
   }
@@ -224,6 +233,7 @@ export class QueueMachine {
     let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
     const lines = tickets.map(ticket => {
       const row = tasks.rowOfTicket(ticket)
+      isDurable &&= this.#state.isDurable(row)
       const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
       const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]
       const keepsLog = tasks.kinds[row]!.queue.settings.keepDetails === true || undefined
@@ -232,9 +242,8 @@ export class QueueMachine {
           plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
         return `${taskId}\t${input}${plain.text}`
       }
-      const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch, changeToken } =
+      const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
         tasks.details[row] ?? {}
-      if ((journal ?? changeToken) !== undefined) isDurable &&= this.#state.isDurable(row)
       const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(this.#state, row, parentId)
       const extras = {
         addedAtMs,
@@ -309,6 +318,7 @@ export class QueueMachine {
       timers.clear(row)
       state.log.beginGroup()
       if (phase === Phase.dead || phase === Phase.remembered) expireTask(state, row)
+      else if (phase === Phase.shelved) this.shelving.onDue(row)
       else if (phase !== Phase.delayed && state.tasks.details[row]?.journal === undefined) {
         if (phase === Phase.ready) replaceIfOutdated(state, row)
       } else if (phase !== Phase.delayed && settleDue(state, row, dueMs)) continue
@@ -347,6 +357,7 @@ export class QueueMachine {
     const state = this.#state
     if (state.ports.now() >= this.#foldAtMs) this.#fold()
     state.flows.release()
+    this.shelving.advance()
     const commit = state.log.nextCommit()
     const effects: QueueEffect[] =
       commit === undefined ? state.effects : [{ type: 'commit', commit }, ...state.effects]
@@ -380,7 +391,10 @@ export class QueueMachine {
     if (this.#isFoldWanted) return 0
     if (excessBytes > 0 || isFoldFull) return 0
     const { commits, bytes } = this.#limits
-    const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
+    const maxBytes =
+      this.shelving.returnedBytes > 0
+        ? LOG_WHILE_RETURNING * bytes
+        : Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
     if (log.commits >= commits || log.bytes + tasks.unpagedBytes >= maxBytes) return 0
     const needsAtMs = log.bytes > 0 ? 0 : (ledger.outcomePages[0]?.expiresAtMs ?? Infinity)
     return Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs)
@@ -394,6 +408,7 @@ export class QueueMachine {
     state.excessBytes = excessOf(state.ledger.pages, state.capacity)
     this.#isFolding = true
     this.#isFoldWanted = false
+    this.shelving.returnedBytes = 0
     this.#manifestBytes = fold.manifest.length
     this.#foldedAtMs = state.ports.now()
     state.effects.push({ type: 'packed', fold })

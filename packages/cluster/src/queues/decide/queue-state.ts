@@ -83,7 +83,7 @@ export class QueueState {
     this.tasks = ledger.tasks
     this.ports = ports
     this.log = new CommitLog(ledger, position, ports.now)
-    this.scheduler = new Scheduler(ledger.tasks, ports.leadMs ?? (() => 0))
+    this.scheduler = new Scheduler(ledger, ports.leadMs ?? (() => 0))
     this.flows = new FlowGate(this)
     this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
     for (const name of ledger.keptKeys) this.#keep(name)

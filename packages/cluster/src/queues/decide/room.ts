@@ -62,7 +62,7 @@ export function whyFull(state: Sizes, queue: QueueEntry): string | undefined {
 }
 
 function roomInQueue({ capacity }: Sizes, queue: QueueEntry, tier: Tier): number {
-  const room = queue.settings.maxBytes - queue.bytes
+  const room = queue.settings.maxBytes - queue.countedBytes
   if (tier === Tier.begin) return room
   return room + slackOf(queue) + (tier === Tier.record ? RECORD_SHARE * capacity.bytes : 0)
 }

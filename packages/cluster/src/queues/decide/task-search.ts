@@ -4,6 +4,7 @@
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Page } from '../ledger/page.ts'
+import { isTask } from '../ledger/task-table.ts'
 import { canFail } from '../model/notes.ts'
 import type { Search } from '../model/questions.ts'
 import { isNarrow, type Filter } from '../model/task-filter.ts'
@@ -214,7 +215,7 @@ function summarize({ tasks }: QueueState, { rows }: Page): Summary {
   const summary: Summary = { kinds: new Set(), firstMs: Infinity, lastMs: -Infinity, ...flags }
   for (const row of rows as Iterable<Row>) {
     const details = tasks.details[row]
-    if (row === NONE || details?.state === 'remembered') continue
+    if (row === NONE || !isTask(details)) continue
     const atMs = details?.endedAtMs ?? tasks.addedAtMs[row]!
     summary.kinds.add(tasks.kinds[row]!)
     summary.firstMs = Math.min(summary.firstMs, atMs)

@@ -12,7 +12,7 @@ import { LOST } from '../model/lost.ts'
 
 const MAX_NAMED_IDS = 50
 const MAX_NAMED_QUEUES = 10
-const TAKE_TICKETS: readonly LogRecord[0][] = ['add', 'retry', 'bury', 'revive', 'park', 'change']
+const TAKE_TICKETS: readonly LogRecord[0][] = ['add', 'shelve', 'retry', 'bury', 'revive', 'park', 'change']
 
 export interface QueueDamage extends Damage {
   /**
@@ -70,7 +70,8 @@ export class Salvage {
         text,
       )
     } catch {
-      if (record[0] === 'add') this.droppedIds.push(record[1])
+      if (record[0] === 'add' || (record[0] === 'return' && ledger.find(record[1]) === NONE))
+        this.droppedIds.push(record[1])
       if (TAKE_TICKETS.includes(record[0])) ledger.nextTicket = (nextTicket + 1) as Ticket
     }
     if (ledger.nextTicket < nextTicket) ledger.nextTicket = nextTicket
@@ -95,7 +96,7 @@ export class Salvage {
 }
 
 function withKind(record: LogRecord, renumber: (kind: number) => number): LogRecord {
-  if (record[0] === 'add' || record[0] === 'duplicate')
+  if (record[0] === 'add' || record[0] === 'duplicate' || record[0] === 'shelve' || record[0] === 'return')
     return (record as readonly unknown[]).with(2, renumber(record[2])) as unknown as LogRecord
   if (record[0] === 'begun') return ['begun', renumber(record[1]), record[2]]
   if (record[0] !== 'change' || record[2].kind === undefined) return record

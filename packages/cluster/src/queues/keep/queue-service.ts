@@ -4,6 +4,7 @@ import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import { endingOfJob } from '../../jobs/job-ending.ts'
 import { beginRemoval } from '../../jobs/job-removal.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
+import type { TermObjects } from '../../objects/term-objects.ts'
 import type { Damage } from '../../store/damage.ts'
 import type { Term } from '../../store/duty.ts'
 import type { Begun } from '../../store/segment.ts'
@@ -22,6 +23,7 @@ import { ProducerLinks } from './producer-links.ts'
 import { QuestionDesk } from './question-desk.ts'
 import { QueueClock } from './queue-clock.ts'
 import type { QueueStore } from './queue-store.ts'
+import { ShelfMover } from './shelf-mover.ts'
 import { SkippingClock } from './skipping-clock.ts'
 import { unusedOwners } from './unused-owners.ts'
 import { UsagePublisher } from './usage-publisher.ts'
@@ -40,6 +42,7 @@ export interface QueueDispatch {
 export interface QueueServiceOptions {
   readonly term: Term
   readonly store: QueueStore
+  readonly objects?: TermObjects
   readonly dispatch: QueueDispatch
   readonly ledger: Ledger
   readonly position: LogPosition
@@ -62,6 +65,7 @@ export class QueueService {
   readonly #usage: UsagePublisher
   readonly #links: ProducerLinks
   readonly #clock: QueueClock
+  readonly #mover: ShelfMover | undefined
   /** Those who wait for the next fold that begins, and for the fold that has begun. */
   readonly #rewrites: (() => void)[] = []
   #folding: (() => void)[] = []
@@ -86,6 +90,9 @@ export class QueueService {
     const machine = new QueueMachine(ledger, position, ports, foldLimits)
     this.machine = machine
     this.#archive = new OutcomeArchive(store, term, ledger.outcomePages, options.onDamage)
+    const { objects, onDamage } = options
+    const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
+    this.#mover = objects && new ShelfMover({ ...moving, objects, onFailure: term.onFailure })
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
@@ -171,6 +178,12 @@ export class QueueService {
     return new Promise(resolve => this.#rewrites.push(resolve))
   }
 
+  /** Gives up the tasks of the shelves that are damaged at these paths. Resolves when that is durable. */
+  dropShelves(paths: readonly string[]): Promise<void> {
+    this.#mover?.drop(new Set(paths))
+    return this.#durable()
+  }
+
   /** Moves the clock of the queues forward. Only tests do that. */
   skip(ms: number): void {
     this.#clock.skip(ms)
@@ -236,6 +249,11 @@ export class QueueService {
         return this.#archive.add(effect.fold)
       case 'fold':
         return void this.#fold(effect.fold).catch(term.onFailure)
+      case 'writeObject':
+      case 'readObject':
+      case 'removeObjects':
+      case 'shelfLost':
+        return this.#mover?.perform(effect)
     }
   }
 

@@ -31,10 +31,12 @@ export class QueueEntry {
   /** The settings that differ from the defaults. */
   stored: Partial<QueueSettings> = {}
   settings: QueueSettings = DEFAULT_SETTINGS
-  /** What counts towards `maxBytes`. The next two sizes are parts of it. */
+  /** The size of its rows and of their large inputs. The next two sizes are parts of it. */
   bytes = 0
   journalBytes = 0
   rememberedBytes = 0
+  /** The size of its tasks on shelves. */
+  shelvedBytes = 0
   /** How many tasks have a journal. */
   journals = 0
   /** How many dedup keys and own ids outlast their tasks. */
@@ -50,6 +52,11 @@ export class QueueEntry {
 
   constructor(name: string) {
     this.name = name
+  }
+
+  /** What counts towards `maxBytes`. The default only protects the servers, so it ignores shelves. */
+  get countedBytes(): number {
+    return this.stored.maxBytes === undefined ? this.bytes : this.bytes + this.shelvedBytes
   }
 
   /** No task of this key starts before that time. */

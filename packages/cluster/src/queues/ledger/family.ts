@@ -1,7 +1,7 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import { NONE, type Row } from './columns.ts'
 import { keepLateResult } from './journal.ts'
-import type { TaskTable } from './task-table.ts'
+import { isTask, type TaskTable } from './task-table.ts'
 
 /**
  * Knows the descendants of each task. A journal names the children. When a task leaves the ledger before them, its nearest
@@ -72,6 +72,6 @@ export class Family {
 
   #find(id: TaskId | undefined): Row {
     const row = id === undefined ? NONE : this.#tasks.rowOf(id)
-    return row === NONE || this.#tasks.details[row]?.state === 'remembered' ? NONE : row
+    return row !== NONE && isTask(this.#tasks.details[row]) ? row : NONE
   }
 }

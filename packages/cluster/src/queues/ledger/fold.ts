@@ -12,6 +12,8 @@ import { packTasks } from './task-page.ts'
 export interface Manifest {
   /** See `Ledger.format`. */
   readonly format?: number | undefined
+  /** Set if only the objects that it names need that version. */
+  readonly isFormatPassing?: true | undefined
   readonly generation: number
   readonly atMs: number
   readonly nextTicket: Ticket
@@ -50,10 +52,12 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
   rows.sort((a, b) => ledger.tasks.placeOf(a) - ledger.tasks.placeOf(b))
   const pages = [...packTasks(ledger, rows), ...packOutcomes(ledger)]
   const obsolete = [...dropEmptyPages(ledger), ...dropOldOutcomes(ledger, capacity)]
-  const { format } = ledger
+  ledger.usesStore = ledger.shelves.size > 0
+  const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
   const manifest: Manifest = {
     format,
+    isFormatPassing: format !== ledger.format || undefined,
     generation,
     atMs: ledger.atMs,
     nextTicket: ledger.nextTicket,
@@ -70,7 +74,8 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
 
 /** Begins to restore an empty ledger. `restorePage` must follow for each page of the manifest. */
 export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
-  ledger.format = manifest.format
+  ledger.format = manifest.isFormatPassing ? undefined : manifest.format
+  ledger.usesStore = manifest.isFormatPassing === true
   ledger.atMs = manifest.atMs
   ledger.nextTicket = manifest.nextTicket
   ledger.nextPage = manifest.nextPage

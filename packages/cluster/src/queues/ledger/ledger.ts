@@ -21,8 +21,9 @@ import type { Outcome, OutcomePage } from './outcome.ts'
 import type { Page } from './page.ts'
 import { RecentOutcomes } from './recent-outcomes.ts'
 import type { LogRecord } from './records.ts'
+import { Shelves } from './shelves.ts'
 import { changeTask, rewindJournal } from './task-changes.ts'
-import { TaskTable, type Details } from './task-table.ts'
+import { isTask, TaskTable, type Details } from './task-table.ts'
 
 /** A producer's last frame, and the answer to it. */
 export interface LastFrame {
@@ -40,6 +41,7 @@ export class Ledger {
   readonly catalogue = new Catalogue()
   readonly tasks = new TaskTable()
   readonly family = new Family(this.tasks)
+  readonly shelves = new Shelves(this.tasks)
   readonly producers = new Map<number, LastFrame>()
   readonly outcomes = new RecentOutcomes()
   /** The order keys between their records `keep` and `pass`. */
@@ -53,15 +55,22 @@ export class Ledger {
   nextTicket = 1 as Ticket
   /** The time of the last record. */
   atMs = 0
-  /** Set once a record has needed a later format version than 1. Commits and manifests name it from then on. */
+  /** Set once a record has needed a later format version than 1. It stays. */
   format: number | undefined = undefined
+  /** Whether the last manifest or the log behind it names objects of the store. That needs format version 2, but only meanwhile. */
+  usesStore = false
   /** Outcomes stay at least this long, whatever their queue says. */
   minRetentionMs = 0
 
-  /** Returns the row of a task that is live or a dead letter, or `NONE`. */
+  /** The format version that commits and manifests name. */
+  get storedFormat(): number | undefined {
+    return this.format ?? (this.usesStore ? 2 : undefined)
+  }
+
+  /** Returns the row of a task that is live or a dead letter, or `NONE`. A task on a shelf has no row. */
   find(id: TaskId): Row {
     const row = this.tasks.rowOf(id)
-    return row === NONE || this.tasks.details[row]?.state === 'remembered' ? NONE : row
+    return row !== NONE && isTask(this.tasks.details[row]) ? row : NONE
   }
 
   /** Returns the row of a task that has not ended, or `NONE`. */
@@ -112,6 +121,15 @@ export class Ledger {
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))
       case 'remove':
         return this.#remove(this.#rowOf(record[1]))
+      case 'shelve':
+        return this.#shelve(record, text)
+      case 'unshelve': {
+        const row = this.#rowOf(record[1])
+        this.shelves.remove(this.shelves.at(row)!)
+        return this.tasks.remove(row)
+      }
+      case 'return':
+        return this.#return(record, text)
       case 'note':
         return this.tasks.change(this.#rowOf(record[1]), details =>
           addNote((details.history ??= { notes: [], bytes: 0 }), record[2]),
@@ -174,6 +192,44 @@ export class Ledger {
     if (details === undefined) return
     if (details.ownId !== undefined) this.format = 2
     this.indexKeys(row)
+  }
+
+  #shelve([, id, number, dueAtMs, shelf]: RecordOf<'shelve'>, label: string): void {
+    const { tasks } = this
+    const details: Details = { state: 'shelved', shelf }
+    const times = { addedAtMs: this.atMs, dueAtMs }
+    const task = {
+      id,
+      kind: this.#kindOf(number),
+      ticket: this.#takeTicket(),
+      ...times,
+      orderKey: undefined,
+      details,
+    }
+    this.usesStore = true
+    for (const each of this.shelves.add(tasks.add(task, label)).ids()) {
+      // Only a damaged record can have lost the row.
+      const row = tasks.rowOf(each)
+      if (row !== NONE) this.#remove(row)
+    }
+  }
+
+  #return(
+    [, id, number, ticket, addedAtMs, dueAtMs = 0, key, details]: RecordOf<'return'>,
+    input: string,
+  ): void {
+    assert(this.tasks.rowOf(id) === NONE, 'a task that returns is not in the ledger')
+    const task = {
+      id,
+      ticket,
+      kind: this.#kindOf(number),
+      addedAtMs,
+      dueAtMs,
+      orderKey: key ?? undefined,
+      details,
+    }
+    const row = this.tasks.add(task, input)
+    if (details !== undefined) this.indexKeys(row)
   }
 
   #end(row: Row, status: OutcomeStatus, value: string): void {

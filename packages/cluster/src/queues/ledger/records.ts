@@ -2,10 +2,11 @@ import type { Begun } from '../../store/segment.ts'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
-import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
+import { taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
+import type { ShelfSummary } from './shelf.ts'
 import type { Rewind, TaskChange } from './task-changes.ts'
 import type { Details } from './task-table.ts'
 
@@ -53,6 +54,20 @@ export type LogRecord =
   | readonly [type: 'note', id: TaskId, note: Note]
   /** A cancelled attempt may still run, so no leader starts a task of its order key until `pass`. See `OrderKeys.nameOf`. */
   | readonly [type: 'keep' | 'pass', key: string]
+  /** These three need format version 2. The text of `shelve` is the label. The tasks that it names leave the ledger. */
+  | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
+  | readonly [type: 'unshelve', id: TaskId]
+  /** A task of a shelf is back. The text is its input. */
+  | readonly [
+      type: 'return',
+      id: TaskId,
+      kind: number,
+      ticket: Ticket,
+      addedAtMs: number,
+      dueAtMs?: number,
+      orderKey?: string | null,
+      details?: Details,
+    ]
   | readonly [type: 'begun', kind: number, begun: Begun]
 
 export interface Retry {

@@ -59,6 +59,10 @@ export class RowIndex {
     this.#size--
   }
 
+  forEach(visit: (row: Row) => void): void {
+    for (const cell of this.#cells) if (cell !== 0) visit((cell - 1) as Row)
+  }
+
   clear(): void {
     this.#cells.fill(0)
     this.#size = 0

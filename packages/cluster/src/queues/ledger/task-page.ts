@@ -115,6 +115,7 @@ export function restorePage(
     if (rare === undefined) continue
     ledger.indexKeys(row)
     ledger.family.index(row)
+    if (rare.shelf !== undefined) ledger.shelves.add(row)
   }
   ledger.pages.push(page)
 }

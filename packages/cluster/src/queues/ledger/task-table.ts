@@ -9,11 +9,15 @@ import type { Journal } from './journal.ts'
 import { BlockCache } from './packed-inputs.ts'
 import type { Page } from './page.ts'
 import { RowIndex } from './row-index.ts'
+import type { ShelfSummary } from './shelf.ts'
 
 const FIRST_CAPACITY = 1_024
 /** What an object of details needs besides its texts. */
 const DETAILS_BYTES = 96
 const OPTIONS_BYTES = 96
+/** What the summary of a shelf needs, and what each of its keys needs besides its part of the label. */
+const SHELF_BYTES = 256
+const SHELVED_KEY_BYTES = 24
 
 /** What only some tasks have. It is plain data. */
 export interface Details {
@@ -56,7 +60,9 @@ export interface Details {
   /** Set for a duplicate from the inbox, whose producer knows only this id. The id stands for the first task. */
   firstId?: TaskId | undefined
   /** `remembered`: the row keeps only the `dedupKey` and the `ownId` of a task that has ended, or a `firstId`. */
-  state?: 'dead' | 'remembered' | undefined
+  state?: 'dead' | 'remembered' | 'shelved' | undefined
+  /** Only in the state `shelved`: the row stands for the tasks of a `Shelf`. It needs format version 2. */
+  shelf?: ShelfSummary | undefined
   endedAtMs?: number | undefined
   journal?: Journal | undefined
   history?: History | undefined
@@ -307,6 +313,11 @@ export class TaskTable {
   }
 }
 
+/** Whether the row has a task that is live or a dead letter. */
+export function isTask(details: Details | undefined): boolean {
+  return details?.state === undefined || details.state === 'dead'
+}
+
 function useKey({ queue }: KindEntry, text: string): OrderKey {
   let key = queue.orderKeys.get(text)
   if (key === undefined) queue.orderKeys.set(text, (key = { text, tasks: 0, head: NONE, tail: NONE }))
@@ -316,6 +327,7 @@ function useKey({ queue }: KindEntry, text: string): OrderKey {
 
 function bytesOf(details: Details | undefined): number {
   if (details === undefined) return 0
+  if (details.shelf !== undefined) return SHELF_BYTES + SHELVED_KEY_BYTES * details.shelf.entries
   const { key, dedupKey, debounceKey, ownId, trace, error, journal } = details
   const keys = textBytes(key) + textBytes(dedupKey) + textBytes(debounceKey) + textBytes(ownId)
   const own = details.options === undefined ? DETAILS_BYTES : DETAILS_BYTES + OPTIONS_BYTES

@@ -75,6 +75,10 @@ export class Lines<Owner> {
     this.#rowsOf(line).unshift(line, row)
   }
 
+  isOut(line: Line<Owner>): boolean {
+    return line.index === OUT
+  }
+
   /** Lets a line with tasks wait for its turn. Returns `false` if it waits already. */
   enter(line: Line<Owner>): boolean {
     if (line.index !== OUT) return false

@@ -1,4 +1,4 @@
-import type { QueueEntry } from '../ledger/catalogue.ts'
+import type { OrderKey, QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { RowLists } from './row-lists.ts'
@@ -58,6 +58,21 @@ export class OrderKeys {
     if (key === undefined) return true
     this.#lists.push(key, row)
     return key.head === row
+  }
+
+  /** Puts live tasks among those with their keys. They must be in the order of their places. */
+  joinAmong(rows: readonly Row[]): void {
+    const tasks = this.#tasks
+    const cursors = new Map<OrderKey, Row>()
+    for (const row of rows) {
+      const key = tasks.orderKeys[row]
+      if (key === undefined) continue
+      const isLast = key.tail === NONE || tasks.placeOf(key.tail) < tasks.placeOf(row)
+      let next = isLast ? NONE : (cursors.get(key) ?? key.head)
+      while (next !== NONE && tasks.placeOf(next) < tasks.placeOf(row)) next = this.#lists.after(next)
+      this.#lists.insert(key, row, next)
+      if (next !== NONE) cursors.set(key, next)
+    }
   }
 
   /** Returns the task that has become the first, or `NONE`. */

@@ -23,6 +23,20 @@ export class RowLists {
     list.tail = row
   }
 
+  /** Puts the row before another one, or at the end if that is `NONE`. */
+  insert(list: RowList, row: Row, next: Row): void {
+    if (next === NONE) return this.push(list, row)
+    if (next === list.head) return this.unshift(list, row)
+    const previous = this.#previous[next]!
+    this.#next[previous] = this.#previous[next] = row
+    this.#previous[row] = previous
+    this.#next[row] = next
+  }
+
+  after(row: Row): Row {
+    return this.#next[row]!
+  }
+
   unshift(list: RowList, row: Row): void {
     this.#previous[row] = NONE
     this.#next[row] = list.head

@@ -3,9 +3,11 @@ import { isSuspect } from '../../tasks/retry-rules.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Row } from '../ledger/columns.ts'
 import { nextDueAtMs, resumeAtMs } from '../ledger/journal.ts'
+import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { OrderKeys } from './order-keys.ts'
 import { RowTimers } from './row-timers.ts'
+import { ShelfWaits } from './shelf-waits.ts'
 import { ALL_ORDER_KEYS, Turns, type Lane } from './turns.ts'
 
 /** What a task waits for. */
@@ -14,7 +16,7 @@ export const Phase = {
   none: 0,
   /** The commit with its last change. */
   unwritten: 1,
-  /** An earlier task with its order key. */
+  /** An earlier task with its order key, or a shelf with an earlier task of its line. */
   behind: 2,
   delayed: 3,
   /** Its turn. */
@@ -27,6 +29,8 @@ export const Phase = {
   roomless: 8,
   dead: 9,
   remembered: 10,
+  /** The row stands for a shelf. */
+  shelved: 11,
 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]
 
@@ -43,6 +47,7 @@ export class Scheduler {
   readonly turns: Turns
   readonly order: OrderKeys
   readonly timers: RowTimers
+  readonly shelfWaits: ShelfWaits
   readonly tracks = new Map<KindEntry, Track>()
   /** See `QueuePorts.leadMs`. */
   readonly leadMs: () => number
@@ -55,11 +60,12 @@ export class Scheduler {
   /** A task needs its track about ten times, and its neighbours mostly have the same. */
   #lastTrack: Track | undefined
 
-  constructor(tasks: TaskTable, leadMs: () => number) {
+  constructor({ tasks, shelves }: Pick<Ledger, 'tasks' | 'shelves'>, leadMs: () => number) {
     this.leadMs = leadMs
     this.#tasks = tasks
     this.turns = new Turns(row => tasks.optionsOf(row).priority ?? 0)
     this.order = new OrderKeys(tasks)
+    this.shelfWaits = new ShelfWaits(tasks, shelves)
     this.timers = new RowTimers((a, b) => tasks.tickets[a]! < tasks.tickets[b]!)
   }
 
@@ -121,7 +127,7 @@ export class Scheduler {
   open(kind: KindEntry): Track {
     const track = {
       lane: this.turns.openLane(kind),
-      phases: new Int32Array(Phase.remembered + 1),
+      phases: new Int32Array(Phase.shelved + 1),
       suspects: new Set<Row>(),
     }
     this.tracks.set(kind, track)
@@ -145,12 +151,36 @@ export class Scheduler {
 
   /** A task is new in the ledger, or lives again. Returns `false` if it is behind another task. */
   enter(row: Row): boolean {
-    const { capacity } = this.#tasks
-    if (this.#phases.length < capacity) {
-      this.#phases = grown(this.#phases, capacity)
-      for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
-    }
+    this.#grow()
     return this.#tasks.details[row]?.state !== undefined || this.order.join(row)
+  }
+
+  /** Places the tasks of a shelf that has returned, and the rows that have waited for it. The tasks are in the order of their places. */
+  enterAmong(rows: readonly Row[], waiting: readonly Row[], nowMs: number): void {
+    this.#grow()
+    this.order.joinAmong(rows.filter(row => this.#tasks.details[row]?.state === undefined))
+    for (const row of rows) this.#set(row, Phase.behind)
+    this.reconsiderBehind(waiting.length === 0 ? rows : [...new Set([...rows, ...waiting])], nowMs)
+  }
+
+  /** Places those of the rows again that are behind. */
+  reconsiderBehind(rows: readonly Row[], nowMs: number): void {
+    const behind = rows.filter(row => this.phaseOf(row) === Phase.behind)
+    for (const row of behind.sort((a, b) => this.#tasks.placeOf(a) - this.#tasks.placeOf(b)))
+      this.place(row, nowMs)
+  }
+
+  /** The shelves that lines must wait for have changed. */
+  reviewLines(nowMs: number): void {
+    const { orderKeys } = this.#tasks
+    const isMoved = (row: Row): boolean =>
+      orderKeys[row] === undefined &&
+      (this.phaseOf(row) === Phase.behind ||
+        (this.phaseOf(row) === Phase.ready && this.shelfWaits.holdsForLine(row)))
+    for (const row of this.#rowsInOrder(isMoved)) {
+      this.withdraw(row)
+      this.place(row, nowMs)
+    }
   }
 
   /** Takes the task out of its phase. It must get another phase, or leave the ledger. */
@@ -194,8 +224,10 @@ export class Scheduler {
     const tasks = this.#tasks
     const details = tasks.details[row]
     const dueAtMs = this.dueAtMsOf(row)
-    if (details?.state !== undefined) return this.#wait(row, Phase[details.state], dueAtMs)
-    if (this.order.firstBefore(row) !== row) return this.#wait(row, Phase.behind, Infinity)
+    if (details?.state !== undefined)
+      return this.#wait(row, Phase[details.state], details.shelf?.state === 'waiting' ? Infinity : dueAtMs)
+    if (this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row))
+      return this.#wait(row, Phase.behind, Infinity)
     if (details?.journal?.seen !== undefined) {
       const atMs = resumeAtMs(details.journal)
       if (atMs > nowMs) return this.#wait(row, Phase.parked, Math.min(atMs, nextDueAtMs(details.journal)))
@@ -204,6 +236,7 @@ export class Scheduler {
     if (startsAtMs > nowMs) return this.#wait(row, Phase.delayed, startsAtMs)
     const { lane, suspects } = this.#trackOf(row)
     const isSuspected = details !== undefined && isSuspect(tasks.optionsOf(row), details)
+    if (!isSuspected && this.shelfWaits.holdsForLine(row)) return this.#wait(row, Phase.behind, Infinity)
     this.#wait(row, isSuspected ? Phase.suspect : Phase.ready, Infinity)
     if (!isSuspected) return this.turns.push(lane, this.keyOf(row), row)
     suspects.add(row)
@@ -241,10 +274,18 @@ export class Scheduler {
       )
         continue
       assert(
-        (this.order.firstBefore(row) !== row) === (phase === Phase.behind),
+        (this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row)) ===
+          (phase === Phase.behind),
         'only the first task of a key goes on',
       )
     }
+  }
+
+  #grow(): void {
+    const { capacity } = this.#tasks
+    if (this.#phases.length >= capacity) return
+    this.#phases = grown(this.#phases, capacity)
+    for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
   }
 
   #rowsInOrder(isWanted: (row: Row) => boolean): Row[] {
@@ -271,6 +312,7 @@ export class Scheduler {
     if (before !== Phase.none) phases[before]!--
     if (phase !== Phase.none) phases[phase]!++
     this.#phases[row] = phase
+    if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row)
   }
 
   #trackOf(row: Row): Track {

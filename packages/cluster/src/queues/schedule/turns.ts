@@ -112,6 +112,22 @@ export class Turns {
     this.#lines.putFirst(lineOf(lane.gate.groups.get(key)!, lane)!, row)
   }
 
+  /** How many keys of the lane's queue have tasks that are ready or run. */
+  keysOf({ gate }: Lane): number {
+    return gate.groups.size
+  }
+
+  /** How many tasks of a key are ready. */
+  lengthOf(lane: Lane, key: string | undefined): number {
+    const group = lane.gate.groups.get(key)
+    return (group && lineOf(group, lane)?.length) ?? 0
+  }
+
+  /** Whether the ready tasks of a key have dropped out. */
+  isAtLimit(lane: Lane, key: string | undefined): boolean {
+    return this.#lines.isOut(lineOf(lane.gate.groups.get(key)!, lane)!)
+  }
+
   /** Gives a task another key. `row` is `NONE` if the task runs. */
   move(
     lane: Lane,

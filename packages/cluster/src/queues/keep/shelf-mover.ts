@@ -1,0 +1,81 @@
+import type { TermObjects } from '../../objects/term-objects.ts'
+import type { Damage } from '../../store/damage.ts'
+import type { QueueEffect } from '../decide/effects.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import type { Shelves } from '../ledger/shelves.ts'
+import type { Shelving } from '../shelf/shelving.ts'
+import { describeIds } from './losses.ts'
+
+export type ShelfEffect = Extract<
+  QueueEffect,
+  { type: 'writeObject' | 'readObject' | 'removeObjects' | 'shelfLost' }
+>
+
+export interface ShelfMoverOptions {
+  readonly shelving: Shelving
+  readonly shelves: Shelves
+  readonly objects: TermObjects
+  /** Performs the machine's further effects. */
+  readonly flush: () => void
+  readonly onDamage: ((damage: Damage) => void) | undefined
+  readonly onFailure: (error: unknown) => void
+  readonly signal: AbortSignal
+}
+
+/** Performs the reads and writes of `Shelving`. */
+export class ShelfMover {
+  readonly #options: ShelfMoverOptions
+
+  constructor(options: ShelfMoverOptions) {
+    this.#options = options
+    const { shelving, objects, flush } = options
+    const tell = (): void => {
+      const { isOpen, isClosing, trouble } = objects
+      shelving.store = { isOpen, isClosing, isDown: trouble !== undefined }
+    }
+    tell()
+    objects.onChange(() => (tell(), flush()))
+  }
+
+  perform(effect: ShelfEffect): void {
+    const { objects, onDamage } = this.#options
+    switch (effect.type) {
+      case 'writeObject':
+        return this.#then(objects.write(effect.data), effect.done)
+      case 'readObject':
+        return this.#then(objects.read(effect.name), effect.done)
+      case 'removeObjects':
+        return objects.remove(effect.names)
+      case 'shelfLost': {
+        const { shelf, problem } = effect
+        return onDamage?.({
+          path: objects.describe(shelf.summary.object),
+          problem,
+          lost: describeShelf(shelf),
+        })
+      }
+    }
+  }
+
+  /** Gives up the shelves with these paths of `Damage`, unless their objects have come back. */
+  drop(paths: ReadonlySet<string>): void {
+    const { shelving, shelves, objects } = this.#options
+    for (const shelf of [...shelves.values()])
+      if (shelving.problemOf(shelf) !== undefined && paths.has(objects.describe(shelf.summary.object)))
+        shelving.drop(shelf)
+  }
+
+  #then<T>(request: Promise<T>, done: (answer: T) => void): void {
+    const { flush, onFailure, signal } = this.#options
+    request
+      .then(answer => void (signal.aborted || (done(answer), flush())))
+      .catch((error: unknown) => void (signal.aborted || onFailure(error)))
+  }
+}
+
+/** What is lost with the object of a shelf. */
+export function describeShelf(shelf: Shelf): string {
+  const { state } = shelf.summary
+  const what = state === 'remembered' ? 'the own ids and dedup keys of ' : ''
+  return `${what}${describeIds([...shelf.ids()])} in ${shelf.kind.queue.name}`
+}

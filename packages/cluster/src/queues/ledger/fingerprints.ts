@@ -1,0 +1,44 @@
+// Shelves store these numbers, so the functions must never change.
+
+import type { TaskId } from '../../tasks/task-id.ts'
+import type { KindEntry, QueueEntry } from './catalogue.ts'
+
+/** Stands for a key. Two keys rarely have the same one. */
+export type Fingerprint = number & { readonly kind: 'fingerprint' }
+
+export const FINGERPRINT_BYTES = 5
+/** Tasks with neighbouring ids mostly share a few shelves. */
+export const IDS_PER_RANGE = 1_024
+
+/** The keys by which somebody can name a task. */
+export type NameType = 'ownId' | 'dedupKey'
+
+export function orderPrint(queue: QueueEntry, orderKey: string): Fingerprint {
+  return hash(queue.name, orderKey, 1)
+}
+
+/** A line has the tasks of one kind with one `key`, or without any, that have no order key. No user's key is empty. */
+export function linePrint(kind: KindEntry, key = ''): Fingerprint {
+  return hash('', key, 4 + kind.number)
+}
+
+export function namePrint(queue: QueueEntry, type: NameType, name: string): Fingerprint {
+  return hash(queue.name, name, type === 'ownId' ? 2 : 3)
+}
+
+export function rangePrint(id: TaskId): Fingerprint {
+  return Math.floor(id / IDS_PER_RANGE) as Fingerprint
+}
+
+function hash(scope: string, text: string, seed: number): Fingerprint {
+  let low = Math.imul(seed, 0x9e3779b1) ^ scope.length
+  let high = Math.imul(seed, 0x7feb352d) ^ text.length
+  for (let at = 0; at < scope.length + text.length; at++) {
+    const code = at < scope.length ? scope.charCodeAt(at) : text.charCodeAt(at - scope.length)
+    low = Math.imul(low ^ code, 0x85ebca6b)
+    low ^= low >>> 15
+    high = Math.imul(high + code, 0xc2b2ae35)
+    high ^= high >>> 13
+  }
+  return ((Math.imul(high, 0x27d4eb2f) >>> 24) * 2 ** 32 + (low >>> 0)) as Fingerprint
+}

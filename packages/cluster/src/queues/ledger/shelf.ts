@@ -1,0 +1,162 @@
+import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { KindEntry } from './catalogue.ts'
+import type { Row } from './columns.ts'
+import { FINGERPRINT_BYTES, IDS_PER_RANGE, type Fingerprint } from './fingerprints.ts'
+
+/** What the tasks of a shelf were when they left the ledger. */
+export type ShelfState = 'waiting' | 'delayed' | 'dead' | 'remembered'
+
+/** What the row of a shelf says about its tasks. It is plain data. */
+export interface ShelfSummary {
+  /** The name of its object in the store. */
+  readonly object: string
+  readonly state: ShelfState
+  readonly count: number
+  /** What the tasks would take in the ledger. */
+  readonly bytes: number
+  /** The lowest id. */
+  readonly firstId: TaskId
+  readonly firstPlace: Ticket
+  readonly lastPlace: Ticket
+  readonly firstAddedAtMs: number
+  readonly lastAddedAtMs: number
+  /** When the first task was due, is due, or expires. */
+  readonly dueAtMs: number
+  /** The highest priority. */
+  readonly priority: number
+  /** How many lines have tasks here. */
+  readonly lines: number
+  /** How many entries the indexes of the leader need. */
+  readonly entries: number
+}
+
+/** A key, and the place of its first task on the shelf. */
+export type KeyEntry = readonly [print: Fingerprint, place: Ticket]
+
+export const KEY_TYPES = ['orders', 'lines', 'names'] as const
+export type KeyType = (typeof KEY_TYPES)[number]
+
+/** The tasks of one kind that are in one object of the store. A row of the ledger stands for them, and its input is their label. */
+export class Shelf {
+  readonly row: Row
+  readonly kind: KindEntry
+  readonly summary: ShelfSummary
+  /** The first part of the label. */
+  readonly #ids: Uint8Array
+
+  constructor(row: Row, kind: KindEntry, summary: ShelfSummary, label: string) {
+    this.row = row
+    this.kind = kind
+    this.summary = summary
+    this.#ids = new Uint8Array(Buffer.from(label.slice(0, label.indexOf(' ')), 'base64'))
+  }
+
+  /** Yields the ids in ascending order. The object may have further tasks, which have stayed in the ledger. */
+  *ids(): Generator<TaskId> {
+    const runs: number[] = []
+    this.#visitRuns((first, last) => void runs.push(first, last))
+    for (let at = 0; at < runs.length; at += 2)
+      for (let id = runs[at]!; id <= runs[at + 1]!; id++) yield id as TaskId
+  }
+
+  has(id: TaskId): boolean {
+    let isFound = false
+    this.#visitRuns((first, last) => void (isFound ||= first <= id && id <= last))
+    return isFound
+  }
+
+  /** Visits the `rangePrint` of the ids, each once. */
+  visitRanges(visit: (print: Fingerprint) => void): void {
+    let next = -Infinity
+    this.#visitRuns((first, last) => {
+      for (next = Math.max(next, Math.floor(first / IDS_PER_RANGE)); next * IDS_PER_RANGE <= last; next++)
+        visit(next as Fingerprint)
+    })
+  }
+
+  #visitRuns(visit: (first: number, last: number) => void): void {
+    const numbers = new NumberReader(this.#ids)
+    for (let last: number = this.summary.firstId; numbers.hasMore;) {
+      const step = numbers.next()
+      const first = last + Math.floor(step / 2)
+      last = step % 2 === 0 ? first : first + numbers.next()
+      visit(first, last)
+    }
+  }
+}
+
+/**
+ * A label has four parts in base64: the runs of consecutive ids, and the entries of each `KeyType`. Numbers are differences to
+ * their predecessor, with seven bits in each byte. The ids must be sorted, and the entries in the order of their places.
+ */
+export function encodeLabel(
+  ids: readonly TaskId[],
+  keys: Readonly<Record<KeyType, readonly KeyEntry[]>>,
+  firstPlace: Ticket,
+): string {
+  const runs: number[] = []
+  for (let start = 0, end = 0; start < ids.length; start = ++end) {
+    while (ids[end + 1] === ids[end]! + 1) end++
+    writeNumber(runs, 2 * (ids[start]! - ids[Math.max(0, start - 1)]!) + (end > start ? 1 : 0))
+    if (end > start) writeNumber(runs, end - start)
+  }
+  const parts = KEY_TYPES.map(type => {
+    const bytes: number[] = []
+    let last = firstPlace
+    for (const [print, place] of keys[type]) {
+      for (let at = 0; at < FINGERPRINT_BYTES; at++) bytes.push(Math.floor(print / 256 ** at) % 256)
+      writeNumber(bytes, place - last)
+      last = place
+    }
+    return bytes
+  })
+  return [runs, ...parts].map(bytes => Buffer.from(bytes).toString('base64')).join(' ')
+}
+
+export function visitKeys(
+  label: string,
+  firstPlace: Ticket,
+  visit: (type: KeyType, print: Fingerprint, place: Ticket) => void,
+): void {
+  for (const [at, part] of label.split(' ').slice(1).entries()) {
+    if (part === '') continue
+    const numbers = new NumberReader(Buffer.from(part, 'base64'))
+    for (let place: number = firstPlace; numbers.hasMore;)
+      visit(KEY_TYPES[at]!, numbers.nextPrint(), (place += numbers.next()) as Ticket)
+  }
+}
+
+function writeNumber(bytes: number[], number: number): void {
+  for (; number >= 128; number = Math.floor(number / 128)) bytes.push(128 + (number % 128))
+  bytes.push(number)
+}
+
+class NumberReader {
+  readonly #bytes: Uint8Array
+  #at = 0
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes
+  }
+
+  get hasMore(): boolean {
+    return this.#at < this.#bytes.length
+  }
+
+  next(): number {
+    let number = 0
+    for (let factor = 1; ; factor *= 128) {
+      const byte = this.#bytes[this.#at++] ?? 0
+      number += (byte & 127) * factor
+      if (byte < 128) return number
+    }
+  }
+
+  nextPrint(): Fingerprint {
+    let print = 0
+    for (let at = this.#at + FINGERPRINT_BYTES - 1; at >= this.#at; at--)
+      print = print * 256 + this.#bytes[at]!
+    this.#at += FINGERPRINT_BYTES
+    return print as Fingerprint
+  }
+}

@@ -1,0 +1,136 @@
+import type { TaskId } from '../../tasks/task-id.ts'
+import type { KindEntry, QueueEntry } from './catalogue.ts'
+import type { Row } from './columns.ts'
+import { namePrint, rangePrint, type NameType } from './fingerprints.ts'
+import { ShelfIndex } from './shelf-index.ts'
+import { Shelf, visitKeys, type KeyType, type ShelfState } from './shelf.ts'
+import type { TaskTable } from './task-table.ts'
+
+/** The shelves of one kind, and how many tasks they have in each state. */
+export interface KindShelves {
+  readonly all: Set<Shelf>
+  readonly counts: Record<ShelfState, number>
+}
+
+export type ShelfIndexes = Readonly<Record<KeyType | 'ranges', ShelfIndex>>
+
+/** The shelves of a ledger. It finds those that have an id or a key, and needs no store for that. */
+export class Shelves {
+  /** The size of the rows that stand for them. */
+  rowBytes = 0
+  readonly #tasks: TaskTable
+  readonly #byRow = new Map<Row, Shelf>()
+  readonly #byKind = new Map<KindEntry, KindShelves>()
+  readonly #indexes: ShelfIndexes
+  /** A load finds them in any order, and its log removes some of them. So they are indexed only when somebody asks. */
+  readonly #unindexed = new Set<Shelf>()
+
+  constructor(tasks: TaskTable) {
+    this.#tasks = tasks
+    this.#indexes = {
+      orders: new ShelfIndex(),
+      lines: new ShelfIndex(row => tasks.details[row]!.shelf!.priority),
+      names: new ShelfIndex(),
+      ranges: new ShelfIndex(),
+    }
+  }
+
+  get size(): number {
+    return this.#byRow.size
+  }
+
+  get byKind(): ReadonlyMap<KindEntry, KindShelves> {
+    return this.#byKind
+  }
+
+  get indexes(): ShelfIndexes {
+    if (this.#unindexed.size > 0) this.#catchUp()
+    return this.#indexes
+  }
+
+  values(): Iterable<Shelf> {
+    return this.#byRow.values()
+  }
+
+  /** Returns the shelf that this row stands for. */
+  at(row: Row): Shelf | undefined {
+    return this.#byRow.get(row)
+  }
+
+  /** Whether the tasks of this shelf are still in the store. */
+  has(shelf: Shelf): boolean {
+    return this.#byRow.get(shelf.row) === shelf
+  }
+
+  /** The answer is exact. */
+  withId(id: TaskId): Shelf | undefined {
+    if (this.size === 0) return undefined
+    for (const row of this.indexes.ranges.all(rangePrint(id))) if (this.at(row)!.has(id)) return this.at(row)
+    return undefined
+  }
+
+  /** Returns all shelves that have this name, and very rarely one that has not. */
+  withName(queue: QueueEntry, type: NameType, name: string): Shelf[] {
+    if (queue.shelvedBytes === 0) return []
+    return Array.from(this.indexes.names.all(namePrint(queue, type, name)), row => this.at(row)!)
+  }
+
+  /** Call this for the row of a shelf that was added or loaded. */
+  add(row: Row): Shelf {
+    const tasks = this.#tasks
+    const shelf = new Shelf(row, tasks.kinds[row]!, tasks.details[row]!.shelf!, tasks.inputOf(row))
+    const counts = { waiting: 0, delayed: 0, dead: 0, remembered: 0 }
+    if (!this.#byKind.has(shelf.kind)) this.#byKind.set(shelf.kind, { all: new Set(), counts })
+    this.#byKind.get(shelf.kind)!.all.add(shelf)
+    this.#byRow.set(row, shelf)
+    this.#unindexed.add(shelf)
+    this.#count(shelf, 1)
+    return shelf
+  }
+
+  /** Call this before its row leaves the table. */
+  remove(shelf: Shelf): void {
+    const { row, kind, summary } = shelf
+    if (!this.#unindexed.delete(shelf)) {
+      const indexes = this.#indexes
+      visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print) =>
+        indexes[type].remove(print, row),
+      )
+      shelf.visitRanges(print => indexes.ranges.remove(print, row))
+    }
+    this.#count(shelf, -1)
+    this.#byRow.delete(row)
+    const { all } = this.#byKind.get(kind)!
+    if (all.delete(shelf) && all.size === 0) this.#byKind.delete(kind)
+  }
+
+  /** The lines of this shelf go on without it, until the next load. */
+  leaveLines({ row, summary }: Shelf): void {
+    const { lines } = this.indexes
+    visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print) => {
+      if (type === 'lines') lines.remove(print, row)
+    })
+  }
+
+  #count({ row, kind, summary }: Shelf, sign: 1 | -1): void {
+    this.#byKind.get(kind)!.counts[summary.state] += sign * summary.count
+    kind.queue.shelvedBytes += sign * summary.bytes
+    this.rowBytes += sign * this.#tasks.sizeOf(row)
+  }
+
+  #catchUp(): void {
+    const indexes = this.#indexes
+    const shelves = [...this.#unindexed].sort(
+      ({ summary: a }, { summary: b }) => b.priority - a.priority || a.firstPlace - b.firstPlace,
+    )
+    this.#unindexed.clear()
+    for (const shelf of shelves) {
+      const { row, summary } = shelf
+      // The order of names and of ranges does not matter, and an equal place is the cheapest.
+      visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print, place) =>
+        indexes[type].add(print, row, type === 'names' ? 0 : place),
+      )
+      shelf.visitRanges(print => indexes.ranges.add(print, row, 0))
+    }
+  }
+}

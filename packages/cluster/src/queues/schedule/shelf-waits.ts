@@ -1,0 +1,106 @@
+import type { KindEntry } from '../ledger/catalogue.ts'
+import { grown, NONE, type Row } from '../ledger/columns.ts'
+import { linePrint, orderPrint } from '../ledger/fingerprints.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import type { Shelves } from '../ledger/shelves.ts'
+import type { TaskTable } from '../ledger/task-table.ts'
+
+/** Knows which tasks wait behind a shelf, and which shelves have a task that could go on. */
+export class ShelfWaits {
+  /** The shelves in which a key has its next task. */
+  readonly wanted = new Map<KindEntry, Set<Shelf>>()
+  /** The keys whose lines may have become short. Their owner clears this. */
+  readonly touched = new Map<KindEntry, Set<string | undefined>>()
+  /** While the store does not answer, only order keys wait for it. */
+  isStoreDown = false
+  readonly #tasks: TaskTable
+  readonly #shelves: Shelves
+  /** For each row, the row of the shelf that it has last waited for, plus 1. */
+  #awaited: Int32Array = new Int32Array(0)
+
+  constructor(tasks: TaskTable, shelves: Shelves) {
+    this.#tasks = tasks
+    this.#shelves = shelves
+  }
+
+  /** Whether the first task of an order key in the ledger must wait. */
+  holdsForOrder(row: Row): boolean {
+    const [{ queue }, key] = [this.#tasks.kinds[row]!, this.#tasks.orderKeys[row]]
+    if (key === undefined || queue.shelvedBytes === 0) return false
+    const { orders } = this.#shelves.indexes
+    const print = orderPrint(queue, key.text)
+    if (!this.#hold(row, orders.before(print, 0, this.#tasks.placeOf(row)))) return false
+    this.want(orders.first(print))
+    return true
+  }
+
+  /** Whether a task that is due must wait, so that it overtakes no task of its line. */
+  holdsForLine(row: Row): boolean {
+    const tasks = this.#tasks
+    const kind = tasks.kinds[row]!
+    if (kind.queue.shelvedBytes === 0 || tasks.orderKeys[row] !== undefined || this.isStoreDown) return false
+    const [print, priority] = [linePrint(kind, tasks.details[row]?.key), tasks.optionsOf(row).priority ?? 0]
+    return this.#hold(row, this.#shelves.indexes.lines.before(print, priority, tasks.placeOf(row)))
+  }
+
+  /** The phase of this task changes. */
+  touch(row: Row): void {
+    const tasks = this.#tasks
+    const kind = tasks.kinds[row]!
+    if (tasks.orderKeys[row] !== undefined || tasks.details[row]?.state !== undefined) return
+    if (!this.touched.has(kind)) this.touched.set(kind, new Set())
+    this.touched.get(kind)!.add(tasks.details[row]?.key)
+  }
+
+  /** The ledger has no further live task with this order key. */
+  onKeyEmpty({ queue }: KindEntry, orderKey: string): void {
+    if (queue.shelvedBytes > 0) this.want(this.#shelves.indexes.orders.first(orderPrint(queue, orderKey)))
+  }
+
+  /** Other shelves return at their time. */
+  want(row: Row): void {
+    const shelf = this.#shelves.at(row)
+    if (shelf?.summary.state === 'waiting') this.add(shelf)
+  }
+
+  add(shelf: Shelf): void {
+    if (!this.wanted.has(shelf.kind)) this.wanted.set(shelf.kind, new Set())
+    this.wanted.get(shelf.kind)!.add(shelf)
+  }
+
+  /** Wants the first shelf of each key that has no live task in the ledger. No change of a task would ask for it. */
+  review(): void {
+    if (this.#shelves.size === 0) return
+    const { kinds, details, orderKeys } = this.#tasks
+    const present = new Set<number>()
+    for (const [row, kind] of kinds.entries()) {
+      if (kind === undefined || kind.queue.shelvedBytes === 0 || details[row]?.state !== undefined) continue
+      const key = orderKeys[row]
+      if (key === undefined) this.touch(row as Row)
+      else if (key.head === row) present.add(orderPrint(kind.queue, key.text))
+    }
+    for (const [kind, keys] of this.touched) for (const key of keys) present.add(linePrint(kind, key))
+    const { orders, lines } = this.#shelves.indexes
+    for (const index of [orders, lines])
+      index.visitFirsts((print, row) => void (present.has(print) || this.want(row)))
+  }
+
+  /** Forgets a shelf. Returns the rows that have waited for it. Some may have other tasks by now. */
+  release(shelf: Shelf): Row[] {
+    const wanted = this.wanted.get(shelf.kind)
+    if (wanted?.delete(shelf) === true && wanted.size === 0) this.wanted.delete(shelf.kind)
+    const [rows, mark] = [[] as Row[], shelf.row + 1]
+    for (let row = this.#awaited.indexOf(mark); row >= 0; row = this.#awaited.indexOf(mark, row + 1)) {
+      this.#awaited[row] = 0
+      rows.push(row as Row)
+    }
+    return rows
+  }
+
+  #hold(row: Row, shelf: Row): boolean {
+    if (shelf === NONE) return false
+    if (row >= this.#awaited.length) this.#awaited = grown(this.#awaited, this.#tasks.capacity)
+    this.#awaited[row] = shelf + 1
+    return true
+  }
+}

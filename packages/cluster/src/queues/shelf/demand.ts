@@ -1,0 +1,99 @@
+import type { KindEntry } from '../ledger/catalogue.ts'
+import { linePrint } from '../ledger/fingerprints.ts'
+import type { Shelf, ShelfSummary } from '../ledger/shelf.ts'
+import type { Shelves } from '../ledger/shelves.ts'
+import type { Scheduler } from '../schedule/scheduler.ts'
+import type { ShelfLimits } from './shelf-limits.ts'
+
+/** A shelf with more lines has too little for each of them to return while its kind has other work. */
+const MAX_URGENT_LINES = 32
+/** New order keys wait for no shelf. So that they cannot starve the old ones, a shelf returns after this many times its tasks. */
+const MAX_OVERTAKING = 4
+/** How many shelves a line asks for at once. */
+const MAX_AHEAD = 4
+
+/** Decides which shelves must return, so that their kinds and keys do not run out of tasks. */
+export class Demand {
+  /** The shelves whose time has come, and those that a key needs to keep its turns. */
+  readonly urgent = new Set<Shelf>()
+  readonly #shelves: Shelves
+  readonly #scheduler: Scheduler
+  readonly #limits: ShelfLimits
+  /** How many tasks of each kind had ended when its last shelf returned. */
+  readonly #endedBefore = new WeakMap<KindEntry, number>()
+  #frontBytes: number
+
+  constructor(shelves: Shelves, scheduler: Scheduler, limits: ShelfLimits) {
+    this.#shelves = shelves
+    this.#scheduler = scheduler
+    this.#limits = limits
+    this.#frontBytes = this.shareFront(new Set())
+  }
+
+  /** Many kinds with a backlog share the room for their fronts. Returns the size of each front. */
+  shareFront(busy: ReadonlySet<KindEntry>): number {
+    const kinds = new Set([...busy, ...this.#shelves.byKind.keys()]).size
+    const { frontBytes, ledgerBytes } = this.#limits
+    return (this.#frontBytes = Math.min(frontBytes, Math.max(frontBytes, ledgerBytes / 2) / kinds))
+  }
+
+  /** Wants the next shelves of the lines that have become short. */
+  update(): void {
+    const { shelfWaits, tracks, turns } = this.#scheduler
+    for (const [kind, keys] of shelfWaits.touched) {
+      if (!this.#shelves.byKind.has(kind)) continue
+      const { lane } = tracks.get(kind)!
+      const stockBytes = this.#frontBytes / 2 / Math.max(1, turns.keysOf(lane))
+      for (const key of keys) {
+        let [length, ahead] = [turns.lengthOf(lane, key), 0]
+        for (const row of this.#shelves.indexes.lines.all(linePrint(kind, key))) {
+          const shelf = this.#shelves.at(row)!
+          const { count, lines } = shelf.summary
+          if (length * averageOf(shelf.summary) >= stockBytes || ahead++ === MAX_AHEAD) break
+          shelfWaits.add(shelf)
+          if (lines <= MAX_URGENT_LINES) this.urgent.add(shelf)
+          length += count / lines
+        }
+      }
+    }
+    shelfWaits.touched.clear()
+  }
+
+  /** Returns the first wanted shelf of a kind that runs short of tasks. `isBusy` shelves cannot be chosen. */
+  next(returning: ReadonlySet<Shelf>, isBusy: (shelf: Shelf) => boolean): Shelf | undefined {
+    for (const [kind, wanted] of this.#scheduler.shelfWaits.wanted) {
+      const [sample] = wanted
+      if (!this.#isShort(kind, sample!.summary, returning)) continue
+      let first: Shelf | undefined
+      for (const shelf of wanted)
+        if ((first === undefined || precedes(shelf, first)) && !isBusy(shelf)) first = shelf
+      if (first === undefined) continue
+      this.#endedBefore.set(kind, endedOf(kind))
+      // The other kinds come first next time.
+      this.#scheduler.shelfWaits.wanted.delete(kind)
+      this.#scheduler.shelfWaits.wanted.set(kind, wanted)
+      return first
+    }
+    return undefined
+  }
+
+  #isShort(kind: KindEntry, sample: ShelfSummary, returning: ReadonlySet<Shelf>): boolean {
+    let bytes = this.#scheduler.tracks.get(kind)!.lane.ready * averageOf(sample)
+    for (const shelf of returning) if (shelf.kind === kind) bytes += shelf.summary.bytes
+    if (!this.#endedBefore.has(kind)) this.#endedBefore.set(kind, endedOf(kind))
+    const isOvertaken = endedOf(kind) - this.#endedBefore.get(kind)! >= MAX_OVERTAKING * sample.count
+    return bytes < this.#frontBytes / 2 || isOvertaken
+  }
+}
+
+function precedes({ summary: a }: Shelf, { summary: b }: Shelf): boolean {
+  return a.priority === b.priority ? a.firstPlace < b.firstPlace : a.priority > b.priority
+}
+
+function averageOf({ bytes, count }: ShelfSummary): number {
+  return bytes / count
+}
+
+function endedOf({ totals }: KindEntry): number {
+  return totals.succeeded + totals.failed
+}

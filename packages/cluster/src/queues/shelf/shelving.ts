@@ -1,0 +1,224 @@
+import { NewerFormatError } from '@conclave/core'
+import type { Found } from '../../objects/term-objects.ts'
+import { CHANGED } from '../../store/damage.ts'
+import { formatTaskId } from '../../tasks/task-id.ts'
+import type { QueueState } from '../decide/queue-state.ts'
+import type { Row } from '../ledger/columns.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import { decodeShelved, type ReturnRecord, type ShelvedTask } from '../ledger/shelved-tasks.ts'
+import { CorruptQueueError } from '../model/errors.ts'
+import { RESERVE } from '../model/limits.ts'
+import { Demand } from './demand.ts'
+import { Departures } from './departures.ts'
+import type { ShelfLimits } from './shelf-limits.ts'
+
+const MAX_READS = 4
+/** How often the leader looks again for an object that is missing or damaged. */
+const LOOK_AGAIN_MS = 60_000
+
+/** See `TermObjects`. */
+export interface StoreState {
+  readonly isOpen: boolean
+  readonly isClosing: boolean
+  readonly isDown: boolean
+}
+
+/** Moves tasks to the store and back. It has no I/O: it asks for each read and write by an effect. */
+export class Shelving {
+  /** The size of the tasks that have returned since the last fold. */
+  returnedBytes = 0
+  readonly #state: QueueState
+  readonly #limits: ShelfLimits
+  readonly #demand: Demand
+  readonly #departures: Departures
+  readonly #returning = new Set<Shelf>()
+  readonly #asked = new Map<Shelf, Set<() => void>>()
+  /** What is wrong with the object of a shelf. */
+  readonly #problems = new Map<Shelf, string>()
+  #store: StoreState = { isOpen: false, isClosing: false, isDown: false }
+
+  /** The scheduler must have placed the tasks. */
+  constructor(state: QueueState, limits: ShelfLimits) {
+    this.#state = state
+    this.#limits = limits
+    this.#demand = new Demand(state.ledger.shelves, state.scheduler, limits)
+    this.#departures = new Departures(state, this.#demand, limits)
+    state.scheduler.shelfWaits.review()
+  }
+
+  get store(): StoreState {
+    return this.#store
+  }
+
+  set store(store: StoreState) {
+    const { scheduler, ports } = this.#state
+    this.#store = store
+    if (store.isDown === scheduler.shelfWaits.isStoreDown) return
+    scheduler.shelfWaits.isStoreDown = store.isDown
+    scheduler.reviewLines(ports.now())
+  }
+
+  /** Whether tasks are on their way to the store or back. */
+  get isBusy(): boolean {
+    return this.#returning.size > 0 || this.#departures.isMoving
+  }
+
+  get wakeAtMs(): number {
+    return this.#mayShelve ? this.#departures.wakeAtMs : Infinity
+  }
+
+  /** Returns what is wrong with the object of a shelf, if the leader has tried to read it. */
+  problemOf(shelf: Shelf): string | undefined {
+    return this.#problems.get(shelf)
+  }
+
+  /**
+   * Brings the tasks of a shelf back into the ledger. Calls `done` as soon as they are there, or the shelf has a problem or is
+   * dropped. Returns a function that withdraws the request.
+   */
+  bring(shelf: Shelf, done: () => void): () => void {
+    if (this.#state.ledger.shelves.has(shelf) && !this.#problems.has(shelf))
+      this.#asked.set(shelf, (this.#asked.get(shelf) ?? new Set<() => void>()).add(done))
+    else done()
+    return () => {
+      const callers = this.#asked.get(shelf)
+      if (callers?.delete(done) === true && callers.size === 0) this.#asked.delete(shelf)
+    }
+  }
+
+  /** The timer of a shelf's row has fired. */
+  onDue(row: Row): void {
+    const shelf = this.#state.ledger.shelves.at(row)!
+    this.#demand.urgent.add(shelf)
+    this.#state.scheduler.shelfWaits.add(shelf)
+  }
+
+  /** Gives up the tasks of a shelf, without an outcome. */
+  drop(shelf: Shelf): void {
+    const state = this.#state
+    const waiting = this.#unshelve(shelf)
+    if (shelf.summary.state === 'waiting' || shelf.summary.state === 'delayed')
+      for (const id of shelf.ids()) {
+        const message = `task ${formatTaskId(id)} was lost with an object of the store`
+        state.announce(
+          id,
+          'failed',
+          JSON.stringify({ name: 'TaskNotFoundError', message, code: 'TASK_NOT_FOUND' }),
+        )
+      }
+    state.scheduler.reconsiderBehind(waiting, state.ports.now())
+    state.scheduler.shelfWaits.review()
+    this.#finish(shelf)
+  }
+
+  /** Begins the reads and writes that are due. */
+  advance(): void {
+    this.#departures.advance(this.#mayShelve)
+    if (this.#state.ledger.shelves.size === 0) return
+    this.#demand.update()
+    // The servers must keep up with the tasks that return.
+    if (this.#state.isCongested || this.#state.fill >= RESERVE) return
+    for (let shelf; this.#returning.size < MAX_READS && (shelf = this.#next()) !== undefined;)
+      this.#read(shelf)
+  }
+
+  get #mayShelve(): boolean {
+    return this.#store.isOpen && !this.#store.isClosing
+  }
+
+  #next(): Shelf | undefined {
+    const { ledger, fill } = this.#state
+    const isBusy = (shelf: Shelf): boolean =>
+      this.#returning.has(shelf) || (this.#problems.has(shelf) && !this.#demand.urgent.has(shelf))
+    const firstOf = (shelves: Iterable<Shelf>): Shelf | undefined => {
+      for (const shelf of shelves) if (!isBusy(shelf)) return shelf
+      return undefined
+    }
+    // Further shelves wait while others make room for them.
+    const hasRoom = this.#departures.roomBytes > -this.#limits.frontBytes
+    const mayGrow = hasRoom || (!this.#departures.isMoving && fill < 1)
+    return (
+      (hasRoom || !this.#departures.isMoving ? firstOf(this.#asked.keys()) : undefined) ??
+      this.#demand.next(this.#returning, isBusy) ??
+      (mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
+      (this.#store.isClosing && fill < 1 ? firstOf(ledger.shelves.values()) : undefined)
+    )
+  }
+
+  #read(shelf: Shelf): void {
+    this.#returning.add(shelf)
+    const done = (found: Found): void => {
+      this.#returning.delete(shelf)
+      if (!this.#state.ledger.shelves.has(shelf)) return
+      const tasks = 'data' in found ? tasksOf(shelf, found.data) : found.problem
+      if (typeof tasks === 'string') this.#lose(shelf, tasks)
+      else this.#return(shelf, tasks)
+    }
+    this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done })
+  }
+
+  #return(shelf: Shelf, returning: readonly ShelvedTask[]): void {
+    const state = this.#state
+    const { tasks, log, scheduler, ports } = state
+    const waiting = this.#unshelve(shelf)
+    const rows = returning.map(([record, input]) => {
+      // A damaged log may have given the kind another number.
+      const own =
+        record[2] === shelf.kind.number ? record : (record as readonly unknown[]).with(2, shelf.kind.number)
+      log.write(own as ReturnRecord, input)
+      const row = tasks.rowOf(record[1])
+      state.markUnwritten(row)
+      return row
+    })
+    scheduler.enterAmong(rows, waiting, ports.now())
+    this.returnedBytes += shelf.summary.bytes
+    this.#finish(shelf)
+  }
+
+  /** Begins a group of records. Returns the rows that have waited for the shelf. */
+  #unshelve(shelf: Shelf): Row[] {
+    const { tasks, log, scheduler } = this.#state
+    const waiting = scheduler.shelfWaits.release(shelf)
+    scheduler.withdraw(shelf.row)
+    log.beginGroup()
+    log.write(['unshelve', tasks.ids[shelf.row]!])
+    return waiting
+  }
+
+  #finish(shelf: Shelf): void {
+    this.#demand.urgent.delete(shelf)
+    this.#problems.delete(shelf)
+    this.#state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
+    this.#answer(shelf)
+  }
+
+  /** The lines go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
+  #lose(shelf: Shelf, problem: string): void {
+    const { ledger, scheduler, ports, effects } = this.#state
+    this.#demand.urgent.delete(shelf)
+    scheduler.timers.set(shelf.row, ports.now() + LOOK_AGAIN_MS)
+    if (this.#problems.has(shelf)) return
+    this.#problems.set(shelf, problem)
+    ledger.shelves.leaveLines(shelf)
+    scheduler.reviewLines(ports.now())
+    scheduler.shelfWaits.review()
+    effects.push({ type: 'shelfLost', shelf, problem })
+    this.#answer(shelf)
+  }
+
+  #answer(shelf: Shelf): void {
+    const callers = this.#asked.get(shelf) ?? []
+    this.#asked.delete(shelf)
+    for (const done of callers) done()
+  }
+}
+
+/** Returns the tasks, or what is wrong with the object. */
+export function tasksOf(shelf: Shelf, data: Buffer): ShelvedTask[] | string {
+  try {
+    return decodeShelved(shelf, data)
+  } catch (error) {
+    if (error instanceof CorruptQueueError || error instanceof NewerFormatError) return CHANGED
+    throw error
+  }
+}

@@ -1,0 +1,109 @@
+// Chooses the tasks that leave the ledger. What stays must satisfy `Demand`, or shelves would go back and forth.
+
+import type { KindEntry, OrderKey } from '../ledger/catalogue.ts'
+import { FIRST_ROW, type Row } from '../ledger/columns.ts'
+import type { ShelfState } from '../ledger/shelf.ts'
+import { canLeave } from '../ledger/shelved-tasks.ts'
+import type { TaskTable } from '../ledger/task-table.ts'
+import { Phase, type Scheduler } from '../schedule/scheduler.ts'
+import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
+
+/** The tasks of smaller keys stay in the order of their adds, in which they will be needed. */
+const MAX_SORTED_LINES = 512
+
+/** The rows for one shelf. They have one kind. */
+export interface Bundle {
+  readonly state: ShelfState
+  readonly rows: readonly Row[]
+}
+
+export interface Survey {
+  readonly tasks: TaskTable
+  readonly scheduler: Scheduler
+  readonly limits: ShelfLimits
+  readonly nowMs: number
+}
+
+/** Returns the state of the shelf that could take this row. */
+export function shelfStateOf({ tasks, scheduler, limits, nowMs }: Survey, row: Row): ShelfState | undefined {
+  if (tasks.kinds[row] === undefined || !canLeave(tasks, row)) return undefined
+  const phase = scheduler.phaseOf(row)
+  if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
+  if (tasks.dueAtMs[row]! <= nowMs + limits.soonMs) return undefined
+  if (phase === Phase.delayed) return 'delayed'
+  return phase === Phase.dead ? 'dead' : phase === Phase.remembered ? 'remembered' : undefined
+}
+
+/** Within each kind, the bundles that will be needed last come last. `frontOf` gets the number of kinds that have many tasks. */
+export function findSurplus(survey: Survey, frontOf: (kinds: ReadonlySet<KindEntry>) => number): Bundle[] {
+  const { tasks, limits } = survey
+  const byKind = new Map<KindEntry, Record<ShelfState, Row[]> & { bytes: number }>()
+  for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
+    const state = shelfStateOf(survey, row)
+    if (state === undefined) continue
+    const kind = tasks.kinds[row]!
+    if (!byKind.has(kind)) byKind.set(kind, { waiting: [], delayed: [], dead: [], remembered: [], bytes: 0 })
+    const rows = byKind.get(kind)!
+    rows[state].push(row)
+    if (state === 'waiting') rows.bytes += tasks.sizeOf(row)
+  }
+  const busy = [...byKind].filter(([, { bytes }]) => bytes >= limits.shelfBytes / 4)
+  const frontBytes = frontOf(new Set(busy.map(([kind]) => kind)))
+  const byTime = (a: Row, b: Row): number =>
+    tasks.dueAtMs[a]! - tasks.dueAtMs[b]! || tasks.placeOf(a) - tasks.placeOf(b)
+  return [...byKind].flatMap(([kind, rows]) => [
+    ...bundle(survey, 'waiting', beyondFront(survey, kind, rows.waiting, frontBytes)),
+    ...(['delayed', 'dead', 'remembered'] as const).flatMap(state =>
+      bundle(survey, state, rows[state].sort(byTime)),
+    ),
+  ])
+}
+
+/** Each key keeps an equal share of the front, and its first task unless the kind has enough other tasks to start. */
+function beyondFront({ tasks, scheduler }: Survey, kind: KindEntry, rows: Row[], frontBytes: number): Row[] {
+  const { lane } = scheduler.tracks.get(kind)!
+  const byPlace = (a: Row, b: Row): number => tasks.placeOf(a) - tasks.placeOf(b)
+  const byPriority = (a: Row, b: Row): number =>
+    lane.isMixed ? (tasks.optionsOf(b).priority ?? 0) - (tasks.optionsOf(a).priority ?? 0) : 0
+  const lineShare = frontBytes / Math.max(1, scheduler.turns.keysOf(lane))
+  const orderShare = frontBytes / Math.max(1, kind.queue.orderKeys.size)
+  const kept = new Map<OrderKey | string | undefined, number>()
+  let firstBytes = 0
+  const stays = (row: Row): boolean => {
+    const [orderKey, size] = [tasks.orderKeys[row], tasks.sizeOf(row)]
+    const owner = orderKey ?? tasks.details[row]?.key
+    const before = kept.get(owner) ?? 0
+    const isReady = scheduler.phaseOf(row) === Phase.ready
+    let isKept: boolean
+    if (!isReady && scheduler.order.firstBefore(row) === row) isKept = false
+    else if (orderKey === undefined ? before > 0 : !isReady)
+      isKept = before + (isReady ? 0 : size) < (isReady ? lineShare : orderShare)
+    else if (scheduler.turns.isAtLimit(lane, scheduler.keyOf(row))) isKept = true
+    else isKept = (firstBytes += size) - size < frontBytes
+    kept.set(owner, isKept ? before + size : Infinity)
+    return isKept
+  }
+  const surplus = rows.sort((a, b) => byPriority(a, b) || byPlace(a, b)).filter(row => !stays(row))
+  // A key with many tasks gets shelves of its own, so that it can go on without the others.
+  const lineOf = (row: Row): string | undefined =>
+    tasks.orderKeys[row] === undefined ? (tasks.details[row]?.key ?? '') : undefined
+  const counts = new Map<string | undefined, number>()
+  for (const row of surplus) counts.set(lineOf(row), (counts.get(lineOf(row)) ?? 0) + 1)
+  if (counts.size < 2) return surplus
+  const large = [...counts].filter(([, count]) => count * MAX_SORTED_LINES >= surplus.length)
+  const ranks = new Map(large.map(([line], at) => [line, at]))
+  const rankOf = (row: Row): number => ranks.get(lineOf(row)) ?? -1
+  return surplus.sort((a, b) => byPriority(a, b) || rankOf(a) - rankOf(b))
+}
+
+/** A small rest is not worth an object. */
+function bundle({ tasks, limits }: Survey, state: ShelfState, rows: readonly Row[]): Bundle[] {
+  const bundles: Bundle[] = []
+  for (let end = rows.length, start = end; end > 0; end = start) {
+    let bytes = 0
+    while (start > 0 && bytes < limits.shelfBytes && end - start < MAX_SHELF_TASKS)
+      bytes += tasks.sizeOf(rows[--start]!)
+    if (4 * bytes >= limits.shelfBytes || start > 0) bundles.push({ state, rows: rows.slice(start, end) })
+  }
+  return bundles.reverse()
+}
