@@ -312,7 +312,7 @@ export class Scheduler {
     if (before !== Phase.none) phases[before]!--
     if (phase !== Phase.none) phases[phase]!++
     this.#phases[row] = phase
-    if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row)
+    if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row, phase === Phase.running)
   }
 
   #trackOf(row: Row): Track {

@@ -9,8 +9,8 @@ import type { TaskTable } from '../ledger/task-table.ts'
 export class ShelfWaits {
   /** The shelves in which a key has its next task. */
   readonly wanted = new Map<KindEntry, Set<Shelf>>()
-  /** The keys whose lines may have become short. Their owner clears this. */
-  readonly touched = new Map<KindEntry, Set<string | undefined>>()
+  /** The keys whose lines may have become short, and whether one of their tasks has started. Their owner clears this. */
+  readonly touched = new Map<KindEntry, Map<string | undefined, boolean>>()
   /** While the store does not answer, only order keys wait for it. */
   isStoreDown = false
   readonly #tasks: TaskTable
@@ -44,12 +44,13 @@ export class ShelfWaits {
   }
 
   /** The phase of this task changes. */
-  touch(row: Row): void {
+  touch(row: Row, isStart = false): void {
     const tasks = this.#tasks
     const kind = tasks.kinds[row]!
     if (tasks.orderKeys[row] !== undefined || tasks.details[row]?.state !== undefined) return
-    if (!this.touched.has(kind)) this.touched.set(kind, new Set())
-    this.touched.get(kind)!.add(tasks.details[row]?.key)
+    if (!this.touched.has(kind)) this.touched.set(kind, new Map())
+    const [keys, key] = [this.touched.get(kind)!, tasks.details[row]?.key]
+    if (isStart || !keys.has(key)) keys.set(key, isStart)
   }
 
   /** The ledger has no further live task with this order key. */
@@ -77,9 +78,9 @@ export class ShelfWaits {
       if (kind === undefined || kind.queue.shelvedBytes === 0 || details[row]?.state !== undefined) continue
       const key = orderKeys[row]
       if (key === undefined) this.touch(row as Row)
-      else if (key.head === row) present.add(orderPrint(kind.queue, key.text))
+      else if (key.head === row && !this.holdsForOrder(row)) present.add(orderPrint(kind.queue, key.text))
     }
-    for (const [kind, keys] of this.touched) for (const key of keys) present.add(linePrint(kind, key))
+    for (const [kind, keys] of this.touched) for (const key of keys.keys()) present.add(linePrint(kind, key))
     const { orders, lines } = this.#shelves.indexes
     for (const index of [orders, lines])
       index.visitFirsts((print, row) => void (present.has(print) || this.want(row)))

@@ -44,14 +44,16 @@ export class Demand {
       if (!this.#shelves.byKind.has(kind)) continue
       const { lane } = tracks.get(kind)!
       const stockBytes = this.#frontBytes / 2 / Math.max(1, turns.keysOf(lane))
-      for (const key of keys) {
+      for (const [key, hasStarted] of keys) {
         let [length, ahead] = [turns.lengthOf(lane, key), 0]
         for (const row of this.#shelves.indexes.lines.all(linePrint(kind, key))) {
           const shelf = this.#shelves.at(row)!
           const { count, lines } = shelf.summary
           if (length * averageOf(shelf.summary) >= stockBytes || ahead++ === MAX_AHEAD) break
           shelfWaits.add(shelf)
-          if (lines <= MAX_URGENT_LINES) this.urgent.add(shelf)
+          // Only progress makes a shelf urgent, and only if the front has room for each key. Otherwise it would leave again at once.
+          const fits = lines <= MAX_URGENT_LINES && averageOf(shelf.summary) <= stockBytes
+          if (hasStarted && fits) this.urgent.add(shelf)
           length += count / lines
         }
       }

@@ -1,0 +1,98 @@
+import { seededRandom } from '@conclave/testing'
+import { expect, test } from 'vitest'
+import { QueueEntry, type KindEntry } from '../../src/queues/ledger/catalogue.ts'
+import { NONE, type Row } from '../../src/queues/ledger/columns.ts'
+import {
+  linePrint,
+  namePrint,
+  orderPrint,
+  rangePrint,
+  type Fingerprint,
+} from '../../src/queues/ledger/fingerprints.ts'
+import { ShelfIndex } from '../../src/queues/ledger/shelf-index.ts'
+import {
+  encodeLabel,
+  Shelf,
+  visitKeys,
+  type KeyEntry,
+  type ShelfSummary,
+} from '../../src/queues/ledger/shelf.ts'
+import type { TaskId, Ticket } from '../../src/tasks/task-id.ts'
+import { between } from '../support/seeds.ts'
+
+const queue = new QueueEntry('q')
+
+test('fingerprints - stay as they are stored', () => {
+  const prints = [
+    orderPrint(queue, 'Ada 注文'),
+    linePrint({ number: 3 } as KindEntry),
+    namePrint(queue, 'ownId', 'a'),
+    namePrint(queue, 'dedupKey', 'a'),
+  ]
+  expect(prints).toMatchInlineSnapshot(`
+    [
+      639000820413,
+      31465952215,
+      158992244086,
+      444159888150,
+    ]
+  `)
+})
+
+test('fingerprints - 200,000 similar keys have different ones', () => {
+  expect(new Set(Array.from({ length: 200_000 }, (_, at) => orderPrint(queue, `order-${at}`))).size).toBe(
+    200_000,
+  )
+})
+
+test('label - keeps ids and keys exactly', () => {
+  const ids = [-7, 5, 6, 7, 9, 1_023, 1_024, 1_025, 2 ** 50, 2 ** 50 + 2] as TaskId[]
+  const orders = [
+    [2 ** 40 - 1, 10],
+    [0, 2 ** 45],
+  ] as unknown as KeyEntry[]
+  const label = encodeLabel(ids, { orders, lines: [], names: orders.slice(0, 1) }, 10 as Ticket)
+  const shelf = new Shelf(0 as Row, undefined!, { firstId: ids[0] } as ShelfSummary, label)
+  const [keys, ranges]: [unknown[], number[]] = [[], []]
+  visitKeys(label, 10 as Ticket, (...entry) => keys.push(entry))
+  shelf.visitRanges(print => ranges.push(print))
+
+  expect([...shelf.ids()]).toEqual(ids)
+  expect([4, 5, 7, 8, 2 ** 50 + 1].map(id => shelf.has(id as TaskId))).toEqual([
+    false,
+    true,
+    true,
+    false,
+    false,
+  ])
+  expect(keys).toEqual([
+    ['orders', ...orders[0]!],
+    ['orders', ...orders[1]!],
+    ['names', ...orders[0]!],
+  ])
+  expect(ranges).toEqual([...new Set(ids.map(rangePrint))])
+})
+
+test('index of shelves - agrees with a sorted list', () => {
+  const source = seededRandom(1)
+  const pick = (max: number): number => between(() => source.float(), 0, max)
+  const priorityOf = (shelf: Row): number => shelf % 2
+  const index = new ShelfIndex(priorityOf)
+  let entries: { print: Fingerprint; shelf: Row; place: number }[] = []
+  for (let step = 0; step < 5_000; step++) {
+    const [print, shelf, place] = [pick(9) as Fingerprint, pick(19) as Row, source.float()]
+    const rest = entries.filter(each => each.print !== print || each.shelf !== shelf)
+    const isAdded = rest.length === entries.length && step % 2_500 < 1_000
+    if (isAdded) index.add(print, shelf, place)
+    else index.remove(print, shelf)
+    entries = isAdded ? [...rest, { print, shelf, place }] : rest
+    const own = entries
+      .filter(each => each.print === print)
+      .sort((a, b) => priorityOf(b.shelf) - priorityOf(a.shelf) || a.place - b.place)
+    const before = own
+      .filter(each => priorityOf(each.shelf) === 1 && each.place <= 0.5)
+      .map(each => each.shelf)
+    expect([...index.all(print)]).toEqual(own.map(each => each.shelf))
+    expect(before.length === 0 ? [NONE] : before).toContain(index.before(print, 1, 0.5))
+  }
+})
