@@ -137,6 +137,7 @@ export {
   StepTimeoutError,
   StoredJob,
   type StoredSchedule,
+  type StoredTasks,
   type SubmitOptions,
   TaskAbortedError,
   type TaskBackoff,

@@ -56,7 +56,7 @@ export function failTask(state: QueueState, row: Row, report: Failure): void {
   const { kind, queue } = tasks.kinds[row]!
   const details = tasks.details[row]
   const attempt = (details?.attempts ?? 0) + 1
-  const isFull = state.fill > RESERVE || queue.bytes > RESERVE * queue.settings.maxBytes
+  const isFull = state.fill > RESERVE || queue.countedBytes > RESERVE * queue.settings.maxBytes
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())

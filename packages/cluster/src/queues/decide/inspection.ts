@@ -14,6 +14,7 @@ import { Durations } from './durations.ts'
 import type { KindBacklog } from './kind-backlog.ts'
 import type { QueueState } from './queue-state.ts'
 import { inServerTime } from './server-time.ts'
+import { countShelved, rememberedOn, shelvesOf, storedOf } from './shelf-counts.ts'
 import type { Subject } from './task-matching.ts'
 import { countInState, searchRows, stateOf, STATES, subjectOf } from './task-search.ts'
 
@@ -55,12 +56,14 @@ export class Inspection {
       for (const task of tasks)
         for (const field of Object.keys(counts) as (keyof Counts)[]) counts[field] += task[field]
       const oldestWaitingMs = tasks.reduce((most, task) => Math.max(most, task.oldestWaitingMs), 0)
+      const shelves = queue === undefined ? [] : [...shelvesOf(this.#state.ledger.shelves, queue)]
       return {
         name: each,
         ...counts,
         oldestWaitingMs,
-        bytes: queue?.bytes ?? 0,
-        rememberedKeys: queue?.rememberedKeys ?? 0,
+        bytes: queue?.countedBytes ?? 0,
+        rememberedKeys: (queue?.rememberedKeys ?? 0) + rememberedOn(shelves).keys,
+        ...(shelves.length > 0 && { stored: storedOf(shelves) }),
         waitingForRoom: (queue && roomless.get(queue)) ?? 0,
         settings: queue?.settings ?? DEFAULT_SETTINGS,
         tasks,
@@ -222,9 +225,11 @@ export class Inspection {
         const state = STATES[phase as Phase]
         if (state !== undefined) counts[state] += count
       }
+      const shelved = countShelved(this.#state.ledger.shelves, kind, this.#state.ports.now())
+      for (const state of ['waiting', 'delayed', 'dead'] as const) counts[state] += shelved[state]
       waitMs.merge(this.#backlogs.get(kind)!.waitMs)
       runMs.merge(this.#backlogs.get(kind)!.runMs)
-      dueAtMs = Math.min(dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
+      dueAtMs = Math.min(dueAtMs, shelved.dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
       // The dispatcher keeps its last reason after the waiting tasks are cancelled.
       if (counts.waiting > waitingBefore) stalled ??= stallOf(kind.id)
     }

@@ -1,5 +1,7 @@
 import type { KindEntry } from '../ledger/catalogue.ts'
+import type { Row } from '../ledger/columns.ts'
 import { Phase } from '../schedule/scheduler.ts'
+import type { Shelving } from '../shelf/shelving.ts'
 import { openJobs } from './child-jobs.ts'
 import type { KindBacklog } from './kind-backlog.ts'
 import type { QueueState } from './queue-state.ts'
@@ -18,6 +20,7 @@ export interface QueueOutlook {
 
 export function outlookOf(
   state: QueueState,
+  shelving: Shelving,
   backlogs: ReadonlyMap<KindEntry, KindBacklog>,
   stalls: ReadonlyMap<string, string | undefined>,
 ): QueueOutlook {
@@ -40,9 +43,15 @@ export function outlookOf(
     if (reason === undefined) activity ??= `the job ${jobId} of the map '${name}'`
     stall ??= reason
   }
+  if (shelving.isBusy) activity ??= 'the move of tasks to or from the store'
   const isDue = Math.min(timers.nextAtMs, turns.nextAtMs) <= nowMs
   const isBusy = activity !== undefined || log.last !== undefined || isDue
-  const dueAtMs = timers.nextAtMsOf(row => scheduler.phaseOf(row) < Phase.dead)
+  const goesOn = (row: Row): boolean => {
+    const shelf = state.ledger.shelves.at(row)
+    if (shelf === undefined) return scheduler.phaseOf(row) < Phase.dead
+    return shelf.summary.state === 'delayed' && shelving.problemOf(shelf) === undefined
+  }
+  const dueAtMs = timers.nextAtMsOf(goesOn)
   return {
     isBusy,
     activity,

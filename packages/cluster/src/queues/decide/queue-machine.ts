@@ -372,7 +372,7 @@ export class QueueMachine {
 
   /** `stalls` tells why no node can run the tasks of each backlog. */
   outlook(stalls: ReadonlyMap<string, string | undefined>): QueueOutlook {
-    return outlookOf(this.#state, this.#backlogs, stalls)
+    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls)
   }
 
   validate(): void {

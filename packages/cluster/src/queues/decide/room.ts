@@ -1,6 +1,8 @@
 import type { QueueEntry } from '../ledger/catalogue.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import { RESERVE, SMALL_QUEUE_SHARE, type Capacity } from '../model/limits.ts'
+import { rememberedOn, shelvesOf, storedOf } from './shelf-counts.ts'
 
 /**
  * What wants room. Each tier may go further beyond the limits than the tier before it, so that work that has begun can end
@@ -16,6 +18,7 @@ export const Tier = {
 } as const
 export type Tier = (typeof Tier)[keyof typeof Tier]
 
+const OUTSIDE_STORE = 'outside the store'
 const MIN_SLACK_BYTES = 256 * 1024
 const MIN_JOURNAL_BYTES = 64 * 1024
 /** The share of the cluster's capacity that the running attempts of one queue may record beyond its slack. */
@@ -51,9 +54,10 @@ export function slackOf({ settings }: QueueEntry): number {
 export function whyFull(state: Sizes, queue: QueueEntry): string | undefined {
   const { ledger, capacity } = state
   if (roomInQueue(state, queue, Tier.begin) <= 0)
-    return `${contentOf([queue])} have reached its maxBytes of ${queue.settings.maxBytes}`
+    return `${countedContentOf(ledger, queue)} have reached its maxBytes of ${queue.settings.maxBytes}`
   if (roomInCluster(state, queue, Tier.begin) <= 0) {
-    const content = contentOf(ledger.catalogue.queues.values(), 'the')
+    const all = contentOf(ledger.catalogue.queues.values(), 'the')
+    const content = ledger.shelves.size === 0 ? all : `${all} ${OUTSIDE_STORE}`
     const limit =
       ledger.tasks.count / capacity.tasks < state.fill ? `${capacity.bytes} bytes` : `${capacity.tasks} tasks`
     return `${content} of all queues together have reached the cluster's limit of ${limit}`
@@ -75,9 +79,18 @@ function roomInCluster({ capacity, fill }: Sizes, queue: QueueEntry, tier: Tier)
   return Math.max(shared, Math.min(reserved, smallBytes - queue.bytes))
 }
 
-/** Names what takes the room of these queues. */
-function contentOf(queues: Iterable<QueueEntry>, article = 'its'): string {
-  let [bytes, keyBytes, keys, ownIds] = [0, 0, 0, 0]
+/** Names what counts towards the `maxBytes` of the queue. */
+function countedContentOf({ shelves }: Ledger, queue: QueueEntry): string {
+  if (queue.countedBytes > queue.bytes) return contentOf([queue], 'its', [...shelvesOf(shelves, queue)])
+  return queue.shelvedBytes === 0 ? contentOf([queue]) : `${contentOf([queue])} ${OUTSIDE_STORE}`
+}
+
+/** Names what takes the room of these queues and shelves. */
+function contentOf(queues: Iterable<QueueEntry>, article = 'its', shelves: readonly Shelf[] = []): string {
+  let { keys, bytes: keyBytes } = rememberedOn(shelves)
+  let bytes = storedOf(shelves).bytes
+  // The summary of a shelf does not tell own ids from dedup keys.
+  let ownIds = keys
   for (const queue of queues) {
     bytes += queue.bytes
     keyBytes += queue.rememberedBytes

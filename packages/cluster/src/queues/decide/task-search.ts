@@ -11,6 +11,7 @@ import { isNarrow, type Filter } from '../model/task-filter.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from '../schedule/indexed-heap.ts'
 import { Phase } from '../schedule/scheduler.ts'
 import type { QueueState } from './queue-state.ts'
+import { countShelved } from './shelf-counts.ts'
 import { hasTask, matches, overlaps, type Subject } from './task-matching.ts'
 
 /** One slice visits this many rows of pages, which takes a few milliseconds. */
@@ -157,14 +158,23 @@ export function searchRows(state: QueueState, search: Search): Slice {
 }
 
 /** Counts the tasks with the state and the name of a filter, without visiting them. */
-export function countInState({ scheduler }: QueueState, queue: string | undefined, filter: Filter): number {
+export function countInState(
+  { scheduler, ledger, ports }: QueueState,
+  queue: string | undefined,
+  filter: Filter,
+): number {
   let count = 0
-  for (const [{ kind }, { phases }] of scheduler.tracks) {
+  for (const [entry, { phases }] of scheduler.tracks) {
+    const { kind } = entry
     if ((queue ?? kind.queue) !== kind.queue || !hasTask(filter, kind.task)) continue
     for (const [phase, tasks] of phases.entries()) {
       const state = STATES[phase as Phase]
       if (state !== undefined && (filter.state ?? state) === state) count += tasks
     }
+    if (!ledger.shelves.byKind.has(entry)) continue
+    const shelved = countShelved(ledger.shelves, entry, ports.now())
+    for (const state of ['waiting', 'delayed', 'dead'] as const)
+      if ((filter.state ?? state) === state) count += shelved[state]
   }
   return count
 }

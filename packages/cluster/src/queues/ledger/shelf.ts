@@ -1,23 +1,21 @@
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
+import type { Bounds, Digest } from './digest-fields.ts'
 import { FINGERPRINT_BYTES, IDS_PER_RANGE, type Fingerprint } from './fingerprints.ts'
 
 /** What the tasks of a shelf were when they left the ledger. */
 export type ShelfState = 'waiting' | 'delayed' | 'dead' | 'remembered'
 
 /** What the row of a shelf says about its tasks. It is plain data. */
-export interface ShelfSummary {
+export interface ShelfSummary extends Digest, Bounds {
   /** The name of its object in the store. */
   readonly object: string
   readonly state: ShelfState
-  readonly count: number
   /** What the tasks would take in the ledger. */
   readonly bytes: number
   /** The lowest id. */
   readonly firstId: TaskId
-  readonly firstPlace: Ticket
-  readonly lastPlace: Ticket
   readonly firstAddedAtMs: number
   readonly lastAddedAtMs: number
   /** When the first task was due, is due, or expires. */

@@ -2,11 +2,14 @@
 
 import { isSuspect } from '../../tasks/retry-rules.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import { isReference } from '../../values/value-reference.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import { decodeLines, encodeLines, NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { Row } from './columns.ts'
 import { linePrint, namePrint, orderPrint, rangePrint, type Fingerprint } from './fingerprints.ts'
+import type { Journal } from './journal.ts'
 import { decodeRecords, type LogRecord } from './records.ts'
+import { boundsOf, digestOf } from './shelf-digest.ts'
 import { encodeLabel, type KeyEntry, type Shelf, type ShelfState, type ShelfSummary } from './shelf.ts'
 import type { Details, TaskTable } from './task-table.ts'
 
@@ -17,8 +20,10 @@ export type ShelvedTask = readonly [record: ReturnRecord, input: string]
 export function canLeave(tasks: TaskTable, row: Row): boolean {
   const details: Details | undefined = tasks.details[row]
   if (details === undefined) return true
-  const { journal, parentId, debounceKey, firstId, inputOwner, shelf, state } = details
-  if ((journal ?? parentId ?? debounceKey ?? firstId ?? inputOwner ?? shelf) !== undefined) return false
+  const { journal, epoch, parentId, debounceKey, firstId, inputOwner, shelf, state } = details
+  // A flow that has started afresh may be the guardian of its earlier children.
+  if (journal !== undefined && (state !== 'dead' || epoch !== undefined || hasTies(journal))) return false
+  if ((parentId ?? debounceKey ?? firstId ?? inputOwner ?? shelf) !== undefined) return false
   return state !== undefined || !isSuspect(tasks.optionsOf(row), details)
 }
 
@@ -74,18 +79,28 @@ export function describeShelved(
     sums.priority = Math.max(sums.priority, tasks.optionsOf(row).priority ?? 0)
   }
   const ids = rows.map(row => tasks.ids[row]!).sort((a, b) => a - b)
-  const [firstPlace, lastPlace] = [tasks.placeOf(rows[0]!), tasks.placeOf(rows.at(-1)!)]
+  const fields = rows.map(row => tasks.fieldsOf(row))
+  const digest = { ...digestOf(fields), ...boundsOf(fields, state === 'waiting') }
+  const { firstPlace } = digest
   const keys = {
     orders: Array.from(orders, ([key, place]): KeyEntry => [orderPrint(kind.queue, key), place]),
     lines: Array.from(lines, ([key, place]): KeyEntry => [linePrint(kind, key), place]),
     names: Array.from(names.keys(), (print): KeyEntry => [print, firstPlace]),
   }
   const entries = orders.size + lines.size + names.size + new Set(ids.map(rangePrint)).size
-  const counts = { count: rows.length, lines: lines.size, entries }
+  const counts = { lines: lines.size, entries }
   return {
-    summary: { object, state, firstId: ids[0] as TaskId, firstPlace, lastPlace, ...counts, ...sums },
+    summary: { object, state, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
     label: encodeLabel(ids, keys, firstPlace),
   }
+}
+
+/** Whether the journal names a child, a job or a large value. */
+function hasTies({ entries, early }: Journal): boolean {
+  return (
+    entries.some(({ kind, end }) => kind === 'child' || kind === 'job' || isReference(end?.value ?? '')) ||
+    early.some(([, value]) => isReference(value))
+  )
 }
 
 function recordOf(tasks: TaskTable, row: Row): ReturnRecord {

@@ -134,6 +134,18 @@ export class TaskTable {
     return this.details[row]?.place ?? this.tickets[row]!
   }
 
+  fieldsOf(row: Row): TaskFields {
+    return {
+      id: this.ids[row]!,
+      ticket: this.tickets[row]!,
+      kind: this.kinds[row]!,
+      addedAtMs: this.addedAtMs[row]!,
+      dueAtMs: this.dueAtMs[row]!,
+      orderKey: this.orderKeys[row]?.text,
+      details: this.details[row],
+    }
+  }
+
   optionsOf(row: Row): RunOptions {
     return this.details[row]?.options ?? this.kinds[row]!.kind
   }
@@ -327,13 +339,18 @@ function useKey({ queue }: KindEntry, text: string): OrderKey {
 
 function bytesOf(details: Details | undefined): number {
   if (details === undefined) return 0
-  if (details.shelf !== undefined) return SHELF_BYTES + SHELVED_KEY_BYTES * details.shelf.entries
+  if (details.shelf !== undefined) return bytesOfShelf(details.shelf)
   const { key, dedupKey, debounceKey, ownId, trace, error, journal } = details
   const keys = textBytes(key) + textBytes(dedupKey) + textBytes(debounceKey) + textBytes(ownId)
   const own = details.options === undefined ? DETAILS_BYTES : DETAILS_BYTES + OPTIONS_BYTES
   return (
     own + keys + textBytes(trace) + textBytes(error) + (journal?.bytes ?? 0) + (details.history?.bytes ?? 0)
   )
+}
+
+function bytesOfShelf({ entries, keys, failures, keyFilter }: ShelfSummary): number {
+  const digest = (keys ?? failures ?? keyFilter) && JSON.stringify([keys, failures, keyFilter])
+  return SHELF_BYTES + SHELVED_KEY_BYTES * entries + (digest?.length ?? 0)
 }
 
 function textBytes(text: string | undefined): number {

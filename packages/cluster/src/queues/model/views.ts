@@ -55,6 +55,13 @@ export interface TaskNameStats extends TaskCounts {
   readonly stalled?: string | undefined
 }
 
+/** The tasks that lie in the cluster's store, and not on the servers. */
+export interface StoredTasks {
+  readonly tasks: number
+  readonly objects: number
+  readonly bytes: number
+}
+
 /** The state of a queue. */
 export interface QueueStats extends TaskCounts {
   readonly name: string
@@ -63,6 +70,8 @@ export interface QueueStats extends TaskCounts {
   readonly bytes: number
   /** How many dedup keys and own ids have outlasted their tasks. They count towards `bytes`. Absent under a leader of 0.3.0. */
   readonly rememberedKeys?: number | undefined
+  /** Absent if none of its tasks is in the store. They count towards `bytes` only if the queue has its own `maxBytes`. */
+  readonly stored?: StoredTasks | undefined
   /** How many of the waiting tasks are flows that wait for room. Absent under a leader of 0.3.0. */
   readonly waitingForRoom?: number | undefined
   /** How long the oldest waiting task has been due. 0 if none waits. */

@@ -78,7 +78,8 @@ export class ShelfWaits {
       if (kind === undefined || kind.queue.shelvedBytes === 0 || details[row]?.state !== undefined) continue
       const key = orderKeys[row]
       if (key === undefined) this.touch(row as Row)
-      else if (key.head === row && !this.holdsForOrder(row)) present.add(orderPrint(kind.queue, key.text))
+      else if (key.head === row && !this.holdsForOrder(key.head))
+        present.add(orderPrint(kind.queue, key.text))
     }
     for (const [kind, keys] of this.touched) for (const key of keys.keys()) present.add(linePrint(kind, key))
     const { orders, lines } = this.#shelves.indexes
