@@ -10,7 +10,7 @@ export const TEXT_LIMITS = Object.freeze({
   maxDepth: 1_000,
 })
 
-/** A text or one of its lines is larger than its limit. The rest was not read. */
+/** An input or one of its lines is larger than its limit. The rest was not read. */
 export class TextTooLargeError extends ConclaveError {
   override readonly name = 'TextTooLargeError'
   constructor(place: string, maxBytes: number) {
