@@ -69,6 +69,10 @@ describe('steps', () => {
   const add = (task: string, input?: unknown, options = {}) =>
     scene.cluster.queue('flows').add(task, input, options)
 
+  test('a flow can return the values of sleeps and of steps without a value', async () => {
+    expect(await (await add('returnsVoids')).result()).toEqual([null, null, 1])
+  })
+
   test('events that arrive early are kept, in their order', async () => {
     const queue = scene.cluster.queue('early')
     await queue.pause()

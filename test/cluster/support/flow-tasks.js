@@ -70,6 +70,9 @@ export async function returnsMuch({ size }, { sleep }) {
   return 'x'.repeat(size)
 }
 
+export const returnsVoids = (_input, { sleep, step }) =>
+  Promise.all([sleep('a', 0), step('b', () => {}), step('c', () => 1)])
+
 export const spawns = ({ task, input, options }, { spawn }) => spawn('child', task, input, options)
 
 export function forgets({ trace }, { spawn }) {

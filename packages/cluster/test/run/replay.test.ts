@@ -229,6 +229,12 @@ describe('replay - parking', () => {
     expect(attempt.ending).toEqual({ end: 'parked', value: { seen: 1, requests: [] } })
   })
 
+  test('a sleep resolves to undefined, also as the winner of a race', async () => {
+    const task = async ({ sleep, waitFor }) => typeof (await Promise.race([waitFor('a'), sleep('b', 1)]))
+    const attempt = await run(task, [entry('event', 'a'), entry('sleep', 'b', 0, null)])
+    expect(attempt.ending).toEqual({ end: 'succeeded', value: 'undefined' })
+  })
+
   test('a new link gets the unconfirmed requests again', async () => {
     const attempt = await run(async ({ step }) => step(await step('a', () => 'b'), () => 1))
     await attempt.confirm()

@@ -31,6 +31,7 @@ import { WatchedPromise } from './watched-promise.ts'
 type Run = (attempt: number) => void
 
 interface OpenCall {
+  readonly kind: StepCall['kind']
   readonly resolve: (value: unknown) => void
   readonly reject: (error: unknown) => void
   readonly run: Run | undefined
@@ -85,8 +86,6 @@ export class Replay {
   #runs: LimitedRuns | undefined
   /** The name of the call that has rejected with each error. */
   #thrownBy: Map<unknown, string> | undefined
-  /** The names of the calls of `map`. */
-  #jobs: Set<string> | undefined
   /** The large values that wait for their delivery, by name. */
   #loaded: Map<string, string> | undefined
   /** Resolves when the last child is prepared. */
@@ -107,7 +106,6 @@ export class Replay {
     },
     map: (name: string, task: unknown, inputs: MapInputs<unknown>, options?: MapOptions) => {
       const call = jobCall(name, this.#nameOf(task, 'map'), inputs, options)
-      ;(this.#jobs ??= new Set()).add(name)
       return this.#call(call, () => this.#submit(call, inputs))
     },
     sleep: (name: string, ms: number) => this.#call(sleepCall(name, ms)),
@@ -161,7 +159,7 @@ export class Replay {
       onAwaited: () => this.#step({ type: 'awaited', name }),
       onLost: winner => this.#step({ type: 'lost', name, winner }),
     })
-    this.#calls.set(name, { resolve, reject, run })
+    this.#calls.set(name, { kind: call.kind, resolve, reject, run })
     this.#step({ type: 'called', call })
     return promise
   }
@@ -307,11 +305,11 @@ export class Replay {
   #deliver(name: string, { status, value }: EntryEnd): void {
     const promise = this.#calls.get(name)!
     if (status === 'succeeded') {
+      // The journal has `null` as its value.
+      if (promise.kind === 'sleep') return promise.resolve(undefined)
       const decoded = decodeValue(this.#loaded?.get(name) ?? value)
       this.#loaded?.delete(name)
-      return promise.resolve(
-        this.#jobs?.has(name) === true ? this.#ports.jobs.open(decoded as JobSummary) : decoded,
-      )
+      return promise.resolve(promise.kind === 'job' ? this.#ports.jobs.open(decoded as JobSummary) : decoded)
     }
     const error = reviveError(JSON.parse(value) as TaskError)
     ;(this.#thrownBy ??= new Map()).set(error, name)

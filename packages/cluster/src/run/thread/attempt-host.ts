@@ -209,7 +209,15 @@ export class AttemptHost {
   #encode(attempt: RunningAttempt, value: unknown, input: string): string | Promise<string> {
     const { spec, context, replay, inlineBytes } = attempt
     attempt.settledWith = value
-    const json = encodeValue(value, 'result', encodingOf(input))
+    const encoding = encodingOf(input)
+    // A flow may return `Promise.all` of sleeps, and of steps without a value.
+    const hasVoids =
+      replay !== undefined && encoding !== 'rich' && Array.isArray(value) && value.includes(undefined)
+    const json = encodeValue(
+      hasVoids ? Array.from(value, (item: unknown) => item ?? null) : value,
+      'result',
+      encoding,
+    )
     if (inlineBytes === undefined ? !isLarge(json) : Buffer.byteLength(json) <= inlineBytes) return json
     replay?.onReturning()
     if (context.taskId !== undefined) return this.#values.store(resultOwnerOf(context.taskId), json)
