@@ -19,6 +19,29 @@ test('runNow - starts a delayed task before the backlog, and no other task', asy
   expect(await does(delayed.runNow())).toBe(false)
 })
 
+test('runNow - ends the backoff of a step, but no sleep', async () => {
+  const runs: string[] = []
+  await using scene = await startScene(async (name: string, { step, sleep }) => {
+    const run = (): unknown => runs.push(name) > 3 || JSON.parse('')
+    await step('a', run, { attempts: 2, backoff: { delayMs: 100 * HOUR_MS, maxDelayMs: 100 * HOUR_MS } })
+    await sleep('nap', 1_000 * HOUR_MS)
+  })
+  const { queue, does, world } = scene
+  const [a] = await does(queue.addMany(['a', 'b', 'c'].map(input => ({ task: 'work', input }))))
+  await world.advance(1_000)
+  expect(await does(a!.runNow())).toBe(true)
+  await world.advance(1_000)
+  expect([runs.join(''), await does(a!.runNow())]).toEqual(['abca', false])
+  expect(await does(queue.runAllNow({}, { spreadMs: 2 * HOUR_MS }))).toBe(2)
+  await scene.takeOver()
+  await world.advance(3_000)
+  expect(runs.join('')).toBe('abcab')
+  await scene.skip(HOUR_MS)
+  await world.advance(3_000)
+  expect(runs.join('')).toBe('abcabc')
+  expect(await does(queue.stats())).toMatchObject({ parked: 3 })
+})
+
 test('change - of the time, the priority and the input lasts under the next leader', async () => {
   await using scene = await startScene()
   const { queue, does } = scene

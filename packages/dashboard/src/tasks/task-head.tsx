@@ -28,6 +28,8 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
   const { id, ownId, state, parentId, dueAtMs } = task
   const queueAddress = addressOf('queues', task.queue)
   const isLive = task.endedAtMs === undefined
+  const isInBackoff =
+    state === 'parked' && task.steps.some(step => step.kind === 'step' && step.state === 'pending')
   const post =
     (operation: string, onDone = refreshQueues) =>
     (): void =>
@@ -73,7 +75,7 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
               />
             </>
           )}
-          {state === 'delayed' && (
+          {(state === 'delayed' || isInBackoff) && (
             <button class="btn primary" disabled={isBusy} onClick={post('run-now')}>
               Run now
             </button>

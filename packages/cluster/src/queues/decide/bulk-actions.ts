@@ -17,6 +17,7 @@ import { applyChanges, isDelayed } from './changing.ts'
 import { expireTask, removeTask, revive } from './dead-letters.ts'
 import { cancelTask } from './endings.ts'
 import type { QueueState } from './queue-state.ts'
+import { shortenBackoffs } from './step-runs.ts'
 import { matcherOf, searchRows } from './task-search.ts'
 
 /** How many tasks one request selects, and how many remembered keys it removes. */
@@ -100,9 +101,10 @@ function act(state: QueueState, row: Row, { action, by }: ApplyRequest, delayMs:
     case 'retry':
       return revive(state, row, { by, delayMs })
     case 'runNow': {
-      const leftMs = Math.floor(state.scheduler.dueAtMsOf(row) - state.ports.now())
+      const leftMs = Math.max(0, Math.floor(state.scheduler.dueAtMsOf(row) - state.ports.now()))
       state.log.beginGroup()
       noteAction(state, row, { action: 'change', by, detail: 'run now' })
+      shortenBackoffs(state, row, delayMs)
       return applyChanges(state, row, { delayMs: Math.min(delayMs ?? 0, leftMs) })
     }
   }

@@ -16,6 +16,7 @@ import { internKind, ownOptionsOf } from './kinds.ts'
 import type { QueueState } from './queue-state.ts'
 import { entriesFrom, writeRewind } from './rewinding.ts'
 import { roomOf, Tier, whyFull } from './room.ts'
+import { shortenBackoffs, stepsInBackoff } from './step-runs.ts'
 
 const MAX_NAMED_STEPS = 20
 
@@ -33,6 +34,7 @@ export function answerChange(state: QueueState, request: ChangeRequest): ChangeA
     const kind = changes.priority === undefined ? undefined : kindWith(state, row, changes.priority)
     if (typeof kind === 'string') return { type: 'full', reason: kind }
     noteAction(state, row, { action: 'change', by, detail: describe(request) })
+    if (verb === 'runNow') shortenBackoffs(state, row)
     applyChanges(state, row, changes, { kind, token })
     if (verb === 'runNow') putFirstWhenDurable(state, row)
   }
@@ -40,10 +42,11 @@ export function answerChange(state: QueueState, request: ChangeRequest): ChangeA
   return { type: 'applied' }
 }
 
-/** Whether the task waits for its own time. It may also wait behind another task of its order key. */
-export function isDelayed({ tasks, scheduler, ports }: QueueState, row: Row): boolean {
-  const isLive = tasks.details[row]?.state === undefined
-  return isLive && scheduler.phaseOf(row) !== Phase.running && scheduler.dueAtMsOf(row) > ports.now()
+/** Whether the task waits for its own time, or for the backoff of a step. It may also wait behind another task of its order key. */
+export function isDelayed(state: QueueState, row: Row): boolean {
+  const { tasks, scheduler, ports } = state
+  if (tasks.details[row]?.state !== undefined || scheduler.phaseOf(row) === Phase.running) return false
+  return scheduler.dueAtMsOf(row) > ports.now() || stepsInBackoff(state, row).length > 0
 }
 
 /** Logs the changes of a task that no worker has. `kind` has the new priority. */

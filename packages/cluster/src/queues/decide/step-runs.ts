@@ -34,3 +34,18 @@ export function recordRun(state: QueueState, row: Row, request: RunRequest): voi
   log.write([open === undefined ? 'begin' : 'put', id, entry])
   settleEntry(state, row, entry, [status, value])
 }
+
+/** Returns the steps of a task that wait for their next run. */
+export function stepsInBackoff({ tasks, ports }: QueueState, row: Row): JournalEntry[] {
+  const entries = tasks.details[row]?.journal?.entries ?? []
+  return entries.filter(({ kind, end, dueAtMs = 0 }) => kind === 'step' && !end && dueAtMs > ports.now())
+}
+
+/** Lets these steps run again after `delayMs` at the latest. The caller must place the task again. */
+export function shortenBackoffs(state: QueueState, row: Row, delayMs = 0): void {
+  const latestMs = Math.floor(state.ports.now()) + delayMs
+  for (const entry of stepsInBackoff(state, row)) {
+    const dueAtMs = delayMs === 0 ? undefined : Math.min(entry.dueAtMs!, latestMs)
+    state.log.write(['put', state.tasks.ids[row]!, { ...entry, dueAtMs }])
+  }
+}

@@ -38,7 +38,7 @@ export interface SendOptions {
 
 /** A task in a queue. Any process can get this object from the id, with `cluster.task` or `Queue.task`. */
 export interface QueuedTask<Output = unknown> extends Omissible<{
-  /** Ends the delay or the backoff of the task, and puts it first among its equals. Returns `false` if the task is not delayed. */
+  /** Ends the delay or the backoff of the task or its steps, and puts it first among its equals. Returns `false` if the task is not delayed. */
   runNow(options?: WaitOptions): Promise<boolean>
   /**
    * Changes the time, the priority or the input. Returns `false` if the task runs or has an outcome. Throws `UsageError`,
