@@ -227,6 +227,10 @@ describe('conclave queues', () => {
     expect(await says('empty', 'bulk')).toBe('Emptied the queue bulk, with 3 tasks.\n')
     expect(await says('remove', 'bulk')).toBe('Removed the queue bulk, with 0 tasks.\n')
     expect(await says('remove', 'bulk')).toContain("there is no queue 'bulk'")
+    const { stdout } = await queues('tasks', 'bulk', '--state', 'cancelled', '--json')
+    expect(JSON.parse(stdout)).toHaveLength(3)
+    expect(await says('tasks', 'bulk')).toContain("there is no queue 'bulk'")
+    expect(await says('tasks', 'blk', '--state', 'cancelled')).toContain("there is no queue 'blk'")
   })
 
   test('a stranger learns that the cluster needs its password', async () => {

@@ -1,4 +1,5 @@
 import type { QueuedTaskState } from '@conclave/cluster'
+import { codeOf } from '@conclave/core'
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import { Option, type Command } from 'commander'
 import { existingQueue, fromLeader } from '../../connecting/live-queues.ts'
@@ -14,6 +15,7 @@ import { briefValue, cut, timeOf, toneOf } from './text.ts'
 
 const MAX_PAGE = 1_000
 const MAX_INPUT_CHARS = 40
+const OUTCOMES = new Set<QueuedTaskState | undefined>(['succeeded', 'failed', 'cancelled'])
 
 interface TasksValues extends PartValues, FilterValues {
   readonly newest?: true
@@ -119,8 +121,14 @@ async function list(name: string, options: TasksValues, command: Command): Promi
   const { state, limit } = options
   await withCluster(options, command, async (cluster, signal) => {
     const { taskDetailsOf } = await import('@conclave/gateway')
-    const { settings } = await existingQueue(cluster, name, signal)
     const queue = cluster.queue(name)
+    const stats = await existingQueue(cluster, name, signal).catch(async (error: unknown) => {
+      // The outcomes of a removed queue stay until they expire.
+      const mayRemain =
+        codeOf(error) === 'NO_QUEUE' && OUTCOMES.has(state) && (await cluster.queues.exist({ signal }))
+      if (mayRemain && (await queue.list({ state, limit: 1, signal })).tasks.length > 0) return undefined
+      throw error
+    })
     const tasks: QueuedTaskDetails[] = []
     let after: string | undefined
     do {
@@ -137,7 +145,7 @@ async function list(name: string, options: TasksValues, command: Command): Promi
     } while (after !== undefined && tasks.length < limit)
     const noun = state === 'dead' ? 'dead letter' : `${state ?? 'open'} task`
     const hint =
-      state === 'failed' && settings.deadLetterMs > 0
+      state === 'failed' && stats !== undefined && stats.settings.deadLetterMs > 0
         ? " Its failures become dead letters: 'conclave queues dead' lists them."
         : ''
     const whenEmpty = `Queue ${name} has no ${noun}s${hasFilter(options) ? ' that match' : ''}.${hint}`
