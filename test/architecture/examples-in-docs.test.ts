@@ -13,7 +13,7 @@ const ABOUT_WORKSPACES = [
 ]
 
 test(
-  'docs - every TypeScript example in a README or a guide compiles',
+  'docs - every TypeScript example in a README, a guide or a doc comment compiles',
   { tags: ['compiler', 'smoke'] },
   () => {
     expect(typeErrorsOfExamples(join(root, '.cache/examples-in-docs'))).toEqual([])

@@ -3,11 +3,12 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
 import { findFiles } from '../architecture/repository.ts'
+import { examplesInComments } from './comment-examples.ts'
 import { examplesIn, root, type Example } from './examples.ts'
 
-/** Compiles the examples of all documents in `folder`, which decides what `conclave` resolves to. Returns the errors. */
+/** Compiles the examples of all documents and doc comments in `folder`, which decides what `conclave` resolves to. Returns the errors. */
 export function typeErrorsOfExamples(folder: string): readonly string[] {
-  const examples = findFiles('.', '.md').flatMap(examplesIn)
+  const examples = [...findFiles('.', '.md').flatMap(examplesIn), ...examplesInComments()]
   expect(examples.length).toBeGreaterThan(0)
   rmSync(folder, { recursive: true, force: true })
   const sources = new Map<string, readonly Example[]>()

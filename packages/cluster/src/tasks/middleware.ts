@@ -24,10 +24,10 @@ const scope = globalThis as { [MIDDLEWARE]?: TaskMiddleware[] }
  * @example
  * defineMiddleware((input, context, next) => tracer.trace(context.task, next))
  */
-export function defineMiddleware(middleware: TaskMiddleware): void {
+export function defineMiddleware(middleware: TaskMiddleware<TaskContext & { readonly task: string }>): void {
   if (typeof middleware !== 'function')
     throw new UsageError('defineMiddleware takes a function (input, context, next)')
-  ;(scope[MIDDLEWARE] ??= []).push(middleware)
+  ;(scope[MIDDLEWARE] ??= []).push(middleware as TaskMiddleware)
 }
 
 /** Wraps a task in the middleware of this thread, and inside that in `own`. */

@@ -1,0 +1,188 @@
+// Compares each number in the column "limit" of docs/limits.md with the source that enforces it.
+
+import { runInNewContext } from 'node:vm'
+import { expect, test } from 'vitest'
+import { readText } from './repository.ts'
+
+/** A constant or a default, as `package/file NAME`, or a function for a limit that follows from several. */
+type Source = string | (() => number)
+
+const QUEUES = 'cluster/queues/model/limits'
+const SETTINGS = 'cluster/queues/model/queue-settings'
+const INBOX = 'cluster/queues/produce/inbox-room'
+const HISTORY = 'cluster/queues/ledger/history'
+const JOURNAL = 'cluster/tasks/journal-entry'
+const LOG = 'cluster/tasks/attempt-log'
+const EVENTS = 'cluster/run/task-journal'
+const SERVER = 'server/server-options'
+const STORE = 'registry/consul/store/key-writes'
+const INLINE = 'cluster/values/value-reference MAX_INLINE_BYTES'
+const SEGMENT = 'cluster/store/segment MAX_VALUE_BYTES'
+
+/** The sources of each row, in the order of its numbers. */
+const ROWS: Readonly<Record<string, readonly Source[]>> = {
+  'one queue': [`${SETTINGS} maxBytes`],
+  'tasks, dead letters, remembered dedup keys and own ids of all queues': [
+    `${QUEUES} tasks`,
+    `${QUEUES} bytes`,
+  ],
+  'queues with tasks or settings': [`${QUEUES} MAX_QUEUES`],
+  'combinations of queue, task name and labels': [`${QUEUES} MAX_KINDS`],
+  'the inbox, while no leader answers': ['FRAMES', 'BYTES', 'KINDS'].map(
+    name => `${INBOX} MAX_INBOX_${name}`,
+  ),
+  'the name of a queue or a task': ['cluster/tasks/queue-options MAX_NAME_CHARS'],
+  'a key, or an own id': [
+    same('cluster/tasks/queue-options MAX_KEY_CHARS', 'cluster/tasks/own-id MAX_OWN_ID_CHARS'),
+  ],
+  'outcomes of all queues': [
+    `${SETTINGS} retentionMs`,
+    product(`${QUEUES} bytes`, `${QUEUES} OUTCOME_SHARE`),
+  ],
+  'the age of a dead letter': [`${SETTINGS} deadLetterMs`],
+  '`max` of a rate limit': ['cluster/tasks/option-rules MAX_RATE'],
+  'a page of `list`': ['cluster/queues/produce/list-tasks MAX_LISTED'],
+
+  'the journal of a flow': [`${JOURNAL} MAX_JOURNAL_ENTRIES`, `${JOURNAL} MAX_JOURNAL_BYTES`],
+  'the name of a step or an event': [
+    same('cluster/run/steps/step-calls MAX_NAME_CHARS', 'cluster/queues/produce/queued-task MAX_EVENT_CHARS'),
+  ],
+  'unread events of a flow': [
+    'cluster/queues/ledger/unread-events MAX_UNREAD_EVENTS',
+    `${JOURNAL} MAX_JOURNAL_BYTES`,
+  ],
+  'a `waitFor`': ['cluster/run/steps/step-calls DEFAULT_EVENT_TIMEOUT_MS'],
+
+  'all jobs together': ['cluster/jobs/budget DEFAULT_BUDGET_BYTES'],
+  'the age of a finished job': ['cluster/jobs/job-options retentionMs'],
+  'the input or the result of a call': [
+    () => Math.floor(valueOf('cluster/tasks/task MAX_CALL_CHARS') / 1e6) * 1e6,
+  ],
+  'calls in flight on one node': ['cluster/calls/call-server MAX_CALLS'],
+  'calls in flight from one connection': ['cluster/calls/caller MAX_CALLS'],
+  'the input of a schedule': [SEGMENT, INLINE],
+  partitions: ['cluster/partitions/node-partitions MAX_PARTITIONS'],
+  'the target of `scale`': ['cluster/fleet/fleet-control MAX_NODES'],
+
+  'an input or a result on the servers': [INLINE, SEGMENT],
+  "the servers' copies of large values, on a single host": [
+    'cluster/values/server-copies MAX_SERVER_COPY_BYTES',
+  ],
+  'the error of an attempt': ['cluster/tasks/task-error MAX_ERROR_CHARS'],
+  'events of `log` and `progress` on each node': [
+    `${EVENTS} MAX_EVENTS_PER_TASK`,
+    `${EVENTS} MAX_QUEUED_EVENTS`,
+    `${EVENTS} MAX_EVENTS_PER_JOB`,
+  ],
+
+  'attempts, and actions': [`${HISTORY} MAX_NOTES_PER_TYPE`],
+  'failed runs of steps': [`${HISTORY} MAX_NOTES_PER_TYPE`],
+  'the log of an attempt': [sum(`${LOG} lines`), sum(`${LOG} bytes`), `${LOG} MAX_LINE_BYTES`],
+  'an error, or the last progress': [
+    same('cluster/queues/decide/attempt-notes MAX_ERROR_BYTES', `${LOG} MAX_PROGRESS_BYTES`),
+  ],
+  'the whole history': [`${HISTORY} MAX_HISTORY_BYTES`],
+  'unread changes of `queue.events()`': ['cluster/queues/decide/change-feeds FEED_LENGTH'],
+
+  'a request, and so a znode': [
+    same('protocol/frame-decoder DEFAULT_MAX_FRAME_BYTES', `${SERVER} maxFrameBytes`),
+  ],
+  'a reply': ['client/options DEFAULT_MAX_REPLY_BYTES'],
+  'connections from one address': [`${SERVER} APACHE_MAX_CLIENT_CNXNS`],
+  'the session timeout': [`${SERVER} minSessionTimeoutMs`, `${SERVER} maxSessionTimeoutMs`],
+  'unread events of a persistent watch': ['client/watches/persistent-watch DEFAULT_MAX_PENDING'],
+  'the history of a configuration': [
+    'recipes/config/config-history MAX_VERSIONS',
+    'recipes/config/config-history MAX_BYTES',
+  ],
+
+  instances: ['registry/registry-options maxInstances', 'registry/registry-options maxBytes'],
+  'one instance': [
+    'discovery/durable/record-store MAX_RECORD_BYTES',
+    'discovery/durable/durable-description MAX_CHECKS',
+  ],
+  'all ids of one service': ['discovery/durable/registry-room MAX_LIST_BYTES'],
+  'blocking queries': ['registry/registry-options maxWaiting'],
+  'the body of a request': ['registry/registry-options maxBodyBytes'],
+  "keys of Consul's store": [`${STORE} maxKeys`, `${STORE} maxTotalBytes`],
+  'a value, or a transaction': [
+    same(`${STORE} maxValueBytes`, 'registry/consul/keys/transaction-route MAX_BODY_BYTES'),
+    'registry/consul/keys/transaction-route MAX_OPERATIONS',
+  ],
+  "sessions of Consul's store": [`${STORE} maxSessions`],
+
+  'requests from one address': ['gateway/http/rate-limit PER_SECOND', 'gateway/http/rate-limit BURST'],
+  'a JSON body': ['gateway/http/request MAX_JSON_BYTES'],
+  'a token': ['core/platform/access/token-file MIN_CHARS', 'core/platform/access/followed-files MAX_BYTES'],
+  'audit lines that wait for a leader': ['cluster/audit/audit-trail MAX_WAITING_LINES'],
+  'tasks in one request': ['gateway/contract/queued-tasks MAX_NEW_TASKS'],
+  'one line, row or item of an input': ['core/text/limits maxLineBytes'],
+  'a file that is read whole': ['core/text/limits maxBytes'],
+  'arrays and objects inside each other': ['core/text/limits maxDepth'],
+  'columns of a table': ['conclave/cli/input/table-rows MAX_COLUMNS'],
+}
+
+/** The command line reads `MB` as 2^20 bytes, too. */
+const UNITS: Readonly<Record<string, number>> = {
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  MB: 2 ** 20,
+  GiB: 2 ** 30,
+  million: 1e6,
+  s: 1_000,
+  hour: 3_600_000,
+  days: 86_400_000,
+}
+
+/** A limit that begins with "none" goes on with advice, which no code enforces. */
+const documented = [...readText('docs/limits.md').matchAll(/^\| (.+?) +\| (.+?) +\|/gm)]
+  .map(([, what, limit]) => ({ what: what!.replaceAll(/\[(.+?)\]\(.+?\)/g, '$1'), limit: limit! }))
+  .filter(({ what, limit }) => !/^(what|-+)$/.test(what) && !limit.startsWith('none'))
+
+test('limits - each row of the page has its sources here', () => {
+  expect(documented.map(({ what }) => what).sort()).toEqual(Object.keys(ROWS).sort())
+})
+
+test.for(documented)('limits - $what', ({ what, limit }) => {
+  expect(numbersIn(limit)).toEqual(ROWS[what]?.map(valueOf))
+})
+
+function numbersIn(text: string): number[] {
+  return [...text.matchAll(/\b(\d+(?:,\d{3})*|one(?= hour))(?: (\w+))?/g)].map(
+    ([, count, unit = '']) => (count === 'one' ? 1 : Number(count!.replaceAll(',', ''))) * (UNITS[unit] ?? 1),
+  )
+}
+
+function valueOf(source: Source): number {
+  if (typeof source === 'function') return source()
+  const values = valuesOf(source)
+  expect(values, source).toHaveLength(1)
+  return values[0]!
+}
+
+/** Evaluates each number that a file gives to this name. Most of these constants are private, so no import reaches them. */
+function valuesOf(source: string): number[] {
+  const [file, name] = source.split(' ')
+  const text = readText(`packages/${file!.replace('/', '/src/')}.ts`)
+  const number = String.raw`(?:\d[\da-fx_]*|[A-Z_]+)`
+  const assignment = new RegExp(
+    String.raw`\b${name}(?: =|:| \?\?) (?=\d)(${number}(?: [*/<]+ ${number})*)`,
+    'g',
+  )
+  return [...text.matchAll(assignment)].map(([, expression]) => {
+    const resolved = expression!.replaceAll(/\b[A-Z][A-Z_]*/g, other => String(valueOf(`${file} ${other}`)))
+    return runInNewContext(resolved) as number
+  })
+}
+
+function same(first: string, second: string): Source {
+  return () => (valueOf(first) === valueOf(second) ? valueOf(first) : NaN)
+}
+
+function product(first: string, second: string): Source {
+  return () => valueOf(first) * valueOf(second)
+}
+
+function sum(source: string): Source {
+  return () => valuesOf(source).reduce((total, value) => total + value, 0)
+}
