@@ -14,12 +14,16 @@ import { Snapshots } from './snapshots.ts'
 import type { ServerState } from './server-state.ts'
 import { SessionCredentials } from './state/session-credentials.ts'
 import type { DataFolder } from './storage/data-folder.ts'
+import { InlineSync } from './storage/inline-sync.ts'
 import { LogThread } from './storage/log-thread/log-thread.ts'
 import { filledBytesOf } from './storage/next-log.ts'
 import { recover, syncRecovered } from './storage/recovery.ts'
 import { openSessionSecret } from './storage/session-secret.ts'
 import { writeSnapshot } from './storage/snapshot-writer.ts'
 import { TxnLog } from './storage/txn-log.ts'
+
+/** A server with at most this many requests for each batch of its log has time to wait for the disk. */
+const QUIET_REQUESTS = 2
 
 /** A server without its ports: everything from the request to the disk. */
 export interface ServerCore {
@@ -80,6 +84,11 @@ export async function openCore(
     preallocatedBytes: settings.preAllocBytes,
     filledBytes: filledBytesOf(settings.preAllocBytes),
     startThread: () => LogThread.start(logger),
+    inline: new InlineSync({
+      clock: platform.clock,
+      isQuiet: (): boolean => pipeline.takeRequestCount() <= QUIET_REQUESTS,
+      onStalled: () => pipeline.spareOverdueSessions(),
+    }),
   })
   const stats = new ServerStats()
   const syncWatch = new SyncWatch(stats, { clock: platform.clock, logger }, settings.slowSyncMs)

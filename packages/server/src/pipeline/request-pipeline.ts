@@ -12,6 +12,7 @@ import {
 } from '@conclave/protocol'
 import type { ServerStats } from '../admin/server-stats.ts'
 import type { AuditLog } from '../audit/audit-log.ts'
+import { MAX_SLICE_MS } from '../limits.ts'
 import type { MemoryWatch } from '../memory-watch.ts'
 import type { ClientConnection, ConnectionOwner, LongRequest } from '../net/client-connection.ts'
 import { OutboxMemory } from '../net/outbox.ts'
@@ -79,6 +80,7 @@ export class RequestPipeline implements ConnectionOwner {
   readonly #results = new JuteWriter()
   /** The monotonic time of this turn. 0 until a request needs it. */
   #nowMs = 0
+  #requestCount = 0
   #stopped = false
   /** Whether the disk accepts writes. If not, reads continue, and transactions are refused. */
   #isWritable: boolean
@@ -154,6 +156,20 @@ export class RequestPipeline implements ConnectionOwner {
   acceptWrites(): void {
     this.#isWritable = true
     this.#state.sessions.touchAll(this.#clock.nowMs())
+  }
+
+  /** Returns the number of requests since the last call. */
+  takeRequestCount(): number {
+    const count = this.#requestCount
+    this.#requestCount = 0
+    return count
+  }
+
+  /** Called after a stall of the event loop. Its timers fire before it reads the pings that have arrived meanwhile. */
+  spareOverdueSessions(): void {
+    const { sessions } = this.#state
+    const nowMs = this.#clock.nowMs()
+    for (const session of sessions.expired(nowMs + MAX_SLICE_MS)) sessions.touch(session, nowMs)
   }
 
   /** Closes all connections and accepts no new ones. */
@@ -278,6 +294,7 @@ export class RequestPipeline implements ConnectionOwner {
     // Clients send requests only after they have read the reply to the handshake, which contains the
     // password.
     session.hasPassword = true
+    this.#requestCount++
     this.#dispatch(client, xid, opCode, reader)
     client.countRequest(opCode, xid, this.#state.lastZxid, this.#nowMs)
     this.#replies.touch(client)

@@ -1,6 +1,7 @@
 import type { DiskFile, Random } from '@conclave/core'
 import { adler32 } from './checksum/adler32.ts'
 import type { DataFolder } from './data-folder.ts'
+import type { InlineSync } from './inline-sync.ts'
 import { LOG_HEADER_BYTES } from './log-reader.ts'
 import { LogThreadEndedError, type LogThread } from './log-thread/log-thread.ts'
 import { NextLog } from './next-log.ts'
@@ -29,6 +30,8 @@ export interface TxnLogOptions {
   readonly filledBytes: number
   /** Starts a thread once the log is busy. */
   readonly startThread?: () => LogThread | undefined
+  /** Default: the event loop never waits for the disk. */
+  readonly inline?: InlineSync
 }
 
 /** The log that is being written. Each batch of records is on disk before the next one begins. */
@@ -38,6 +41,7 @@ export class TxnLog {
   /** `undefined` after it was called. */
   #startThread: (() => LogThread | undefined) | undefined
   #thread: LogThread | undefined
+  readonly #inline: InlineSync | undefined
   #file: DiskFile | undefined
   readonly #next: NextLog
   /** The offset of the next batch. */
@@ -50,7 +54,11 @@ export class TxnLog {
   /** The offset just past the last batch on stable storage. */
   #lastEnd = LOG_HEADER_BYTES
 
-  constructor(folder: DataFolder, { random, preallocatedBytes, filledBytes, startThread }: TxnLogOptions) {
+  constructor(
+    folder: DataFolder,
+    { random, preallocatedBytes, filledBytes, startThread, inline }: TxnLogOptions,
+  ) {
+    this.#inline = inline
     this.#preallocatedBytes = preallocatedBytes
     this.#filledBytes = filledBytes
     this.#startThread = startThread
@@ -113,13 +121,16 @@ export class TxnLog {
     const end = start + batch.length
     const grownBytes = end + LOG_HEADER_BYTES > this.#sizeBytes ? this.#sizeFor(end) : 0
     if (grownBytes > 0) this.#sizeBytes = grownBytes
-    if (!(await this.#writeInThread(file, batch, start, grownBytes))) {
+    const isInline = this.#inline?.begin() === true && batch.length < SHARED_BATCH_BYTES
+    if (isInline || !(await this.#writeInThread(file, batch, start, grownBytes))) {
       sealRecords(batch, (from, to) => adler32(batch, from, to))
       if (grownBytes > 0) await file.truncate(grownBytes)
       if (batch.length <= SYNC_WRITE_BYTES) file.writeSync(batch, start)
       else await file.write(batch, start)
-      await file.sync()
+      if (isInline && file.descriptor !== undefined) this.#inline.sync(file.descriptor)
+      else await file.sync()
     }
+    this.#inline?.end()
     this.#lastEnd = end
     if (batch.length < SHARED_BATCH_BYTES) this.#next.onWritten(batch.length)
   }
