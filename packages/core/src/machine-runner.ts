@@ -12,6 +12,12 @@ export interface MachineShell<Event, Effect> {
 /** How many events a failed assertion of a machine reports. */
 const REPORTED_EVENTS = 20
 
+interface Summary {
+  readonly atMs: number
+  readonly type: string
+  readonly fields: [name: string, value: number | boolean][]
+}
+
 /** Steps a machine with one event at a time, executes its effects in order, and wakes it at `wakeAtMs`. @internal */
 export class MachineRunner<Event extends { readonly type: string }, Effect> {
   readonly #machine: Machine<Event, Effect>
@@ -21,7 +27,7 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
   readonly #events: Event[] = []
   #isStepping = false
   /** Summaries of the last events, for the message of a failed assertion. */
-  readonly #history: string[] = []
+  readonly #history: Summary[] = []
   #timer: Timer | undefined
   #timerAtMs: number | undefined
   #isClosed = false
@@ -56,13 +62,16 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
 
   #effectsOf(event: Event): readonly Effect[] {
     const nowMs = this.#clock.nowMs()
-    if (this.#history.push(`${Math.round(nowMs)} ${summaryOf(event)}`) > REPORTED_EVENTS)
-      this.#history.shift()
+    if (this.#history.push(summaryOf(event, nowMs)) > REPORTED_EVENTS) this.#history.shift()
     try {
-      return this.#machine.step({ ...event, nowMs })
+      // A field behind a spread would give each event a hidden class of its own.
+      return this.#machine.step({ nowMs, ...event })
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error
-      throw new InvariantError(`${error.message}. Last events: ${this.#history.join(', ')}`, error)
+      throw new InvariantError(
+        `${error.message}. Last events: ${this.#history.map(textOf).join(', ')}`,
+        error,
+      )
     }
   }
 
@@ -81,10 +90,15 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
 }
 
 /** Omits strings and objects, because they can be secret or large. */
-function summaryOf(event: { readonly type: string }): string {
-  let summary = event.type
-  for (const [name, value] of Object.entries<unknown>(event)) {
-    if (typeof value === 'number' || typeof value === 'boolean') summary += ` ${name}=${value}`
+function summaryOf(event: { readonly type: string }, atMs: number): Summary {
+  const fields: Summary['fields'] = []
+  for (const name in event) {
+    const value: unknown = event[name as 'type']
+    if (typeof value === 'number' || typeof value === 'boolean') fields.push([name, value])
   }
-  return summary
+  return { atMs, type: event.type, fields }
+}
+
+function textOf({ atMs, type, fields }: Summary): string {
+  return [Math.round(atMs), type, ...fields.map(field => field.join('='))].join(' ')
 }

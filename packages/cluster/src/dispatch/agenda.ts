@@ -1,5 +1,6 @@
 import { assert } from '@conclave/core'
 import type { Backlog, BacklogSpec } from './backlog.ts'
+import type { Foreseen } from './foresight.ts'
 import { TimeQueue } from './time-queue.ts'
 
 /** A backlog, and what the dispatcher knows about it. */
@@ -11,6 +12,8 @@ export interface Entry {
   readonly begunBy: ReadonlySet<string>
   /** Why no node can run the tasks, as the operator was last told. */
   stalled: string | undefined
+  /** Set until the next step. */
+  foreseen?: Foreseen | undefined
   /** The name of the task in another deployment. */
   otherName?: string
   /** Set while the task may have been renamed: since when, and when the leader asks for the name again. */
@@ -60,7 +63,14 @@ export class Agenda {
     const { spec, priority } = entry.backlog
     const { id } = spec
     assert(!this.#entries.has(id), `backlog ${id} is added once`)
-    this.#entries.set(id, { ...entry, priority, turn: 0, isReady: false, wakeAtMs: Infinity })
+    this.#entries.set(id, {
+      foreseen: undefined,
+      ...entry,
+      priority,
+      turn: 0,
+      isReady: false,
+      wakeAtMs: Infinity,
+    })
     return this.touch(id)!
   }
 

@@ -92,6 +92,8 @@ export interface Backlog extends Supply {
   /** No task may start before the next `backlogsAdvanced`, which names the backlogs that compete with this one. */
   readonly awaitsRivals: boolean
   optionsOf(index: number): AttemptOptions
+  /** Whether something may wait for the end of this task. Absent: always. */
+  isAwaited?(index: number): boolean
   /** Higher than the token of each attempt that has failed. Absent: the leader's token is high enough. */
   readonly fencingToken: bigint | undefined
   /** Lets time pass, and returns the next time at which the backlog changes by itself. */

@@ -1,5 +1,6 @@
+import { LAZY_RESULTS_MS } from '../link/messages.ts'
 import type { Entry } from './agenda.ts'
-import type { Item } from './backlog.ts'
+import type { Backlog, Item } from './backlog.ts'
 import type { Assignment } from './dispatch-events.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
@@ -50,9 +51,24 @@ export class Batches {
       const { spec, fencingToken } = entry.backlog
       const { workerId } = worker
       // A worker gets its messages in order, so its later batches wait for the same record.
-      const begun = isFirst && (worker.isSelf || spec.isAtMostOnce) ? worker.begunOf(spec.id) : undefined
-      return { type: 'assign', workerId, spec, priority, timeoutMs, fencingToken, items, begun }
+      const needsRecord = isFirst && (worker.isSelf || spec.isAtMostOnce) && !this.#isForeseen(entry, worker)
+      const begun = needsRecord ? worker.begunOf(spec.id) : undefined
+      worker.isLazy = mayReportLazily(entry.backlog, worker, items)
+      const isLazy = worker.isLazy || undefined
+      return { type: 'assign', workerId, spec, priority, timeoutMs, fencingToken, items, begun, isLazy }
     })
+  }
+
+  /** Whether the worker gets only tasks of the backlog that the log has recorded for it. */
+  #isForeseen(entry: Entry, worker: WorkerLoad): boolean {
+    const { foreseen } = entry
+    if (foreseen?.worker !== worker) return false
+    return this.#batches.every(
+      batch =>
+        batch.entry !== entry ||
+        batch.worker !== worker ||
+        batch.items.every(([index]) => foreseen.indexes.includes(index)),
+    )
   }
 
   #batchFor(entry: Entry, worker: WorkerLoad, priority: number, timeoutMs: number | undefined): Batch {
@@ -71,4 +87,10 @@ export class Batches {
     this.#open.set(entry, (this.#open.get(entry) ?? new Map<WorkerLoad, Batch>()).set(worker, batch))
     return batch
   }
+}
+
+/** A task keeps its slot until it is reported, so the worker must have slots to spare. Longer tasks would gain nothing. */
+function mayReportLazily(backlog: Backlog, worker: WorkerLoad, items: readonly Item[]): boolean {
+  if (2 * worker.inFlightCount > worker.slots || backlog.averageRunMs >= LAZY_RESULTS_MS) return false
+  return items.every(([index]) => backlog.isAwaited?.(index) === false)
 }

@@ -79,6 +79,8 @@ export type DispatchEvent<Write> =
       readonly backlogId: string
       readonly results: readonly AttemptResult[]
     }
+  /** Somebody has begun to wait for tasks that may run already. */
+  | { readonly type: 'resultsAwaited' }
   /** Running attempts have begun or ceased to wait for other tasks. */
   | { readonly type: 'waits'; readonly workerId: string; readonly waits: readonly WaitItem[] }
   /** The write in flight is durable. `zxid` is present if it contained failed attempts. */
@@ -101,6 +103,8 @@ export interface Assignment {
   readonly begun: Begun | undefined
   /** The tasks use the slots of waiting attempts. */
   readonly isLent?: boolean
+  /** See the message `assign`. */
+  readonly isLazy?: true | undefined
 }
 
 export type DispatchEffect<Write> =
@@ -122,6 +126,8 @@ export type DispatchEffect<Write> =
       readonly backlogIds: readonly string[]
       readonly isStrict?: true
     }
+  /** The worker must report the results of lazy assignments at once. */
+  | { readonly type: 'hurry'; readonly workerId: string }
   /** The attempt must stop waiting. */
   | ({ readonly type: 'deadlock' } & Deadlock)
   /** Tell a leaving worker that it will get no more tasks. */

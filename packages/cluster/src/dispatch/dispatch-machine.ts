@@ -2,10 +2,11 @@ import { assert, type Machine } from '@conclave/core'
 import type { Begun } from '../store/segment.ts'
 import { lossOf } from '../tasks/retry-rules.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
-import { Agenda } from './agenda.ts'
+import { Agenda, type Entry } from './agenda.ts'
 import { recallStrictly, recallTasks, SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Holder, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
+import { ownWorkerFor } from './foresight.ts'
 import { GroupCommit, type Confirmation } from './group-commit.ts'
 import { asksForName, followRename } from './renames.ts'
 import { Roster } from './roster.ts'
@@ -40,7 +41,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
   readonly #roster = new Roster()
   readonly #waits: WaitKeeper
+  #foreseen: Entry | undefined
   #checkedAtMs = -Infinity
+  /** No timeout is running, so the leader can sleep. */
+  #isIdle = false
   #recallAtMs = Infinity
   #nowMs = 0
   #effects: DispatchEffect<Write>[] = []
@@ -50,13 +54,18 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   }
 
   get wakeAtMs(): number {
-    return Math.min(this.#checkedAtMs + WAKE_MS, this.#agenda.wakeAtMs, this.#recallAtMs)
+    return Math.min(
+      this.#isIdle ? Infinity : this.#checkedAtMs + WAKE_MS,
+      this.#agenda.wakeAtMs,
+      this.#recallAtMs,
+    )
   }
 
   step(event: DispatchEvent<Write> & { readonly nowMs: number }): readonly DispatchEffect<Write>[] {
     const { nowMs } = event
     this.#nowMs = nowMs
     this.#effects = []
+    if (this.#isIdle) this.#checkedAtMs = nowMs
     this.#handle(event)
     this.#agenda.update(nowMs)
     this.#record()
@@ -69,7 +78,35 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
     if (canAssign && this.#waits.isNeeded) this.#effects.push(...this.#waits.step(usable, nowMs))
     this.#balance(canAssign ? usable : [])
+    this.#checkForeseen()
+    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#roster.hasMissing
     return this.#effects
+  }
+
+  /**
+   * The next step will bring these new tasks, in their first attempt. If the leader's own node should get them, this returns the
+   * record that their commit must contain.
+   */
+  foresee(backlogId: string, indexes: readonly number[], nowMs: number): Begun | undefined {
+    const entry = this.#agenda.peek(backlogId)
+    if (entry === undefined || this.#agenda.ready.length > 0 || this.#foreseen !== undefined) return undefined
+    const worker = ownWorkerFor(entry, indexes.length, this.#roster.usable(nowMs), nowMs)
+    if (worker === undefined) return undefined
+    entry.foreseen = { worker, indexes }
+    this.#foreseen = entry
+    const { workerId, incarnation, items } = worker.begunOf(backlogId)
+    return { workerId, incarnation, items: items.concat(indexes.map(index => [index, 1])) }
+  }
+
+  /** Corrects the record if a task has gone elsewhere, or waits. */
+  #checkForeseen(): void {
+    const entry = this.#foreseen
+    if (entry === undefined) return
+    const { worker, indexes } = entry.foreseen!
+    this.#foreseen = entry.foreseen = undefined
+    const { id } = entry.backlog.spec
+    if (this.#agenda.peek(id) === entry && !indexes.every(index => worker.has(id, index)))
+      this.#shortenBegun(worker, entry.backlog)
   }
 
   #handle(event: DispatchEvent<Write>): void {
@@ -120,6 +157,13 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         return this.#workerGone(event.workerId)
       case 'results':
         return this.#results(event)
+      case 'resultsAwaited':
+        for (const worker of workers.values()) {
+          if (worker.isLazy && worker.inFlightCount > 0)
+            this.#effects.push({ type: 'hurry', workerId: worker.workerId })
+          worker.isLazy = false
+        }
+        return
       case 'waits':
         return this.#waits.change(event.workerId, event.waits, this.#nowMs)
       case 'recorded':

@@ -115,6 +115,11 @@ export class Dispatcher<Write> {
     return this.#links.isLinked(workerId)
   }
 
+  /** See `DispatchMachine.foresee`. */
+  foresee(backlogId: string, indexes: readonly number[]): Begun | undefined {
+    return this.#machine.foresee(backlogId, indexes, this.#options.platform.clock.nowMs())
+  }
+
   holderOf(backlogId: string, index: number): Holder | undefined {
     return this.#machine.holderOf(backlogId, index)
   }
@@ -228,7 +233,8 @@ export class Dispatcher<Write> {
         return this.#send(workerId, { type: 'deadlock', jobId, index, reason })
       }
       case 'dismiss':
-        return this.#send(effect.workerId, { type: 'dismiss' })
+      case 'hurry':
+        return this.#send(effect.workerId, { type: effect.type })
       case 'askForName':
         return this.#options.askForName?.(effect.backlogId)
       case 'stalled':
@@ -258,14 +264,16 @@ export class Dispatcher<Write> {
       items.map(([index]) => index),
     )
     const send = (lines: readonly string[]): void => this.#sendAssignment(assignment, lines)
-    if (!(inputs instanceof Promise) && begun === undefined)
-      return this.#outbox.post(workerId, () => send(inputs))
+    if (begun === undefined)
+      return inputs instanceof Promise
+        ? this.#outbox.postWhen(workerId, inputs, send)
+        : this.#outbox.post(workerId, () => send(inputs))
     const ready = Promise.all([inputs, begun && store.keepBegun(spec.id, begun)])
     this.#outbox.postWhen(workerId, ready, ([lines]) => send(lines))
   }
 
   #sendAssignment(
-    { workerId, spec, timeoutMs, priority, fencingToken = 0n, items, isLent }: Assignment,
+    { workerId, spec, timeoutMs, priority, fencingToken = 0n, items, isLent, isLazy }: Assignment,
     inputs: readonly string[],
   ): void {
     const { id: jobId, queue, task } = spec
@@ -286,6 +294,7 @@ export class Dispatcher<Write> {
           submittedAtMs: store.submittedAtMsOf(jobId),
           fencingToken: token > tokens.first ? String(token) : undefined,
           isLent,
+          isLazy,
           items: batch,
         },
         lines,

@@ -27,6 +27,12 @@ export class Roster {
     return this.#foundAtMs ?? Infinity
   }
 
+  /** Whether the leader knows some worker only from a record of its tasks. */
+  get hasMissing(): boolean {
+    for (const { missingSinceMs } of this.workers.values()) if (missingSinceMs !== undefined) return true
+    return false
+  }
+
   found(workerId: string, nowMs: number): void {
     this.#foundAtMs ??= nowMs
     if (this.isBeginning(nowMs) && this.workers.get(workerId)?.linked !== true) this.#awaited.add(workerId)

@@ -4,10 +4,8 @@ import { isSuitable } from './assignment.ts'
 import type { Taker } from './backlog.ts'
 import { Batches } from './batches.ts'
 import type { Assignment } from './dispatch-events.ts'
+import { COMMIT_MS } from './foresight.ts'
 import type { WorkerLoad } from './worker-load.ts'
-
-/** Tasks wait for a commit before they begin on the leader's own node. Shorter tasks prefer the idle slots of other nodes. */
-const COMMIT_MS = 2
 
 /** Hands out ready tasks, the most important first. `workers` are those that may get tasks. */
 export function assignTasks(agenda: Agenda, workers: readonly WorkerLoad[], nowMs: number): Assignment[] {
@@ -89,8 +87,11 @@ class Round {
         for (const each of this.#free) if (each.node === worker.node) this.#free.delete(each)
       },
     })
-    const loadOf = ({ usage, isSelf }: WorkerLoad): number =>
-      isSelf && averageRunMs < COMMIT_MS ? usage + 1 : usage
+    const foreseen = entry.foreseen?.worker
+    const loadOf = (worker: WorkerLoad): number => {
+      if (worker === foreseen) return -1
+      return worker.isSelf && averageRunMs < COMMIT_MS ? worker.usage + 1 : worker.usage
+    }
     // Workers with the same load take turns. Short tasks stay with the first, whose warm caches save a fifth of their cost.
     const turnOf = ({ assignedAtMs }: WorkerLoad): number => (averageRunMs < COMMIT_MS ? 0 : assignedAtMs)
     able.sort((a, b) => loadOf(a) - loadOf(b) || turnOf(a) - turnOf(b))

@@ -53,6 +53,8 @@ export class WorkerLoad {
   isSick = false
   /** The leader has recalled tasks from this worker. Until it ends a task, it gets only what its slots can run at once. */
   isCongested = false
+  /** Its last assignment was lazy, so it may hold results back. */
+  isLazy = false
   /** When it last got a task. */
   assignedAtMs = 0
   /** Set while the leader knows the worker only from a record of its tasks. */

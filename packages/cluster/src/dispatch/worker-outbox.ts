@@ -1,41 +1,46 @@
 import { nodeIdOf } from '../link/messages.ts'
+import { Fifo } from './fifo.ts'
 
-interface Queue {
-  /** Settles when all messages of the queue are sent. */
-  tail: Promise<void>
-  /** The link is broken, so its messages are lost. */
-  isLost: boolean
+interface Message {
+  /** Absent until its data are there. */
+  send: (() => void) | undefined
 }
 
 /** Sends messages to each worker in order, although some must wait for data. */
 export class WorkerOutbox {
-  /** The queued messages, by worker id. */
-  readonly #queues = new Map<string, Queue>()
+  /** By worker id. The first message of each queue waits for its data. */
+  readonly #queues = new Map<string, Fifo<Message>>()
 
   /** Calls `send` after the earlier messages to this worker: usually at once. */
   post(workerId: string, send: () => void): void {
-    if (this.#queues.has(workerId)) this.postWhen(workerId, Promise.resolve(), send)
-    else send()
+    const queue = this.#queues.get(workerId)
+    if (queue === undefined) send()
+    else queue.push({ send })
   }
 
   /** Calls `send` once `data` resolves. Skips the message if `data` rejects. */
   postWhen<T>(workerId: string, data: Promise<T>, send: (data: T) => void): void {
-    const queue = this.#queues.get(workerId) ?? { tail: Promise.resolve(), isLost: false }
+    const queue = this.#queues.get(workerId) ?? new Fifo<Message>()
+    const message: Message = { send: undefined }
     this.#queues.set(workerId, queue)
-    const tail = Promise.allSettled([data, queue.tail]).then(([result]) => {
-      if (queue.isLost) return
-      if (queue.tail === tail) this.#queues.delete(workerId)
-      if (result.status === 'fulfilled') send(result.value)
-    })
-    queue.tail = tail
+    queue.push(message)
+    const settle = (action: () => void): void => {
+      message.send = action
+      while (this.#queues.get(workerId) === queue && queue.first?.send !== undefined) {
+        const next = queue.shift()!
+        if (queue.length === 0) this.#queues.delete(workerId)
+        next.send!()
+      }
+    }
+    data.then(
+      value => settle(() => send(value)),
+      () => settle(() => {}),
+    )
   }
 
   /** Drops the queued messages to this worker, and to the pools of this node. */
   drop(workerId: string): void {
-    for (const [id, queue] of this.#queues) {
-      if (id !== workerId && nodeIdOf(id) !== workerId) continue
-      queue.isLost = true
-      this.#queues.delete(id)
-    }
+    for (const id of this.#queues.keys())
+      if (id === workerId || nodeIdOf(id) === workerId) this.#queues.delete(id)
   }
 }

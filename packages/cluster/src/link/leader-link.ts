@@ -1,6 +1,6 @@
 import { codeOf, formatEndpoint, type Clock, type Endpoint, type Network } from '@conclave/core'
 import { UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
-import { Link, LinkError, type LinkEnd, type LinkHandler } from './link.ts'
+import { LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type { OfferedLinks } from './offered-links.ts'
 import type {
   Greeting,
@@ -9,6 +9,7 @@ import type {
   WorkerIntroduction,
   WorkerMessage,
 } from './messages.ts'
+import { startLink } from './own-link.ts'
 
 /** How the versions of OpenSSL report bytes that are no TLS record. */
 const NOT_TLS_CODES = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']
@@ -19,7 +20,7 @@ export interface LeaderLinkOptions {
   readonly clock: Clock
   /** A node without a port has the port 0. Its link is among the `offers`. */
   readonly endpoint: Endpoint
-  readonly offers?: Pick<OfferedLinks, 'claim'> | undefined
+  readonly offers?: Pick<OfferedLinks, 'claim' | 'ownLinkTo'> | undefined
   readonly leaderId: string
   /** The expected node. Another node may use that port by now. */
   readonly workerId: string
@@ -59,9 +60,7 @@ export class LeaderLink {
       this.#link = offers.claim(workerId, events)
       return
     }
-    const link = new Link(network.connect(endpoint), clock, events)
-    this.#link = link
-    link.start()
+    this.#link = startLink(offers?.ownLinkTo(workerId) ?? network.connect(endpoint), clock, events)
   }
 
   send(message: LeaderMessage, lines: readonly string[] = []): void {

@@ -7,6 +7,9 @@ import type { NodeReport } from '../members/node-report.ts'
 /** While tasks wait for other tasks, a worker has at most twice its slots in running attempts, plus this many for nested waits. */
 export const LENT_DEPTH = 16
 
+/** How long a worker may gather the results of lazy assignments. If it dies meanwhile, their tasks run again. */
+export const LAZY_RESULTS_MS = 20
+
 /**
  * What a leader sends to a worker once the link is open. A message is one frame: four bytes of length, the header as one
  * line of JSON, then one line of JSON per item in `items`. Neither side parses the items' lines: an input goes from its
@@ -36,8 +39,12 @@ type LeaderBody =
       readonly fencingToken?: string | undefined
       /** The tasks start at once, in the slots of waiting attempts. */
       readonly isLent?: boolean | undefined
+      /** Nothing waits for these tasks, so their results may wait for others. Any other assignment acts like `hurry`. */
+      readonly isLazy?: true | undefined
       readonly items: readonly AssignedItem[]
     }
+  /** Report the results of all earlier assignments without delay. Nodes up to release 0.3.0 do that anyway, and ignore this. */
+  | { readonly type: 'hurry' }
   /** The worker can delete these results: they are durable, or the tasks will run again. */
   | { readonly type: 'release'; readonly jobId: string; readonly indexes: readonly number[] }
   /** The leader does not need this job's tasks any more. */

@@ -2,12 +2,19 @@ import type { NodeReport } from '../members/node-report.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
 import type { LinkEnd, LinkHandler } from './link.ts'
 import type { Greeting, GreetingAnswer, WorkerMessage } from './messages.ts'
+import { OwnLink } from './own-link.ts'
 import type { ServiceHandler } from './worker-link.ts'
 
 /** Gets what other processes would ask the nodes without a port for. */
 export interface Relay {
   onReport(report: NodeReport): void
   onEvents(ownerId: string, events: readonly TaskEvent[]): void
+}
+
+/** The worker of this node. Its leader needs no socket to reach it. */
+export interface OwnWorker {
+  readonly workerId: string
+  accept(link: OwnLink): void
 }
 
 interface Offer {
@@ -19,13 +26,23 @@ interface Offer {
 /** The links that nodes without a port have opened to this node. Each waits until this node leads, and claims it. */
 export class OfferedLinks {
   readonly #relay: Relay
+  readonly #own: OwnWorker | undefined
   readonly #offers = new Map<string, Offer>()
   /** The claims that wait for an offer, by the id of the worker. */
   readonly #claims = new Map<string, (offer: Offer) => void>()
   #isObserved = false
 
-  constructor(relay: Relay) {
+  constructor(relay: Relay, own?: OwnWorker) {
     this.#relay = relay
+    this.#own = own
+  }
+
+  /** Returns `undefined` unless the worker is that of this node. */
+  ownLinkTo(workerId: string): OwnLink | undefined {
+    if (workerId !== this.#own?.workerId) return undefined
+    const link = new OwnLink()
+    this.#own.accept(link.other)
+    return link
   }
 
   accept(workerId: string, link: LinkEnd): ServiceHandler {

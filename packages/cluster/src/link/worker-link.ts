@@ -1,7 +1,7 @@
 import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
-import { Link, LinkError, type LinkEnd } from './link.ts'
+import { LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type {
   Greeting,
   GreetingAnswer,
@@ -10,10 +10,11 @@ import type {
   WorkerIntroduction,
   WorkerMessage,
 } from './messages.ts'
+import { startLink, type OwnLink } from './own-link.ts'
 
 export interface WorkerLinkOptions {
   readonly clock: Clock
-  readonly connection: Connection
+  readonly connection: Connection | OwnLink
   readonly workerId: string
   /** This side has opened the connection, because it has no port. */
   readonly isOffer?: boolean | undefined
@@ -65,14 +66,14 @@ export interface WorkerLinkHandler {
 export class WorkerLink {
   readonly #options: WorkerLinkOptions
   readonly #handler: WorkerLinkHandler
-  readonly #link: Link
+  readonly #link: LinkEnd
   #endReports: (() => void) | undefined
   #service: ServiceHandler | undefined
 
   constructor(options: WorkerLinkOptions, handler: WorkerLinkHandler) {
     this.#options = options
     this.#handler = handler
-    this.#link = new Link(options.connection, options.clock, {
+    const events: LinkHandler = {
       onConnect: () =>
         options.isOffer === true &&
         this.#link.send({ type: 'offer', workerId: options.workerId } satisfies Greeting),
@@ -85,8 +86,8 @@ export class WorkerLink {
         this.#service?.onClose()
         handler.onClose(error)
       },
-    })
-    this.#link.start()
+    }
+    this.#link = startLink(options.connection, options.clock, events)
   }
 
   send(message: WorkerMessage, lines: readonly string[] = []): void {

@@ -74,6 +74,7 @@ export class Leader {
         step: event => dispatcher.step(event),
         recalled: () => dispatcher.recalled(),
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
+        foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
         tellAttempt: ({ workerId, backlogId, ticket, entries }) =>

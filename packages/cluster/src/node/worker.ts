@@ -14,6 +14,7 @@ import type { HostProcess, SharedSession, Testimony } from '../members/member-pr
 import { CallServer } from '../calls/call-server.ts'
 import { LENT_DEPTH, poolIdOf, type WorkerIntroduction } from '../link/messages.ts'
 import { OfferedLinks } from '../link/offered-links.ts'
+import type { OwnLink } from '../link/own-link.ts'
 import { WorkerLink, type LeaderHello } from '../link/worker-link.ts'
 import { TaskJournal } from '../run/task-journal.ts'
 import { NodeReporter, type NodeState } from '../observe/node-reporter.ts'
@@ -84,6 +85,7 @@ export class Worker {
   readonly #links = new Set<WorkerLink>()
   #listener: Listener | undefined
   #code: LoadedCode | undefined
+  #isClosed = false
   /** Identifies this process. */
   readonly incarnation: string
   readonly hostProcess: HostProcess | undefined = ownHostProcess()
@@ -128,10 +130,13 @@ export class Worker {
       healthProblem,
     })
     this.pools = this.#newPools()
-    this.offers = new OfferedLinks({
-      onReport: report => this.#reporter.relay(report),
-      onEvents: (ownerId, events) => this.#journal.add(ownerId, events),
-    })
+    this.offers = new OfferedLinks(
+      {
+        onReport: report => this.#reporter.relay(report),
+        onEvents: (ownerId, events) => this.#journal.add(ownerId, events),
+      },
+      { workerId: options.workerId, accept: link => (this.#isClosed ? link.destroy() : this.#link(link)) },
+    )
     options.health?.on('turned', () => this.#onHealth())
     // The link may still deliver tasks that the leader has given to others since.
     options.nodeSession?.onExpired(() => this.#assignments.leader?.close())
@@ -283,6 +288,7 @@ export class Worker {
 
   /** Stops at once. The leader assigns the worker's tasks to other workers. */
   async close(): Promise<void> {
+    this.#isClosed = true
     for (const link of this.#links) link.close()
     this.#assignments.close()
     await Promise.all([
@@ -293,7 +299,7 @@ export class Worker {
   }
 
   /** `onOfferClosed` is set if this side has opened the connection. */
-  #link(connection: Connection, onOfferClosed?: (error?: Error) => void): WorkerLink {
+  #link(connection: Connection | OwnLink, onOfferClosed?: (error?: Error) => void): WorkerLink {
     const { platform, workerId, session, values, queues } = this.#options
     const link: WorkerLink = new WorkerLink(
       {

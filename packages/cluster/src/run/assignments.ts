@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import { deferred, MachineRunner, type Clock } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
 import type { HeldBacklogs, JobName, LeaderMessage, ResultItem, WaitItem } from '../link/messages.ts'
@@ -15,7 +14,10 @@ import { WorkerMachine } from './worker-machine.ts'
 /** The link to a leader. */
 export type LinkToLeader = Pick<WorkerLink, 'send' | 'close'>
 
-type Runner = Pick<TaskRunner, 'reserveIds' | 'step' | 'tellAttempts' | 'tellRelinked' | 'tellDeadlock'>
+type Runner = Pick<
+  TaskRunner,
+  'reserveIds' | 'step' | 'tellAttempts' | 'tellRelinked' | 'tellDeadlock' | 'lazyResults'
+>
 
 /** A worker's side of its talk with the present leader. It passes assigned tasks to the runner, and their results back. */
 export class Assignments {
@@ -103,6 +105,8 @@ export class Assignments {
       case 'recall':
         this.#runner.step({ type: 'recall', ownerIds: message.jobIds, isStrict: message.isStrict })
         return message.isStrict && link.send({ type: 'recalled' })
+      case 'hurry':
+        return this.#runner.lazyResults.collect()
       case 'dismiss':
         return this.#steps.step({ type: 'dismissed' })
       case 'deadlock': {
@@ -205,7 +209,6 @@ export class Assignments {
     } = message
     if (items.length !== inputs.length) throw new LinkError('an assignment without its inputs')
     this.#learnName(message)
-    const tokens = { fencingToken: BigInt(fencingToken), leaderToken: this.#leaderToken }
     const next: AttemptSpec = {
       lane: message.isLent === true ? 'lent' : 'assigned',
       ownerId: jobId,
@@ -213,12 +216,14 @@ export class Assignments {
       task,
       timeoutMs,
       priority,
-      ...tokens,
+      fencingToken: BigInt(fencingToken),
+      leaderToken: this.#leaderToken,
     }
     // A chunk contains attempts of one spec object, so small assignments would otherwise keep the chunks small.
-    if (!isDeepStrictEqual(next, this.#spec)) this.#spec = next
-    const spec = this.#spec!
+    const spec = this.#spec !== undefined && isSameSpec(next, this.#spec) ? this.#spec : (this.#spec = next)
     const firstId = this.#runner.reserveIds(items.length)
+    if (message.isLazy === true) this.#runner.lazyResults.allowFrom(firstId)
+    else this.#runner.lazyResults.collect()
     const attempts = items.map(([index, number], i) => ({
       id: firstId + i,
       spec,
@@ -267,6 +272,11 @@ export class Assignments {
         return this.#left.resolve()
     }
   }
+}
+
+function isSameSpec(a: AttemptSpec, b: AttemptSpec): boolean {
+  for (const name in a) if (a[name as keyof AttemptSpec] !== b[name as keyof AttemptSpec]) return false
+  return true
 }
 
 function isHeldBy(attempt: Attempt, hold: AttemptOutcome): boolean {

@@ -14,6 +14,7 @@ export interface HostPort {
 
 /** The node's side of the application's thread, where handlers run. The node can neither start nor end that thread. */
 export class BorrowedThread implements RunningThread {
+  readonly memory: ThreadMemory
   readonly #port: MessagePort
   readonly #handler: ThreadHandler
   readonly #channel: HostChannel
@@ -22,7 +23,8 @@ export class BorrowedThread implements RunningThread {
   constructor({ port, memory }: HostPort, handler: ThreadHandler) {
     this.#port = port
     this.#handler = handler
-    this.#channel = new HostChannel(new ThreadMemory(memory), command => this.send(command))
+    this.memory = new ThreadMemory(memory)
+    this.#channel = new HostChannel(this.memory, command => this.send(command))
     port.on('message', (message: ThreadMessage) => this.#onMessage(message))
   }
 

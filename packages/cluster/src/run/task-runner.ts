@@ -7,6 +7,7 @@ import type { NodeValues } from '../values/node-values.ts'
 import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
 import type { JobDesk } from './job-questions.ts'
+import { LazyResults } from './lazy-results.ts'
 import { printToLog, printUnchanged, type TaskOutputMode } from './printer.ts'
 import { Programs } from './programs.ts'
 import type { AttemptOutcome, EndReason, RunEffect, RunEvent } from './run-events.ts'
@@ -61,6 +62,7 @@ export interface TaskRunnerHandler {
 /** Runs attempts in threads, as the `RunMachine` decides. A busy task cannot block the node, and the node survives its threads. */
 export class TaskRunner {
   readonly machine: RunMachine
+  readonly lazyResults: Pick<LazyResults, 'allowFrom' | 'collect'>
   readonly #options: TaskRunnerOptions
   readonly #handler: TaskRunnerHandler
   readonly #runner: MachineRunner<RunEvent, RunEffect>
@@ -84,6 +86,9 @@ export class TaskRunner {
       run: effect => this.#perform(effect),
       wakeEvent: () => ({ type: 'woke' }),
     })
+    // A thread that is not shared needs its node for the next chunk anyway.
+    const shared = options.limits.threads === undefined ? new Map() : this.#threads
+    this.lazyResults = new LazyResults(options.platform.clock, shared)
     this.#permits = new SessionPermits({
       clock: options.platform.clock,
       session: options.nodeSession,
@@ -143,6 +148,7 @@ export class TaskRunner {
 
   /** Returns the attempts that have not begun, and aborts the others after this time. Resolves when no attempt is left. */
   leave(withinMs: number): Promise<void> {
+    this.lazyResults.collect()
     this.step({ type: 'leave', withinMs })
     return this.#drained.promise
   }
@@ -151,6 +157,7 @@ export class TaskRunner {
   async close(): Promise<void> {
     this.#loaded.reject(new ClosedError('the threads of tasks'))
     this.#drained.resolve()
+    this.lazyResults.collect()
     this.step({ type: 'close' })
     await this.#closed.promise
     this.#permits.close()

@@ -60,6 +60,7 @@ export function threadProgram(): URL {
 
 /** A thread that runs attempts, as its node sees it. */
 export interface RunningThread {
+  readonly memory: ThreadMemory
   send(command: ThreadCommand): void
   give(attempts: readonly Attempt[]): void
   look(withdraw: boolean): void
@@ -70,10 +71,10 @@ export interface RunningThread {
 export class ThreadHandle implements RunningThread {
   readonly #options: ThreadHandleOptions
   readonly #handler: ThreadHandler
-  readonly #memory = new ThreadMemory()
+  readonly memory: ThreadMemory = new ThreadMemory()
   readonly #worker: Worker
   readonly #hasClosed = deferred<void>()
-  readonly #channel = new HostChannel(this.#memory, command => this.send(command))
+  readonly #channel = new HostChannel(this.memory, command => this.send(command))
   #isLoaded = false
   #hasResources = false
   #isEnding = false
@@ -84,7 +85,7 @@ export class ThreadHandle implements RunningThread {
   constructor(options: ThreadHandleOptions, handler: ThreadHandler) {
     this.#options = options
     this.#handler = handler
-    const workerData: ThreadData = { ...options.data, memory: this.#memory.shared }
+    const workerData: ThreadData = { ...options.data, memory: this.memory.shared }
     this.#worker = startThread(options.program, { workerData, stdin: false }, options.maxTaskHeapMb)
       .on('message', (message: ThreadMessage) => this.#onMessage(message))
       .on('error', error => (this.#cause.error = error))
@@ -149,7 +150,7 @@ export class ThreadHandle implements RunningThread {
   }
 
   #print({ printed, size }: ThreadMessage & { readonly type: 'output' }): void {
-    const free = (): void => this.#memory.freeOutput(size)
+    const free = (): void => this.memory.freeOutput(size)
     if (printed === undefined) free()
     else this.#options.print(printed, free)
   }

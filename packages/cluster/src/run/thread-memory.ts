@@ -7,6 +7,7 @@ const TURN = 1
 const WRITTEN = 2
 const READ = 3
 const UNPRINTED = 4
+const LAZY_FROM = 5
 const HOLDER_AT = 24
 const RING_AT = 32
 /** A power of two. It holds the outcomes of several chunks of small tasks. */
@@ -34,7 +35,7 @@ export class ThreadMemory {
 
   constructor(shared: SharedArrayBuffer = new SharedArrayBuffer(RING_AT + RING_BYTES)) {
     this.shared = shared
-    this.#cells = new Int32Array(shared, 0, UNPRINTED + 1)
+    this.#cells = new Int32Array(shared, 0, LAZY_FROM + 1)
     this.#holder = new Float64Array(shared, HOLDER_AT, 1)
     this.#ring = Buffer.from(shared, RING_AT)
     this.#heads = new DataView(shared, RING_AT)
@@ -82,6 +83,17 @@ export class ThreadMemory {
     this.#heads.setFloat64(at + 16, runMs)
     Atomics.store(this.#cells, WRITTEN, written + skipped + aligned(HEAD_BYTES + bytes))
     return true
+  }
+
+  /** For the node: promises to `read` soon, so the attempts from this id on need not announce their outcomes. */
+  promiseLook(fromId: number | undefined): void {
+    Atomics.store(this.#cells, LAZY_FROM, fromId ?? 0)
+  }
+
+  /** For the thread, after `write`. */
+  isLookPromised(id: number): boolean {
+    const fromId = Atomics.load(this.#cells, LAZY_FROM)
+    return fromId !== 0 && ((id - fromId) | 0) >= 0
   }
 
   /** Whether the node should read soon. */

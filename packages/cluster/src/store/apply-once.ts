@@ -31,7 +31,7 @@ export async function applyOnce(
   ops: readonly TransactionOp[],
   { isFence = () => false, signal }: ApplyOnceOptions = {},
 ): Promise<void> {
-  const backoff = new Backoff(zk.platform.random)
+  let backoff: Backoff | undefined
   const continuity = continuityOf(ops)
   let mayBeApplied = false
   for (let attempt = 1; ; attempt++) {
@@ -45,6 +45,7 @@ export async function applyOnce(
       const isSessionOver = error instanceof SessionExpiredError
       if (isTransient(error) && !isSessionOver && attempt < MAX_ATTEMPTS) {
         mayBeApplied ||= error.outcome === 'unknown'
+        backoff ??= new Backoff(zk.platform.random)
         await sleep(zk.platform.clock, backoff.nextDelayMs(), signal)
         continue
       }

@@ -12,6 +12,7 @@ function start() {
       reserveIds: count => (nextId += count) - count,
       tellAttempts: () => {},
       tellRelinked: () => {},
+      lazyResults: { allowFrom: () => {}, collect: () => {} },
       step: event => {
         if (event.type === 'add') for (const attempt of event.attempts) running.set(attempt.id, attempt)
         if (event.type === 'cancel') for (const id of event.ids) running.delete(id)

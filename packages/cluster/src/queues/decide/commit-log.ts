@@ -10,6 +10,8 @@ import type { Commit, QueueEffect } from './effects.ts'
 
 /** An implied record counts like a written one, because a replay or a fold has the same work with it. */
 const IMPLIED_BYTES = 24
+/** How long an outcome that nobody awaits may wait for another record. Its worker keeps the result meanwhile. */
+export const OUTCOME_WAIT_MS = 20
 
 /** A commit, and what must wait until it is durable. */
 export interface PendingCommit extends Commit {
@@ -56,6 +58,8 @@ export class CommitLog {
   #previous: LogRecord | undefined
   #isWriting = false
   #durableSerial = 0
+  /** When the open commit must be written, unless something waits for it. */
+  #openUntilMs = Infinity
   /** The size of the log behind the last fold. */
   commits: number
   bytes: number
@@ -86,6 +90,16 @@ export class CommitLog {
     return this.#open.lines.length > 0 ? this.#open : this.#sealed.at(-1)
   }
 
+  /** Whether `nextCommit` would return the open commit. */
+  get isOpenNext(): boolean {
+    return this.#sealed.length === 0 && this.#isOpenDue
+  }
+
+  /** When `nextCommit` has a commit, if nothing else happens. */
+  get dueAtMs(): number {
+    return this.#isWriting ? Infinity : this.#openUntilMs
+  }
+
   isDurable(serial: number): boolean {
     return serial <= this.#durableSerial
   }
@@ -100,6 +114,13 @@ export class CommitLog {
   write(record: LogRecord, text = ''): void {
     this.stamp()
     this.#append(record, text)
+  }
+
+  /** Writes a record that may wait for the commit of a later one. At ordinary load, this halves the number of commits. */
+  writeLazily(record: LogRecord, text: string): void {
+    const untilMs = Math.min(this.#openUntilMs, this.#now() + OUTCOME_WAIT_MS)
+    this.write(record, text)
+    this.#openUntilMs = untilMs
   }
 
   /** Writes a record with an earlier time. A frame of the inbox counts from the time at which it was written. */
@@ -129,7 +150,7 @@ export class CommitLog {
   /** Returns the commit to write now, if there is one. */
   nextCommit(): Commit | undefined {
     if (this.#isWriting) return undefined
-    if (this.#sealed.length === 0 && this.#open.lines.length > 0) this.#seal(this.#open.generation)
+    if (this.isOpenNext) this.#seal(this.#open.generation)
     this.#isWriting = this.#sealed.length > 0
     return this.#sealed[0]
   }
@@ -144,7 +165,14 @@ export class CommitLog {
     return commit
   }
 
+  get #isOpenDue(): boolean {
+    const { lines, effects, ended, held } = this.#open
+    if (lines.length === 0) return false
+    return effects.length + ended.length + held.length > 0 || this.#openUntilMs <= this.#now()
+  }
+
   #append(record: LogRecord, text: string): void {
+    this.#openUntilMs = -Infinity
     // The ledger keeps parts of the record and changes them later, so encode it first.
     const head = encodeRecord(record, this.#open.lines.length > 0 ? this.#previous : undefined)
     const bytes = (head === '' ? IMPLIED_BYTES : Buffer.byteLength(head)) + Buffer.byteLength(text) + 2
@@ -164,9 +192,10 @@ export class CommitLog {
 
   #seal(nextGeneration: number): void {
     const { serial, generation, index } = this.#open
-    this.#open.queues = Array.from(this.#ledger.changedQueues, ({ name }) => name)
+    this.#open.queues = [...this.#ledger.changedQueues].map(({ name }) => name)
     this.#sealed.push(this.#open)
     this.#open = newCommit(serial + 1, nextGeneration, nextGeneration === generation ? index + 1 : 0)
+    this.#openUntilMs = Infinity
     this.commits++
   }
 }

@@ -35,9 +35,11 @@ export function endTask(
   const { tasks, log } = state
   const id = tasks.ids[row]!
   const details = tasks.details[row]
+  const isLazy = status === 'succeeded' && !state.isAwaited(row)
   if (details?.parentId !== undefined) tellParent(state, row, outcomeForParent(id, status, value))
   leave(state, row, workerId)
-  log.write(['end', id, status], value)
+  if (isLazy) log.writeLazily(['end', id, status], value)
+  else log.write(['end', id, status], value)
   state.announce(id, status, value)
   releaseJobs(state, id)
   const remembered = (details?.dedupKey ?? details?.ownId) === undefined ? NONE : tasks.rowOf(id)

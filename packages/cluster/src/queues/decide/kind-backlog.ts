@@ -130,6 +130,10 @@ export class KindBacklog implements Backlog {
     return row === NONE ? lane.kind.kind : tasks.optionsOf(row)
   }
 
+  isAwaited(ticket: Ticket): boolean {
+    return this.#state.isAwaited(this.#state.tasks.rowOfTicket(ticket))
+  }
+
   start(ticket: Ticket): number {
     const { scheduler, tasks, ports } = this.#state
     const row = tasks.rowOfTicket(ticket)

@@ -26,6 +26,7 @@ import type { PendingCommit, LogPosition } from './commit-log.ts'
 import { answerControl } from './control.ts'
 import { expireTask, sweepDeadLetters } from './dead-letters.ts'
 import { replaceIfOutdated, watchOutdated } from './debouncing.ts'
+import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from './effects.ts'
 import { cancelTask } from './endings.ts'
 import { Inspection } from './inspection.ts'
@@ -126,6 +127,7 @@ export class QueueMachine {
       this.#state.isFoldFull ? Infinity : this.nextDueAtMs,
       this.#foldAtMs,
       this.#stampAtMs,
+      this.#state.log.dueAtMs,
       this.#state.scheduler.order.passAtMs,
       this.#stalledChildren.checkAtMs,
       this.shelving.wakeAtMs,
@@ -186,6 +188,8 @@ export class QueueMachine {
         endings.push({ id, status: 'failed', value: tasks.details[row].error! })
       else subscribers.watch(link, id)
     }
+    if (endings.length + unknown.length < ids.length)
+      this.#state.effects.push({ type: 'dispatch', event: { type: 'resultsAwaited' } })
     this.#tellEndings(link, endings)
     return unknown
   }
@@ -237,6 +241,7 @@ export class QueueMachine {
       const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
       const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]
       const keepsLog = tasks.kinds[row]!.queue.settings.keepDetails === true || undefined
+      isDurable &&= this.#state.isDurable(row)
       if ((tasks.details[row] ?? tasks.orderKeys[row] ?? keepsLog) === undefined) {
         if (addedAtMs !== plain.addedAtMs || maxAttempts !== plain.maxAttempts)
           plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
@@ -358,15 +363,14 @@ export class QueueMachine {
     if (state.ports.now() >= this.#foldAtMs) this.#fold()
     state.flows.release()
     this.shelving.advance()
+    offerEarly(state)
     const commit = state.log.nextCommit()
     const effects: QueueEffect[] =
       commit === undefined ? state.effects : [{ type: 'commit', commit }, ...state.effects]
     state.effects = []
     const news = this.#newsForDispatcher()
-    // A producer waits for outcomes, and a worker for tasks. Nothing waits for the answer to an add as urgently.
-    const at = effects.findIndex(effect => effect.type === 'tell' && effect.message.type === 'added')
-    if (news !== undefined)
-      effects.splice(at < 0 || effects.some(({ type }) => type === 'dispatch') ? effects.length : at, 0, news)
+    // Producers get their answers first, so that they prepare their next tasks while the leader hands these out.
+    if (news !== undefined) effects.push(news)
     return effects
   }
 

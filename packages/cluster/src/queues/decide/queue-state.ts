@@ -1,5 +1,6 @@
 import type { Holder } from '../../dispatch/backlog.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/roster.ts'
+import type { Begun } from '../../store/segment.ts'
 import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
@@ -30,6 +31,8 @@ export interface QueuePorts {
   readonly random: () => number
   /** The dispatcher has changed something, so `takeEffects` must be called soon. */
   readonly onChange: () => void
+  /** See `DispatchMachine.foresee`. */
+  readonly foresee?: (backlogId: string, tickets: readonly Ticket[]) => Begun | undefined
   readonly holderOf?: (backlogId: string, ticket: Ticket) => Holder | undefined
 }
 
@@ -126,6 +129,19 @@ export class QueueState {
     const isNext = phase === Phase.ready || phase === Phase.suspect || phase === Phase.roomless
     if (!isNext && !isKept) return phase === Phase.running
     return this.isInherited(row) && this.ports.now() < this.#inherited.untilMs
+  }
+
+  /**
+   * Whether a caller, a parent, a key or a limit may wait for the task's end. That includes each attempt that may be the last,
+   * because a worker's death would fail the task for good.
+   */
+  isAwaited(row: Row): boolean {
+    const { ids, kinds, details, orderKeys } = this.tasks
+    const { parentId, dedupKey, ownId, attempts = 0 } = details[row] ?? {}
+    const { concurrency, keyConcurrency } = kinds[row]!.queue.settings
+    if ((orderKeys[row] ?? parentId ?? dedupKey ?? ownId ?? concurrency ?? keyConcurrency) !== undefined)
+      return true
+    return attempts + 1 >= this.tasks.optionsOf(row).attempts || this.subscribers.isWatched(ids[row]!)
   }
 
   /** Whether an earlier leader may have begun the task's present attempt. */

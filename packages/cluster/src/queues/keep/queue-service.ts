@@ -28,6 +28,8 @@ import { SkippingClock } from './skipping-clock.ts'
 import { unusedOwners } from './unused-owners.ts'
 import { UsagePublisher } from './usage-publisher.ts'
 
+const RESOLVED = Promise.resolve()
+
 /** What the queues need of the dispatcher. */
 export interface QueueDispatch {
   step(event: DispatchEvent<never>): void
@@ -36,6 +38,8 @@ export interface QueueDispatch {
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
+  /** See `DispatchMachine.foresee`. */
+  foresee?(backlogId: string, tickets: readonly Ticket[]): Begun | undefined
   tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
 }
 
@@ -85,6 +89,7 @@ export class QueueService {
       leadMs: () => time.leadMs,
       random: () => random.float(),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
+      foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
       onChange,
     }
     const machine = new QueueMachine(ledger, position, ports, foldLimits)
@@ -152,7 +157,7 @@ export class QueueService {
 
   inputsOf(tickets: readonly Ticket[]): readonly string[] | Promise<readonly string[]> {
     const { lines, isDurable } = this.machine.inputsOf(tickets)
-    return isDurable ? lines : this.#durable().then(() => lines)
+    return isDurable ? lines : new Promise(resolve => this.#whenDurable(() => resolve(lines)))
   }
 
   keepBegun(backlogId: string, begun: Begun): Promise<void> {
@@ -194,12 +199,17 @@ export class QueueService {
   flushSoon(): void {
     if (this.#isFlushPlanned) return
     this.#isFlushPlanned = true
-    queueMicrotask(() => this.#flush())
+    // `queueMicrotask` would create an async resource each time.
+    void RESOLVED.then(() => this.#flush())
   }
 
   #durable(): Promise<void> {
+    return new Promise(resolve => this.#whenDurable(resolve))
+  }
+
+  #whenDurable(action: () => void): void {
     this.flushSoon()
-    return new Promise(resolve => this.machine.whenDurable(resolve))
+    this.machine.whenDurable(action)
   }
 
   #flush(): void {

@@ -12,6 +12,7 @@ const FIRST_RETRY_MS = 10
 const MAX_RETRY_MS = 250
 /** An upper limit for what an item adds to a commit besides its texts. */
 const ITEM_BYTES = 64
+const KIND_BYTES = new WeakMap<TaskKind, number>()
 
 /** An add or a command that waits for its frame. */
 export interface Entry {
@@ -125,7 +126,9 @@ export class Outbox {
       this.#dropEmptyLanes()
       return undefined
     }
-    return (this.#inFlight = { frame: { ...head, kinds: [...kinds.keys()], items }, lines, entries })
+    const { producer, number, firstId } = head
+    const frame = { producer, number, firstId, kinds: [...kinds.keys()], items }
+    return (this.#inFlight = { frame, lines, entries })
   }
 
   /** The frame in flight is durable. Adds that have found no room wait again. */
@@ -265,8 +268,12 @@ function itemOf({ what }: Entry, kinds: Map<TaskKind, number>): FrameItem {
 }
 
 function bytesOf({ what, line }: Entry, kinds: ReadonlyMap<TaskKind, number>): number {
-  const own = 'kind' in what ? (kinds.has(what.kind) ? what.placing : what) : what
-  return (
-    ITEM_BYTES + Buffer.byteLength(line) + (own === undefined ? 0 : Buffer.byteLength(JSON.stringify(own)))
-  )
+  const bytes = ITEM_BYTES + Buffer.byteLength(line)
+  if (!('kind' in what)) return bytes + jsonBytesOf(what)
+  if (!KIND_BYTES.has(what.kind)) KIND_BYTES.set(what.kind, jsonBytesOf(what.kind))
+  return bytes + jsonBytesOf(what.placing) + (kinds.has(what.kind) ? 0 : KIND_BYTES.get(what.kind)!)
+}
+
+function jsonBytesOf(value: object | undefined): number {
+  return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(value))
 }

@@ -252,7 +252,12 @@ export class AttemptHost {
     const followsLog = attempt.hasLog && isLogWanted(outcome, attempt.line)
     if (followsLog || !this.#memory.write(outcome)) this.#send({ type: 'outcomes', outcome })
     else if (!wasFilling && this.#memory.isFilling) this.#send({ type: 'outcomes' })
-    else if (this.#options.isShared) this.#wakeNodeSoon()
+    else if (this.#options.isShared && !this.#mayWait(attempt, outcome)) this.#wakeNodeSoon()
+  }
+
+  /** See `LazyResults`. A failure plans the next attempt, and a flow may have children that its end must cancel. */
+  #mayWait({ replay }: RunningAttempt, { id, end }: ThreadOutcome): boolean {
+    return end === 'succeeded' && replay === undefined && this.#memory.isLookPromised(id)
   }
 
   /** One message has the requests, and announces the outcomes, of this turn of the event loop. */

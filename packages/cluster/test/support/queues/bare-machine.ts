@@ -28,6 +28,8 @@ export function bareMachine() {
   const audits: AuditEntry[] = []
   let [frames, nextId] = [0, 2 ** 22]
   const flush = (): void => {
+    // No outcome waits for a later commit.
+    machine.whenDurable(() => {})
     for (let effects; (effects = machine.takeEffects()).length > 0;)
       for (const effect of effects) {
         if (effect.type === 'commit') {

@@ -70,6 +70,8 @@ export class ScriptedRunner {
     for (const [id, entries] of news) this.#flows.get(id)?.onRecorded(JSON.parse(entries) as JournalEntry[])
   }
 
+  readonly lazyResults = { allowFrom: (): void => {}, collect: (): void => {} }
+
   tellRelinked(): void {
     for (const replay of this.#flows.values()) replay.onRelinked()
   }

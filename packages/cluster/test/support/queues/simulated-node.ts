@@ -192,6 +192,7 @@ export class SimulatedNode {
       self: this.endpoint,
       advertised: this.endpoint,
       foldLimits,
+      workWhileLeading: this.#role.handles !== undefined,
       deathWatch: new DeathWatch({
         platform,
         network,

@@ -1,0 +1,34 @@
+import type { Entry } from './agenda.ts'
+import { isSuitable } from './assignment.ts'
+import type { WorkerLoad } from './worker-load.ts'
+
+/** Tasks wait for a commit before they begin on the leader's own node. Shorter tasks prefer the idle slots of other nodes. */
+export const COMMIT_MS = 2
+
+/** New tasks whose commit already records that they begin on the leader's own node. */
+export interface Foreseen {
+  readonly worker: WorkerLoad
+  readonly indexes: readonly number[]
+}
+
+/**
+ * Returns the worker of the leader's own node if it is the best place for `count` new tasks. That holds if no other worker can run
+ * them. It also holds for short tasks while the worker has little to do, because they need no hop over the network.
+ */
+export function ownWorkerFor(
+  entry: Entry,
+  count: number,
+  usable: readonly WorkerLoad[],
+  nowMs: number,
+): WorkerLoad | undefined {
+  const { spec, averageRunMs } = entry.backlog
+  // A wrong record would cost such a task its only attempt.
+  if (spec.isAtMostOnce) return undefined
+  const able = usable.filter(worker => worker.canRun(spec))
+  const own = able.find(({ isSelf }) => isSelf)
+  if (own === undefined || own.isSick || !own.isFreeAt(nowMs) || !isSuitable(own, entry, nowMs))
+    return undefined
+  const tasks = own.inFlightCount + count
+  if (able.length === 1) return tasks <= own.slots ? own : undefined
+  return 2 * tasks <= own.slots && tasks * averageRunMs < COMMIT_MS ? own : undefined
+}
