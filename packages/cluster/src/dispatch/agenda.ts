@@ -1,6 +1,5 @@
 import { assert } from '@conclave/core'
 import type { Backlog, BacklogSpec } from './backlog.ts'
-import type { Foreseen } from './foresight.ts'
 import { TimeQueue } from './time-queue.ts'
 
 /** A backlog, and what the dispatcher knows about it. */
@@ -12,8 +11,8 @@ export interface Entry {
   readonly begunBy: ReadonlySet<string>
   /** Why no node can run the tasks, as the operator was last told. */
   stalled: string | undefined
-  /** Set until the next step. */
-  foreseen?: Foreseen | undefined
+  /** New tasks whose commit records that they begin on this worker of the leader's own node. Set until the next step. */
+  foreseen?: { readonly workerId: string; readonly indexes: readonly number[] } | undefined
   /** The name of the task in another deployment. */
   otherName?: string
   /** Set while the task may have been renamed: since when, and when the leader asks for the name again. */

@@ -62,7 +62,7 @@ export class Batches {
   /** Whether the worker gets only tasks of the backlog that the log has recorded for it. */
   #isForeseen(entry: Entry, worker: WorkerLoad): boolean {
     const { foreseen } = entry
-    if (foreseen?.worker !== worker) return false
+    if (foreseen?.workerId !== worker.workerId) return false
     return this.#batches.every(
       batch =>
         batch.entry !== entry ||

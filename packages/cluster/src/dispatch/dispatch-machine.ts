@@ -41,7 +41,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
   readonly #roster = new Roster()
   readonly #waits: WaitKeeper
-  #foreseen: Entry | undefined
+  #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
   /** No timeout is running, so the leader can sleep. */
   #isIdle = false
@@ -92,17 +92,17 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (entry === undefined || this.#agenda.ready.length > 0 || this.#foreseen !== undefined) return undefined
     const worker = ownWorkerFor(entry, indexes.length, this.#roster.usable(nowMs), nowMs)
     if (worker === undefined) return undefined
-    entry.foreseen = { worker, indexes }
-    this.#foreseen = entry
     const { workerId, incarnation, items } = worker.begunOf(backlogId)
+    entry.foreseen = { workerId, indexes }
+    this.#foreseen = { entry, worker }
     return { workerId, incarnation, items: items.concat(indexes.map(index => [index, 1])) }
   }
 
   /** Corrects the record if a task has gone elsewhere, or waits. */
   #checkForeseen(): void {
-    const entry = this.#foreseen
-    if (entry === undefined) return
-    const { worker, indexes } = entry.foreseen!
+    if (this.#foreseen === undefined) return
+    const { entry, worker } = this.#foreseen
+    const { indexes } = entry.foreseen!
     this.#foreseen = entry.foreseen = undefined
     const { id } = entry.backlog.spec
     if (this.#agenda.peek(id) === entry && !indexes.every(index => worker.has(id, index)))

@@ -5,12 +5,6 @@ import type { WorkerLoad } from './worker-load.ts'
 /** Tasks wait for a commit before they begin on the leader's own node. Shorter tasks prefer the idle slots of other nodes. */
 export const COMMIT_MS = 2
 
-/** New tasks whose commit already records that they begin on the leader's own node. */
-export interface Foreseen {
-  readonly worker: WorkerLoad
-  readonly indexes: readonly number[]
-}
-
 /**
  * Returns the worker of the leader's own node if it is the best place for `count` new tasks. That holds if no other worker can run
  * them. It also holds for short tasks while the worker has little to do, because they need no hop over the network.

@@ -87,9 +87,8 @@ class Round {
         for (const each of this.#free) if (each.node === worker.node) this.#free.delete(each)
       },
     })
-    const foreseen = entry.foreseen?.worker
     const loadOf = (worker: WorkerLoad): number => {
-      if (worker === foreseen) return -1
+      if (worker.workerId === entry.foreseen?.workerId) return -1
       return worker.isSelf && averageRunMs < COMMIT_MS ? worker.usage + 1 : worker.usage
     }
     // Workers with the same load take turns. Short tasks stay with the first, whose warm caches save a fifth of their cost.
