@@ -114,10 +114,13 @@ function libraryBuild(name) {
   }
 }
 
-/** Builds the thread that `queue.work` starts. */
-function nodeThreadBuild() {
-  const program = join(packages, 'cluster', 'dist', 'node', 'handlers', 'node-thread.js')
-  return { ...libraryBuild('cluster'), entryPoints: { 'bundle-node-thread': program } }
+/** Builds the thread that `queue.work` starts, and the threads of tasks. */
+function threadsBuild() {
+  const entryPoints = {
+    'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'handlers', 'node-thread.js'),
+    'bundle-task-thread': join(packages, 'cluster', 'dist', 'run', 'task-thread.js'),
+  }
+  return { ...libraryBuild('cluster'), entryPoints }
 }
 
 function topicEntries() {
@@ -152,7 +155,7 @@ function originalUrls(folder) {
 
 /** Does nothing before the first build. Leaves unchanged files alone, because programs may be running. */
 export default async function bundle() {
-  const libraries = [...WORKSPACES.map(libraryBuild), nodeThreadBuild()]
+  const libraries = [...WORKSPACES.map(libraryBuild), threadsBuild()]
   const entries = [...PROGRAMS.values(), libraries]
     .flat()
     .flatMap(({ entryPoints }) => Object.values(entryPoints))

@@ -55,7 +55,10 @@ export interface ThreadHandler {
 
 /** Returns the body of task threads. Throws `UsageError` if a bundler has left it out. */
 export function threadProgram(): URL {
-  return shippedFile('the threads of tasks', () => new URL('./task-thread.js', import.meta.url))
+  return shippedFile(
+    'the threads of tasks',
+    () => new URL('../../dist/bundle-task-thread.js', import.meta.url),
+  )
 }
 
 /** A thread that runs attempts, as its node sees it. */
