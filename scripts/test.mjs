@@ -1,13 +1,15 @@
-// Runs types, lint and format, then the tests, the fast ones first. With `--long`, runs only the slow tests.
+// Runs the fast tests, and beside them the checks of types, lint and format. With `--long`, runs the slow tests.
 // Other arguments go to vitest, and then nothing else runs: `npm test -- packages/client`. The last line is always
 // `N passed, N failed`.
 
 import { spawn, spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
-import { relative } from 'node:path'
+import { existsSync, lstatSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { constants, setPriority } from 'node:os'
+import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { findZooKeeper } from '../packages/testing/dist/index.js'
 import { isProvided, TEST_PROGRAMS, toolOf } from './programs.mjs'
+import { SLOW_FILES, SLOW_TESTS } from './slow-tests.mjs'
 import { unpackedBrowser, unpackedPeers, unpackedShells } from './zookeeper.mjs'
 
 /** What some tests need, by the tag of those tests. `npm test` usually unpacks the programs. */
@@ -56,7 +58,7 @@ const NEEDS = {
 const missing = Object.entries(NEEDS).filter(([, { isAvailable }]) => !isAvailable)
 
 /** A test with one of these tags belongs to `test:long` whatever its file, unless it also has the tag `smoke`. */
-const HEAVY_TAGS = ['apache-zookeeper', 'curator-and-kazoo', 'browser', 'compiler']
+const HEAVY_TAGS = ['apache-zookeeper', 'curator-and-kazoo', 'browser', 'compiler', 'slow']
 const SLOWEST_FILES = 10
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -65,10 +67,10 @@ const isLong = process.argv.includes('--long')
 const args = process.argv.slice(2).filter(argument => argument !== '--long')
 const isCi = !['', 'false', undefined].includes(process.env.CI)
 
-const checkFailures = args.length === 0 && !isLong ? await runChecks() : []
+const checking = args.length === 0 ? runChecks() : []
 const runs = plannedRuns().map(runTests)
-const failures = [...checkFailures, ...runs.flatMap(run => run.failures)]
 const files = runs.flatMap(run => run.files)
+const failures = [...(await checking), ...runs.flatMap(run => run.failures), ...staleEntries()]
 const countOf = wanted => files.flatMap(({ tests }) => tests).filter(({ status }) => status === wanted).length
 
 reportSlowest()
@@ -79,11 +81,21 @@ process.exitCode = countOf('failed') + failures.length === 0 ? 0 : 1
 
 /** Runs all static checks at the same time, and returns the failures. */
 async function runChecks() {
-  const checks = [
-    ['types', 'typescript/bin/tsc', '-b'],
-    ['lint', 'oxlint/bin/oxlint', '--type-aware', '--deny-warnings'],
-    ['format', 'prettier/bin/prettier.cjs', '--check', '--log-level=warn', '.'],
+  const format = paths => [
+    'format',
+    'prettier/bin/prettier.cjs',
+    '--check',
+    '--log-level=warn',
+    '--ignore-unknown',
+    ...paths,
   ]
+  const checks = isLong
+    ? [format(['.'])]
+    : [
+        ['types', 'typescript/bin/tsc', '-b'],
+        ['lint', 'oxlint/bin/oxlint', '--type-aware', '--deny-warnings'],
+        format(['package.json', ...changedFiles()]),
+      ]
   console.log(`${checks.map(([name]) => name).join(', ')} ...`)
   const results = await Promise.all(checks.map(([, binary, ...rest]) => outputOf(binary, rest)))
   return results.flatMap(({ status, output }, i) => {
@@ -93,9 +105,23 @@ async function runChecks() {
   })
 }
 
+/** Prettier needs a minute for all files. So `npm test` gives it only those that differ from the upstream branch, or from the last commit. */
+function changedFiles() {
+  const git = (...words) => spawnSync('git', words, { cwd: root, encoding: 'utf8' }).stdout ?? ''
+  const base = git('merge-base', 'HEAD', '@{upstream}').trim() || 'HEAD'
+  const names =
+    git('diff', '-z', '--name-only', '--relative', base) +
+    git('ls-files', '-z', '--others', '--exclude-standard')
+  return names
+    .split('\0')
+    .filter(name => name !== '' && lstatSync(join(root, name), { throwIfNoEntry: false })?.isFile())
+}
+
 /** Runs a program to its end. Its output is for the case that it fails. */
 function outputOf(path, options) {
   const child = spawn(process.execPath, [binaryOf(path), ...options], { cwd: root })
+  // The checks use the time in which the tests wait.
+  setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', text => (output += text))
@@ -112,14 +138,30 @@ function plannedRuns() {
   const fast = ['--project=unit', '--project=system']
   if (isLong) {
     const long = { words: ['--project=long', ...args] }
-    const heavyTests = { words: ['--project=system', `--tagsFilter=${heavy}`], includes: isHeavy }
-    return args.length > 0 ? [long] : [long, heavyTests]
+    if (args.length > 0) return [long]
+    // Only system tests start the other programs.
+    const paths = testFiles().filter(
+      path => path.startsWith('test/') || path in SLOW_FILES || path in SLOW_TESTS,
+    )
+    return [long, { words: [...fast, `--tagsFilter=${heavy}`, ...paths], includes: isHeavy }]
   }
-  if (args.length === 0)
-    return [{ words: [...fast, `--tagsFilter=!(${heavy})`], includes: test => !isHeavy(test) }]
+  if (args.length === 0) {
+    const paths = testFiles().filter(path => SLOW_FILES[path]?.length !== 0)
+    return [{ words: [...fast, `--tagsFilter=!(${heavy})`, ...paths], includes: test => !isHeavy(test) }]
+  }
   // A filter finds its files in any project.
   const namesProject = args.some(argument => argument.startsWith('--project'))
   return [{ words: namesProject || !args[0].startsWith('-') ? args : [...fast, ...args] }]
+}
+
+/** Returns the files of unit and system tests. A run names its files, because vitest must load a file to learn its tags. */
+function testFiles() {
+  const folders = ['test', ...readdirSync(join(root, 'packages')).map(name => join('packages', name, 'test'))]
+  return folders
+    .filter(folder => existsSync(join(root, folder)))
+    .flatMap(folder => readdirSync(join(root, folder), { recursive: true }).map(name => join(folder, name)))
+    .filter(path => /(?<!\.long)\.test\.ts$/.test(path))
+    .map(path => path.replaceAll(sep, '/'))
 }
 
 /**
@@ -140,6 +182,7 @@ function runTests({ words, includes = () => true }) {
   const { testResults = [], numFailedTests = 0 } = readReport()
   const files = testResults.map(({ name, assertionResults, startTime, endTime }) => ({
     path: relative(root, name),
+    titles: assertionResults.map(({ title }) => title),
     tests: assertionResults.filter(includes),
     durationMs: endTime - startTime,
   }))
@@ -160,6 +203,17 @@ function runTests({ words, includes = () => true }) {
     files,
     failures: [...broken, ...skipped, ...(unexplained ? [`vitest: exit code ${exitCode}, see above`] : [])],
   }
+}
+
+/** After a test is renamed or moved, `npm test` would silently run more or less than it should. */
+function staleEntries() {
+  return Object.entries({ ...SLOW_FILES, ...SLOW_TESTS }).flatMap(([path, parts]) => {
+    if (!existsSync(join(root, path))) return [`scripts/slow-tests.mjs: ${path} does not exist`]
+    const { titles = [] } = files.find(file => file.path === path) ?? {}
+    return parts
+      .filter(part => titles.length > 0 && !titles.some(title => title.includes(part)))
+      .map(part => `scripts/slow-tests.mjs: no title in ${path} contains "${part}"`)
+  })
 }
 
 /** One line for each, with the start of its error. */

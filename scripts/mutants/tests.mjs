@@ -6,7 +6,7 @@ import { search } from './search.mjs'
 import { tree } from './tree.mjs'
 import { vitest } from './vitest.mjs'
 
-/** Only the fast tests count, because only they run before each commit. */
+/** The files of long tests do not count, because they would take hours. */
 const FOLDERS = { unit: 'packages/cluster/test', system: 'test' }
 const CANDIDATES = /(cluster|queue).*(?<!\.long)\.test\.ts$/
 const USES_QUEUES = /\.queues?\b|\/queues\/|\/steps\/|\/model\/|durable: true/
