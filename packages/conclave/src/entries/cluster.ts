@@ -138,6 +138,7 @@ export {
   StoredJob,
   type StoredSchedule,
   type StoredTasks,
+  StoreUnavailableError,
   type SubmitOptions,
   TaskAbortedError,
   type TaskBackoff,

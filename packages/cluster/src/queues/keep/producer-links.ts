@@ -3,6 +3,7 @@ import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
+import { StoreUnavailableError } from '../model/errors.ts'
 import {
   isCommand,
   type KeeperMessage,
@@ -112,7 +113,9 @@ export class ProducerLinks {
       case 'follow':
         return machine.subscribers.follow(link, message.queues)
       case 'request':
-        return this.#later(this.#answer(link, message.number, message.request))
+        return this.#later(
+          this.#answer(link, message.number, message.request).catch(this.#onUnavailable(link, { number: message.number })),
+        )
     }
   }
 
@@ -184,6 +187,14 @@ export class ProducerLinks {
     const outcome =
       machine.inspection.inspect(id) === undefined ? (await archive.find([id])).get(id) : undefined
     return outcome === undefined ? machine.inspection.inspect(id) : machine.inspection.viewOfOutcome(outcome)
+  }
+
+  /** A store that is down fails only this question. All other errors end the term. */
+  #onUnavailable(link: number, asked: { number: number } | { ids: readonly TaskId[] }): (error: unknown) => void {
+    return error => {
+      if (!(error instanceof StoreUnavailableError)) throw error
+      this.#options.machine.tell(link, { type: 'unavailable', reason: error.reason, ...asked })
+    }
   }
 
   #later(work: Promise<void>): void {

@@ -92,6 +92,17 @@ export class NoQueueLeaderError extends ConclaveError {
   }
 }
 
+/** The answer is in the cluster's store, and the store has not answered the leader in time. Nothing is lost. */
+export class StoreUnavailableError extends ConclaveError {
+  override readonly name = 'StoreUnavailableError'
+  /** What the leader has seen of the store. */
+  readonly reason: string
+  constructor(reason: string) {
+    super(`the cluster's store does not answer: ${reason}`, { code: 'STORE_UNAVAILABLE', retryable: true })
+    this.reason = reason
+  }
+}
+
 /** The schema of a task has refused an input, or no node can keep a large input. The task was not added. */
 export class InvalidInputError extends ConclaveError {
   override readonly name = 'InvalidInputError'

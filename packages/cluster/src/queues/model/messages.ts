@@ -181,6 +181,8 @@ export type KeeperMessage =
     }
   /** Its line is the answer as JSON. */
   | { readonly type: 'answer'; readonly number: number }
+  /** The request with this number, or the watch of these ids, needs the store, which does not answer. Release 0.3.0 ignores it. */
+  | { readonly type: 'unavailable'; readonly reason: string; readonly number?: number; readonly ids?: readonly TaskId[] }
   | { readonly type: 'failure'; readonly failure: FailureView }
   /** The term has ended. */
   | { readonly type: 'deposed' }

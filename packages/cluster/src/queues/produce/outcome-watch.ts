@@ -80,6 +80,15 @@ export class OutcomeWatch {
     }
   }
 
+  /** The leader cannot tell the outcomes of these tasks, and does not watch them. */
+  fail(ids: readonly TaskId[], error: Error): void {
+    for (const id of ids) {
+      for (const waiter of this.#waiters.get(id) ?? []) waiter.reject(error)
+      this.#waiters.delete(id)
+      this.#miss(id)
+    }
+  }
+
   /** Ends the waits for a task that have no limit of their own. */
   failUnlimited(id: TaskId, error: () => Error): void {
     for (const waiter of this.#waiters.get(id) ?? []) {

@@ -12,7 +12,7 @@ import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
 import { untilAnswered } from '../../store/until-answered.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
-import { NoQueueLeaderError } from '../model/errors.ts'
+import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
 import type { KeeperMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
 import type { QueueFailure } from '../model/views.ts'
 import { AddOrder, type Turn } from './add-order.ts'
@@ -263,6 +263,11 @@ export class QueueConnection {
         return this.#outcomes.onOutcomes(message, lines)
       case 'answer':
         return this.#requests.get(message.number)?.answer.resolve(JSON.parse(lines[0]!))
+      case 'unavailable': {
+        const error = new StoreUnavailableError(message.reason)
+        if (message.number !== undefined) this.#requests.get(message.number)?.answer.reject(error)
+        return this.#outcomes.fail(message.ids ?? [], error)
+      }
       case 'failure': {
         const failure = {
           ...message.failure,
