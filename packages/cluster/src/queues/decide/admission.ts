@@ -3,19 +3,25 @@ import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { decodeReference } from '../../values/value-reference.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
+import { namePrint } from '../ledger/fingerprints.ts'
+import { Shelf } from '../ledger/shelf.ts'
 import type { Details } from '../ledger/task-table.ts'
 import { isCommand, refusedAdds, type Command, type Frame, type ItemStatus } from '../model/messages.ts'
 import { isStricter, withChanges } from '../model/queue-settings.ts'
+import type { KnownNames } from '../shelf/shelved-names.ts'
 import { auditSettings } from './actions.ts'
 import { DUPLICATE_CHECK_MS, remember } from './dead-letters.ts'
 import { replacedBy } from './debouncing.ts'
+import { deferCommand, indexErrand, targetOf } from './deferring.ts'
 import { cancelTask, endTask } from './endings.ts'
 import { deliverEvent, eventProblem } from './events.ts'
 import { settleDue } from './journal-news.ts'
 import { internKind, makeRoomForKinds, ownOptionsOf, queueProblem } from './kinds.ts'
-import { ownerOf, resolveAddress } from './own-ids.ts'
+import { firstWithNames } from './own-ids.ts'
 import type { QueueState } from './queue-state.ts'
-import { whyFull } from './room.ts'
+import { roomOf, Tier, whyFull } from './room.ts'
+
+const NO_ROOM = 'it has no room for the event'
 
 /** A task to add. */
 export interface NewTask {
@@ -29,6 +35,14 @@ export interface NewTask {
   /** Set if it comes from the inbox. Its add is then acknowledged, and must succeed. */
   readonly inboxAtMs?: number | undefined
   readonly parentId?: TaskId | undefined
+  readonly errand?: Details['errand']
+}
+
+/** What the leader has learned from the store for a frame. */
+export interface ShelfAdvice {
+  readonly known: KnownNames
+  /** Whether an add that needs a further shelf goes back to its producer. Otherwise it becomes an errand. */
+  readonly isPatient: boolean
 }
 
 /**
@@ -40,6 +54,7 @@ export function admitFrame(
   frame: Frame,
   lines: readonly string[],
   inboxAtMs?: number,
+  advice?: ShelfAdvice,
 ): readonly ItemStatus[] {
   const last = state.ledger.producers.get(frame.producer)
   const isForced = inboxAtMs !== undefined
@@ -59,7 +74,15 @@ export function admitFrame(
   for (const [index, item] of frame.items.entries()) {
     if (only?.has(index) === false) continue
     if (isCommand(item)) {
-      notes.push(...applyCommand(state, item, lines[index]!, index, inboxAtMs))
+      notes.push(
+        ...applyCommand(
+          state,
+          { id: taskIdAt(frame.firstId, index), command: item, line: lines[index]! },
+          index,
+          inboxAtMs,
+          advice,
+        ),
+      )
       continue
     }
     const [number, placing] = typeof item === 'number' ? [item] : item
@@ -81,6 +104,7 @@ export function admitFrame(
               inboxAtMs,
             },
             index,
+            advice,
           )
     if (status === undefined) continue
     notes.push(status)
@@ -96,8 +120,8 @@ function cancelTasksOf(state: QueueState, { items }: Frame): void {
   for (const item of items) {
     // Commands come first in a frame.
     if (!isCommand(item)) return
-    const row = item.type === 'cancel' ? state.ledger.findLive(state.ledger.resolve(item.id)) : NONE
-    if (row !== NONE) cancelTask(state, row)
+    const row = item.type === 'cancel' ? targetOf(state, item, { atMs: state.ports.now() }) : NONE
+    if (row !== NONE && !(row instanceof Shelf)) cancelTask(state, row)
   }
 }
 
@@ -112,6 +136,7 @@ export function addTask(state: QueueState, task: NewTask): void {
     const dedupUntilMs = dedupMs === undefined ? undefined : Math.ceil(atMs + dedupMs)
     const details: Details = { key, dedupKey, dedupUntilMs, debounceKey, trace, inputOwner, parentId }
     if (ownId !== undefined) details.ownId = ownId
+    if (task.errand !== undefined) details.errand = task.errand
     if (options !== undefined) details.options = options
     if (placing?.atMs !== undefined) details.hasFixedStart = state.log.open.needsServerTime = true
     if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
@@ -138,19 +163,29 @@ export function addTask(state: QueueState, task: NewTask): void {
   state.hold(row)
 }
 
-function admit(state: QueueState, task: NewTask, index: number): ItemStatus | undefined {
+function admit(
+  state: QueueState,
+  task: NewTask,
+  index: number,
+  advice: ShelfAdvice | undefined,
+): ItemStatus | undefined {
   const { id, kind, placing, atMs } = task
   const isForced = task.inboxAtMs !== undefined
-  let first = placing?.ownId === undefined ? NONE : ownerOf(state, kind.queue, placing.ownId, atMs)
-  if (first === NONE && placing?.dedupKey !== undefined)
-    first = kind.queue.dedupKeys.holderOf(state.tasks, placing.dedupKey, atMs)
-  if (first !== NONE) {
-    const firstId = state.tasks.ids[first]!
-    // Nobody answers a frame of the inbox, so its producer goes on using the id of the duplicate.
-    if (isForced && state.ledger.find(firstId) !== NONE)
-      remember(state, task, atMs + DUPLICATE_CHECK_MS, { firstId })
-    else state.log.write(['duplicate', id, kind.number, firstId])
-    return [index, 'duplicate', firstId]
+  const first = placing && firstWithNames(state, kind.queue, placing, { atMs, known: advice?.known })
+  if (first instanceof Shelf) {
+    const reason =
+      advice?.isPatient === true
+        ? 'the leader still compares its adds with the store'
+        : isForced
+          ? undefined
+          : whyFull(state, kind.queue)
+    if (reason !== undefined) return [index, 'full', reason]
+    deferAdd(state, task, first)
+    return undefined
+  }
+  if (first !== undefined) {
+    addDuplicate(state, task, first, isForced)
+    return [index, 'duplicate', first]
   }
   const replaced =
     placing?.debounceKey === undefined ? NONE : replacedBy(state, kind.queue, placing.debounceKey, atMs)
@@ -161,15 +196,36 @@ function admit(state: QueueState, task: NewTask, index: number): ItemStatus | un
   return undefined
 }
 
+/** `isInUse`: its producer gets no answer, and goes on using the id of the duplicate. */
+export function addDuplicate(
+  state: QueueState,
+  task: Pick<NewTask, 'id' | 'kind' | 'atMs'>,
+  firstId: TaskId,
+  isInUse: boolean,
+): void {
+  if (isInUse && state.ledger.has(firstId)) remember(state, task, task.atMs + DUPLICATE_CHECK_MS, { firstId })
+  else state.log.write(['duplicate', task.id, task.kind.number, firstId])
+}
+
+/** The task takes its place at once, but cannot start before the shelf has shown that it is no duplicate. */
+function deferAdd(state: QueueState, task: NewTask, shelf: Shelf): void {
+  const { tasks, errands } = state
+  const [{ queue }, key] = [task.kind, task.placing!.dedupKey]
+  // A task in the ledger that holds the key now may have ended by then.
+  const isSettled = key !== undefined && errands.shelfOfName(namePrint(queue, 'dedupKey', key)) === undefined
+  const firstId = isSettled ? tasks.ids[queue.dedupKeys.holderOf(tasks, key, task.atMs)] : undefined
+  addTask(state, { ...task, errand: { type: 'add', firstId } })
+  errands.wait(indexErrand(state, tasks.rowOf(task.id)), shelf)
+}
+
 function applyCommand(
   state: QueueState,
-  command: Command,
-  line: string,
+  { id, command, line }: { readonly id: TaskId; readonly command: Command; readonly line: string },
   index: number,
   inboxAtMs: number | undefined,
+  advice: ShelfAdvice | undefined,
 ): ItemStatus[] {
   const isForced = inboxAtMs !== undefined
-  if (command.type === 'cancel') return []
   if (command.type === 'configure') {
     const problem = isForced ? undefined : queueProblem(state, command.queue)
     if (problem !== undefined) return [[index, 'refused', problem]]
@@ -186,12 +242,18 @@ function applyCommand(
     }
     return []
   }
-  // A dead letter keeps the event for its retry.
-  const id =
-    typeof command.id === 'string'
-      ? resolveAddress(state, command.id, inboxAtMs ?? state.ports.now())
-      : command.id
-  const row = id === undefined ? NONE : state.ledger.find(state.ledger.resolve(id))
+  const row = targetOf(state, command, { atMs: inboxAtMs ?? state.ports.now(), known: advice?.known })
+  if (row instanceof Shelf) {
+    const { queue } = row.kind
+    if (command.type === 'send' && !isForced) {
+      const problem = eventProblem(state, NONE, command.event, line)
+      if (problem !== undefined) return [[index, 'refused', problem]]
+      if (roomOf(state, queue, Tier.resume) <= 0) return [[index, 'refused', NO_ROOM, queue.name]]
+    }
+    deferCommand(state, { id, command, line }, row, inboxAtMs)
+    return []
+  }
+  if (command.type === 'cancel') return []
   if (row === NONE) return [[index, 'missing']]
   const details = state.tasks.details[row]
   // The timers may not have fired yet, and the event must not overtake them.
@@ -200,7 +262,7 @@ function applyCommand(
   const problem = eventProblem(state, row, command.event, line)
   if (problem !== undefined) return [[index, 'refused', problem]]
   if (!isForced && !state.flows.takesEvent(row, command.event, line))
-    return [[index, 'refused', 'it has no room for the event', state.tasks.kinds[row]!.queue.name]]
+    return [[index, 'refused', NO_ROOM, state.tasks.kinds[row]!.queue.name]]
   deliverEvent(state, row, [command.event, line], inboxAtMs)
   return []
 }

@@ -1,6 +1,6 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
-import type { Row } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { LogRecord } from '../ledger/records.ts'
 import type { Change, Changes, FeedPosition } from '../model/questions.ts'
@@ -15,6 +15,7 @@ const TYPES: Readonly<Partial<Record<LogRecord[0], Change[0]>>> = {
   bury: 'failed',
   revive: 'retried',
   park: 'parked',
+  confirm: 'added',
 }
 
 /** What the feeds need of the `QueueState`. */
@@ -87,13 +88,15 @@ export class ChangeFeeds {
   #onRecord(record: LogRecord): void {
     const { tasks, ledger } = this.#state
     if (record[0] === 'add') {
-      if (record[5]?.state === undefined)
+      if ((record[5]?.state ?? record[5]?.errand) === undefined)
         this.#push('added', record[1], ledger.catalogue.kinds.get(record[2]))
       return
     }
     const type = typeOf(record)
     const id = record[1] as TaskId
-    if (type !== undefined) this.#push(type, id, tasks.kinds[ledger.find(id)])
+    const row = type === undefined ? NONE : ledger.find(id)
+    const isDuplicate = type === 'discarded' && tasks.details[row]?.errand !== undefined
+    if (type !== undefined && !isDuplicate) this.#push(type, id, tasks.kinds[row])
   }
 
   #push(type: Change[0], id: TaskId, kind: KindEntry | undefined): void {

@@ -6,8 +6,10 @@ import type { QueueState } from './queue-state.ts'
 
 export function answerControl(state: QueueState, request: ControlRequest): unknown {
   switch (request.type) {
-    case 'resolve':
-      return resolveAddress(state, request.address, state.ports.now())
+    case 'resolve': {
+      const found = resolveAddress(state, request.address, { atMs: state.ports.now() })
+      return typeof found === 'number' ? found : undefined
+    }
     case 'change':
       return answerChange(state, request)
     case 'select':

@@ -1,6 +1,6 @@
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
-import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import { FIRST_ROW, type Row } from '../ledger/columns.ts'
 import type { Details } from '../ledger/task-table.ts'
 import type { Request, Swept } from '../model/messages.ts'
 import { audit, noteAction, UNKNOWN_ACTOR } from './actions.ts'
@@ -49,7 +49,7 @@ export function expireTask(state: QueueState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
-  if (firstId !== undefined && ledger.find(firstId) !== NONE)
+  if (firstId !== undefined && ledger.has(firstId))
     return state.scheduler.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
   removeTask(state, row)
   if (firstId !== undefined) state.log.write(['duplicate', id, kind.number, firstId])

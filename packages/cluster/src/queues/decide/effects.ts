@@ -59,6 +59,7 @@ export type QueueEffect =
   | { readonly type: 'readObject'; readonly name: string; readonly done: (found: Found) => void }
   | { readonly type: 'removeObjects'; readonly names: readonly string[] }
   | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
+  | { readonly type: 'errandRefused'; readonly reason: string }
   | { readonly type: 'audit'; readonly entry: AuditEntry }
   /** Everything before `whenDurable` is durable. */
   | { readonly type: 'durable'; readonly resolve: () => void }

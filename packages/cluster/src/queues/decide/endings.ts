@@ -114,7 +114,7 @@ export function cancelTask(state: QueueState, root: Row, by?: string): void {
 }
 
 /** Takes a task out of the schedule, and passes its order key on. */
-function leave(state: QueueState, row: Row, workerId: string): void {
+export function leave(state: QueueState, row: Row, workerId: string): void {
   const { scheduler } = state
   if (workerId === '' && state.mayRun(row)) {
     state.log.open.needsZxid = true

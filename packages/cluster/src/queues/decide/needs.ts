@@ -1,19 +1,31 @@
 import type { Need, Wait } from '../../dispatch/waits.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import { Phase } from '../schedule/scheduler.ts'
+import type { Shelving } from '../shelf/shelving.ts'
 import type { QueueState } from './queue-state.ts'
 
 const OUTSIDE: Need = { type: 'outside' }
 
 /** Yields what must happen next so that a task can end: it must run, or its children must, or the task before it. */
-export function* needsOf(state: QueueState, id: TaskId): Generator<Need> {
-  const { ledger, scheduler, tasks } = state
+export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Generator<Need> {
+  const { ledger, scheduler, tasks, pins } = state
+  const hasShelves = ledger.shelves.size > 0
+  if (hasShelves) pins.add(id)
+  fetch(state, shelving, ledger.shelves.withId(id))
   const rows = new Set([ledger.findLive(id)])
   for (const row of rows) {
+    if (hasShelves && row !== NONE) {
+      pins.add(tasks.ids[row]!)
+      scheduler.passShelves(row)
+    }
     const phase = row === NONE ? Phase.none : scheduler.phaseOf(row)
     if (phase === Phase.roomless) state.flows.urge(row)
-    if (phase === Phase.behind) rows.add(scheduler.order.firstBefore(row))
+    if (phase === Phase.behind && scheduler.order.firstBefore(row) === row) {
+      fetch(state, shelving, scheduler.shelfWaits.firstOfOrder(row))
+      yield OUTSIDE
+    } else if (phase === Phase.behind) rows.add(scheduler.order.firstBefore(row))
     else if (phase === Phase.ready || phase === Phase.suspect) yield needOfReady(state, row)
     else if (phase === Phase.running)
       yield { type: 'running', backlogId: tasks.kinds[row]!.id, index: tasks.tickets[row]! }
@@ -26,6 +38,15 @@ export function* needsOf(state: QueueState, id: TaskId): Generator<Need> {
         else rows.add(ledger.findLive(childId))
       }
   }
+}
+
+/** Waiting attempts may hold all slots, so that the backlog never reaches this shelf. */
+function fetch({ scheduler, ports }: QueueState, shelving: Shelving, shelf: Shelf | undefined): void {
+  if (shelf?.summary.state !== 'waiting' || shelving.problemOf(shelf) !== undefined) return
+  if (shelving.isAsked(shelf)) return
+  // The dispatcher then asks again.
+  shelving.bring(shelf, () => scheduler.turns.changed.add(scheduler.tracks.get(shelf.kind)!.lane))
+  ports.onChange()
 }
 
 function needOfReady({ scheduler, tasks, ports }: QueueState, row: Row): Need {

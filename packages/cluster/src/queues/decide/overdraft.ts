@@ -60,6 +60,7 @@ export class Overdraft {
     const chain = new Set<Row>()
     for (let row = ledger.findLive(holder); row !== NONE && !chain.has(row);) {
       chain.add(row)
+      scheduler.passShelves(row)
       const first = scheduler.order.firstBefore(row)
       row = first !== row ? first : (liveChildrenOf(this.#state, row)[0] ?? NONE)
     }

@@ -18,7 +18,7 @@ import { Phase } from '../schedule/scheduler.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
 import { Shelving } from '../shelf/shelving.ts'
 import { audit, UNKNOWN_ACTOR } from './actions.ts'
-import { admitFrame } from './admission.ts'
+import { admitFrame, type ShelfAdvice } from './admission.ts'
 import { outcomeMessages, type Subscribers, type Ending } from './subscribers.ts'
 import type { ChangeFeeds } from './change-feeds.ts'
 import { adoptJob, endJob, followAllJobs } from './child-jobs.ts'
@@ -36,7 +36,9 @@ import { forgetUnusedKinds } from './kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
 import { QueueState, type KindRegistry, type QueuePorts } from './queue-state.ts'
+import { Reach } from './reach.ts'
 import { askParents } from './renames.ts'
+import { restoreErrands } from './run-errands.ts'
 import { StalledChildren } from './stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from './steps.ts'
@@ -69,6 +71,7 @@ const STAMP_MS = 10_000
 export class QueueMachine {
   readonly inspection: Inspection
   readonly shelving: Shelving
+  readonly reach: Reach
   readonly #state: QueueState
   readonly #limits: FoldLimits
   readonly #stalledChildren: StalledChildren
@@ -93,6 +96,8 @@ export class QueueMachine {
     for (const kind of ledger.catalogue.kinds.values()) this.#openKind(kind)
     scheduler.restore(ports.now())
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
+    this.reach = new Reach(this.#state)
+    restoreErrands(this.#state)
     followAllJobs(this.#state)
     watchOutdated(this.#state)
   }
@@ -159,10 +164,10 @@ export class QueueMachine {
   }
 
   /** Answers the link when the frame is durable. With `watch`, the link watches its tasks, if all of them are live. */
-  addFrame(link: number, frame: Frame, lines: readonly string[], watch = false): void {
+  addFrame(link: number, frame: Frame, lines: readonly string[], watch = false, advice?: ShelfAdvice): void {
     const { ledger, subscribers } = this.#state
     const { number, firstId, items } = frame
-    const notes = admitFrame(this.#state, frame, lines)
+    const notes = admitFrame(this.#state, frame, lines, undefined, advice)
     const isWatched = watch && items.every((_, index) => ledger.findLive(taskIdAt(firstId, index)) !== NONE)
     if (isWatched)
       for (let index = 0; index < items.length; index++) subscribers.watch(link, taskIdAt(firstId, index))
@@ -173,14 +178,15 @@ export class QueueMachine {
     return admitFrame(this.#state, frame, lines, Math.floor(Math.min(writtenAtMs, this.#state.ports.now())))
   }
 
-  /** Tells the link the outcome of each task when it has one. Returns the ids that only the pages of outcomes can have. */
+  /** Tells the link the outcome of each task when it has one. Returns the ids whose outcomes are not in memory. */
   watch(link: number, ids: readonly TaskId[]): TaskId[] {
     const { ledger, tasks, subscribers } = this.#state
     const endings: Ending[] = []
     const unknown: TaskId[] = []
     for (const id of ids) {
       const row = ledger.find(id)
-      if (row === NONE) {
+      if (row === NONE && ledger.shelves.withId(id)?.isLive === true) subscribers.watch(link, id)
+      else if (row === NONE) {
         const outcome = ledger.outcomeOf(id)
         if (outcome === undefined) unknown.push(id)
         else endings.push(this.#endingOf(id, outcome))
@@ -300,11 +306,11 @@ export class QueueMachine {
 
   /** Returns what must happen before a task can end. */
   needsOf(id: TaskId): Iterable<Need> {
-    return needsOf(this.#state, id)
+    return needsOf(this.#state, this.shelving, id)
   }
 
   stalledWaits(link: number, stalls: ReadonlyMap<string, string | undefined>): StalledWaits {
-    return stalledWaits(this.#state, link, stalls)
+    return stalledWaits(this.#state, this.shelving, link, stalls)
   }
 
   /** Lets time pass. The times of tasks end only up to `untilMs`. `stalls` tells why no node can run the tasks of each backlog. */

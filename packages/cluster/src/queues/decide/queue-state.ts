@@ -11,6 +11,8 @@ import type { TaskTable } from '../ledger/task-table.ts'
 import { FOLD_SHARE, WASTE_SHARE, type Capacity } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import { Phase, Scheduler } from '../schedule/scheduler.ts'
+import { Errands } from '../shelf/errands.ts'
+import { Pins } from '../shelf/pins.ts'
 import { Subscribers } from './subscribers.ts'
 import { ChangeFeeds } from './change-feeds.ts'
 import { CommitLog, type PendingCommit, type LogPosition } from './commit-log.ts'
@@ -52,6 +54,8 @@ export class QueueState {
   readonly log: CommitLog
   readonly scheduler: Scheduler
   readonly flows: FlowGate
+  readonly errands = new Errands()
+  readonly pins: Pins
   readonly subscribers = new Subscribers()
   readonly feeds: ChangeFeeds = new ChangeFeeds(this)
   effects: QueueEffect[] = []
@@ -87,6 +91,7 @@ export class QueueState {
     this.ports = ports
     this.log = new CommitLog(ledger, position, ports.now)
     this.scheduler = new Scheduler(ledger, ports.leadMs ?? (() => 0))
+    this.pins = new Pins(ledger.tasks, this.errands, ports.now)
     this.flows = new FlowGate(this)
     this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
     for (const name of ledger.keptKeys) this.#keep(name)

@@ -1,7 +1,9 @@
 import type { TaskId } from '../../tasks/task-id.ts'
-import { NONE } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/columns.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import type { StalledWaits } from '../model/messages.ts'
 import { Phase } from '../schedule/scheduler.ts'
+import type { Shelving } from '../shelf/shelving.ts'
 import type { QueueState } from './queue-state.ts'
 
 /** Bounds the answer. The producer learns of the other tasks when it has given these up. */
@@ -9,18 +11,29 @@ const MAX_IDS = 10_000
 
 /** Returns the tasks that a link waits for, and that no node can run. A task behind such a task counts too. */
 export function stalledWaits(
-  { ledger, tasks, scheduler, subscribers }: QueueState,
+  { ledger, tasks, scheduler, subscribers, errands }: QueueState,
+  shelving: Shelving,
   link: number,
   stalls: ReadonlyMap<string, string | undefined>,
 ): StalledWaits {
-  if (![...stalls.values()].some(reason => reason !== undefined)) return []
+  if (ledger.shelves.size === 0 && ![...stalls.values()].some(reason => reason !== undefined)) return []
+  const reasonOfShelf = (shelf: Shelf | undefined): string | undefined => {
+    const problem = shelf && shelving.problemOf(shelf)
+    if (problem !== undefined) return `the object ${shelf!.summary.object} of the store ${problem}`
+    return shelf?.summary.state === 'waiting' ? stalls.get(shelf.kind.id) : undefined
+  }
+  const reasonOfRow = (row: Row): string | undefined => {
+    const phase = scheduler.phaseOf(row)
+    if (phase !== Phase.ready && phase !== Phase.behind) return undefined
+    const shelf = errands.shelfOfId(tasks.ids[row]!) ?? scheduler.shelfWaits.firstOfOrder(row)
+    return shelf === undefined ? stalls.get(tasks.kinds[row]!.id) : reasonOfShelf(shelf)
+  }
   const byReason = new Map<string, TaskId[]>()
   let left = MAX_IDS
   for (const id of subscribers.watchedBy(link)) {
     const row = ledger.findLive(id)
-    if (row === NONE) continue
-    const first = scheduler.order.firstBefore(row)
-    const reason = scheduler.phaseOf(first) === Phase.ready ? stalls.get(tasks.kinds[first]!.id) : undefined
+    const reason =
+      row === NONE ? reasonOfShelf(ledger.shelves.withId(id)) : reasonOfRow(scheduler.order.firstBefore(row))
     if (reason === undefined) continue
     if (!byReason.has(reason)) byReason.set(reason, [])
     byReason.get(reason)!.push(id)

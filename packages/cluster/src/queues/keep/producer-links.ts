@@ -3,6 +3,7 @@ import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import {
   isCommand,
@@ -12,6 +13,7 @@ import {
   type TaskView,
 } from '../model/messages.ts'
 import type { Filter } from '../model/task-filter.ts'
+import type { ColdTasks, NameNotes } from './cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcome-archive.ts'
 import type { QuestionDesk } from './question-desk.ts'
@@ -23,6 +25,7 @@ export interface ProducerLinksOptions {
   readonly inbox: InboxReader
   readonly archive: OutcomeArchive
   readonly desk: QuestionDesk
+  readonly cold: ColdTasks
   /** Why no node can run the tasks of each backlog. */
   readonly stalls: () => ReadonlyMap<string, string | undefined>
   /** Resolves when the changes so far are durable, and the workers have obeyed them. */
@@ -37,6 +40,7 @@ export interface ProducerLinksOptions {
 export class ProducerLinks {
   readonly #options: ProducerLinksOptions
   readonly #senders = new Map<number, ServiceSender>()
+  readonly #notes = new Map<number, NameNotes>()
   #lastLink = 0
 
   constructor(options: ProducerLinksOptions) {
@@ -47,6 +51,7 @@ export class ProducerLinks {
     const { machine, inbox, onChange } = this.#options
     const link = ++this.#lastLink
     this.#senders.set(link, send)
+    this.#notes.set(link, new Map())
     machine.subscribers.join(link)
     return {
       onMessage: (header, lines) => {
@@ -62,6 +67,7 @@ export class ProducerLinks {
       },
       onClose: () => {
         this.#senders.delete(link)
+        this.#notes.delete(link)
         machine.subscribers.leave(link)
       },
     }
@@ -99,10 +105,13 @@ export class ProducerLinks {
     const { machine } = this.#options
     if (!this.#senders.has(link)) return
     switch (message.type) {
-      case 'frame':
-        if (machine.producers.has(message.frame.producer))
-          return machine.addFrame(link, message.frame, lines, message.watch)
-        return this.#later(this.#addFirstFrame(link, message, lines))
+      case 'frame': {
+        const isKnown = machine.producers.has(message.frame.producer)
+        const adding = isKnown
+          ? this.#addFrame(link, message, lines)
+          : this.#addFirstFrame(link, message, lines)
+        return adding && this.#later(adding)
+      }
       case 'watch': {
         const unknown = machine.watch(link, message.ids)
         return unknown.length === 0 ? undefined : this.#later(this.#lookUp(link, unknown))
@@ -114,9 +123,23 @@ export class ProducerLinks {
         return machine.subscribers.follow(link, message.queues)
       case 'request':
         return this.#later(
-          this.#answer(link, message.number, message.request).catch(this.#onUnavailable(link, { number: message.number })),
+          this.#answer(link, message.number, message.request).catch(
+            this.#onUnavailable(link, { number: message.number }),
+          ),
         )
     }
+  }
+
+  /** Returns a promise if the frame waits for the store. */
+  #addFrame(
+    link: number,
+    { frame, watch }: FrameMessage,
+    lines: readonly string[],
+  ): Promise<void> | undefined {
+    const { machine, cold } = this.#options
+    return cold.admit(frame, this.#notes.get(link), advice =>
+      machine.addFrame(link, frame, lines, watch, advice),
+    )
   }
 
   /** A producer without a znode may be one that the leader has forgotten, and its frame a repeat. */
@@ -124,8 +147,7 @@ export class ProducerLinks {
     const { machine, inbox } = this.#options
     const { frame } = message
     const isRegistered = await inbox.isRegistered(frame.producer)
-    if (isRegistered || machine.producers.has(frame.producer))
-      machine.addFrame(link, frame, lines, message.watch)
+    if (isRegistered || machine.producers.has(frame.producer)) await this.#addFrame(link, message, lines)
     else machine.tell(link, { type: 'forgotten', number: frame.number })
   }
 
@@ -133,16 +155,36 @@ export class ProducerLinks {
   async #lookUp(link: number, ids: readonly TaskId[]): Promise<void> {
     const { machine, inbox, archive, onChange } = this.#options
     await inbox.read()
-    const unknown = machine.watch(link, ids)
+    const unknown = this.#watchDeadLetters(link, machine.watch(link, ids))
     onChange()
     machine.tellOutcomes(link, unknown, await archive.find(unknown))
   }
 
+  /** The error of a dead letter on a shelf is in the store. Returns the other ids. */
+  #watchDeadLetters(link: number, ids: readonly TaskId[]): TaskId[] {
+    const { machine, cold } = this.#options
+    const tell = async (id: TaskId, shelf: Shelf): Promise<void> => {
+      const error = (await cold.inspect(id, shelf))?.error
+      if (error === undefined) this.#onMessage(link, { type: 'watch', ids: [id] }, [])
+      else machine.tell(link, { type: 'outcomes', ids: [id], statuses: ['failed'] }, [error])
+    }
+    return ids.filter(id => {
+      const shelf = machine.reach.shelfOf(id)
+      if (shelf !== undefined) this.#later(tell(id, shelf).catch(this.#onUnavailable(link, { ids: [id] })))
+      return shelf === undefined
+    })
+  }
+
   async #answer(link: number, number: number, request: Request): Promise<void> {
-    const { machine, inbox } = this.#options
-    if ('id' in request && request.id !== undefined && machine.inspection.inspect(request.id) === undefined)
-      await inbox.read()
-    const answering = this.#answerOf(link, request)
+    const { machine, inbox, cold } = this.#options
+    const id = 'id' in request ? request.id : undefined
+    if (id !== undefined && machine.inspection.inspect(id) === undefined) await inbox.read()
+    const only = request.type === 'cancel' ? 'live' : undefined
+    let view: TaskView | undefined
+    for (let shelf; id !== undefined && view === undefined && (shelf = machine.reach.shelfOf(id, only));)
+      if (request.type === 'inspect') view = await cold.inspect(id, shelf)
+      else await cold.bring(id, shelf)
+    const answering = view ?? this.#answerOf(link, request)
     const answer: unknown = answering instanceof Promise ? await answering : answering
     // The answer must not show changes that happen while it waits for its commit.
     machine.tell(link, { type: 'answer', number }, [JSON.stringify(answer ?? null)])
@@ -169,6 +211,7 @@ export class ProducerLinks {
       case 'awaitWorkers':
         return obeyed()
       case 'resolve':
+        return this.#options.cold.resolve(request.address)
       case 'change':
       case 'select':
       case 'apply':
@@ -190,7 +233,10 @@ export class ProducerLinks {
   }
 
   /** A store that is down fails only this question. All other errors end the term. */
-  #onUnavailable(link: number, asked: { number: number } | { ids: readonly TaskId[] }): (error: unknown) => void {
+  #onUnavailable(
+    link: number,
+    asked: { number: number } | { ids: readonly TaskId[] },
+  ): (error: unknown) => void {
     return error => {
       if (!(error instanceof StoreUnavailableError)) throw error
       this.#options.machine.tell(link, { type: 'unavailable', reason: error.reason, ...asked })

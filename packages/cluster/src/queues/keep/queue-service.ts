@@ -16,6 +16,7 @@ import type { Commit, QueueEffect } from '../decide/effects.ts'
 import { QueueMachine, type FoldLimits } from '../decide/queue-machine.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import { ColdTasks } from './cold-tasks.ts'
 import { InboxReader } from './inbox-reader.ts'
 import { releasePages } from './losses.ts'
 import { OutcomeArchive } from './outcome-archive.ts'
@@ -122,6 +123,7 @@ export class QueueService {
       inbox: this.#inbox,
       archive: this.#archive,
       desk: new QuestionDesk(machine, this.#archive, clock, signal),
+      cold: new ColdTasks({ machine, objects: objects!, clock, flush: onChange }),
       stalls,
       obeyed,
       unusedOwners: owners =>
@@ -252,6 +254,10 @@ export class QueueService {
         return void beginRemoval(term, effect.jobId).catch(term.onFailure)
       case 'audit':
         return logAudit(term.logger, effect.entry)
+      case 'errandRefused':
+        return term.logger.log('warn', 'an event for a task in the store is refused', {
+          reason: effect.reason,
+        })
       case 'durable':
         return effect.resolve()
       case 'packed':

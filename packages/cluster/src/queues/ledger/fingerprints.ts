@@ -13,6 +13,8 @@ export const IDS_PER_RANGE = 1_024
 /** The keys by which somebody can name a task. */
 export type NameType = 'ownId' | 'dedupKey'
 
+export type Names = { readonly [Type in NameType]?: string | undefined }
+
 export function orderPrint(queue: QueueEntry, orderKey: string): Fingerprint {
   return hash(queue.name, orderKey, 1)
 }
@@ -24,6 +26,12 @@ export function linePrint(kind: KindEntry, key = ''): Fingerprint {
 
 export function namePrint(queue: QueueEntry, type: NameType, name: string): Fingerprint {
   return hash(queue.name, name, type === 'ownId' ? 2 : 3)
+}
+
+export function namePrintsOf(queue: QueueEntry, names: Names): Fingerprint[] {
+  return (['ownId', 'dedupKey'] as const).flatMap(type =>
+    names[type] === undefined ? [] : namePrint(queue, type, names[type]),
+  )
 }
 
 export function rangePrint(id: TaskId): Fingerprint {

@@ -79,6 +79,11 @@ export class Ledger {
     return row === NONE || this.tasks.details[row]?.state !== undefined ? NONE : row
   }
 
+  /** Whether the task is live or a dead letter, in the ledger or on a shelf. */
+  has(id: TaskId): boolean {
+    return this.find(id) !== NONE || (this.shelves.withId(id)?.summary.state ?? 'remembered') !== 'remembered'
+  }
+
   /** Returns the id of the task that this id stands for. See `Details.firstId`. */
   resolve(id: TaskId): TaskId {
     return this.tasks.details[this.tasks.rowOf(id)]?.firstId ?? id
@@ -130,6 +135,12 @@ export class Ledger {
       }
       case 'return':
         return this.#return(record, text)
+      case 'confirm': {
+        const row = this.#rowOf(record[1])
+        this.tasks.change(row, details => (details.errand = undefined))
+        this.tasks.kinds[row]!.totals.added++
+        return this.indexKeys(row)
+      }
       case 'note':
         return this.tasks.change(this.#rowOf(record[1]), details =>
           addNote((details.history ??= { notes: [], bytes: 0 }), record[2]),
@@ -170,7 +181,8 @@ export class Ledger {
   /** Makes a task that was added or loaded known by its keys. Only the latest task of a debounce key can be replaced. */
   indexKeys(row: Row): void {
     const { details, kinds } = this.tasks
-    const { dedupKey, debounceKey, ownId } = details[row]!
+    const { dedupKey, debounceKey, ownId, errand } = details[row]!
+    if (errand !== undefined) return
     const { dedupKeys, debounceKeys, ownIds } = kinds[row]!.queue
     if (dedupKey !== undefined) dedupKeys.add(dedupKey, row)
     if (debounceKey !== undefined) this.#indexLatest(debounceKeys, debounceKey, row)
@@ -188,7 +200,7 @@ export class Ledger {
     const ticket = this.#takeTicket()
     const task = { id, ticket, kind, addedAtMs: this.atMs, dueAtMs, orderKey: orderKey ?? undefined, details }
     const row = this.tasks.add(task, input)
-    if (details?.state === undefined) kind.totals.added++
+    if ((details?.state ?? details?.errand) === undefined) kind.totals.added++
     if (details === undefined) return
     if (details.ownId !== undefined) this.format = 2
     this.indexKeys(row)
@@ -237,13 +249,15 @@ export class Ledger {
     const id = tasks.ids[row]!
     const kind = tasks.kinds[row]!
     const addedAtMs = tasks.addedAtMs[row]!
-    const { dedupKey, dedupUntilMs = 0, ownId } = tasks.details[row] ?? {}
+    const { dedupKey, dedupUntilMs = 0, ownId, errand } = tasks.details[row] ?? {}
     const ticket = tasks.placeOf(row)
     this.#keepOutcome(id, kind, status, value, row)
     if (status === 'succeeded' && tasks.details[row]?.parentId !== undefined)
       this.family.onSucceeded(row, value)
     kind.totals[status === 'moved' ? 'cancelled' : status]++
     this.#remove(row)
+    // The names of an errand may belong to another task.
+    if (errand !== undefined) return void kind.totals.added++
     if (dedupUntilMs <= this.atMs && ownId === undefined) return
     const details: Details = { state: 'remembered' }
     // Without an own id, a further record frees the key of a cancelled task.

@@ -57,6 +57,8 @@ export type LogRecord =
   /** These three need format version 2. The text of `shelve` is the label. The tasks that it names leave the ledger. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
+  /** The add of an errand is no duplicate. */
+  | readonly [type: 'confirm', id: TaskId]
   /** A task of a shelf is back. The text is its input. */
   | readonly [
       type: 'return',

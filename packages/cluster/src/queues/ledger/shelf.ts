@@ -18,7 +18,7 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly firstId: TaskId
   readonly firstAddedAtMs: number
   readonly lastAddedAtMs: number
-  /** When the first task was due, is due, or expires. */
+  /** When the first task was due, is due, or expires. For `remembered`: when the last expires. */
   readonly dueAtMs: number
   /** The highest priority. */
   readonly priority: number
@@ -47,6 +47,11 @@ export class Shelf {
     this.kind = kind
     this.summary = summary
     this.#ids = new Uint8Array(Buffer.from(label.slice(0, label.indexOf(' ')), 'base64'))
+  }
+
+  /** Whether its tasks have not ended. */
+  get isLive(): boolean {
+    return this.summary.state === 'waiting' || this.summary.state === 'delayed'
   }
 
   /** Yields the ids in ascending order. The object may have further tasks, which have stayed in the ledger. */

@@ -20,10 +20,10 @@ export type ShelvedTask = readonly [record: ReturnRecord, input: string]
 export function canLeave(tasks: TaskTable, row: Row): boolean {
   const details: Details | undefined = tasks.details[row]
   if (details === undefined) return true
-  const { journal, epoch, parentId, debounceKey, firstId, inputOwner, shelf, state } = details
+  const { journal, epoch, parentId, debounceKey, firstId, inputOwner, shelf, errand, state } = details
   // A flow that has started afresh may be the guardian of its earlier children.
   if (journal !== undefined && (state !== 'dead' || epoch !== undefined || hasTies(journal))) return false
-  if ((parentId ?? debounceKey ?? firstId ?? inputOwner ?? shelf) !== undefined) return false
+  if ((parentId ?? debounceKey ?? firstId ?? inputOwner ?? shelf ?? errand) !== undefined) return false
   return state !== undefined || !isSuspect(tasks.optionsOf(row), details)
 }
 
@@ -66,18 +66,22 @@ export function describeShelved(
       tasks.orderKeys[row]?.text,
       tasks.addedAtMs[row]!,
     ]
-    const { key, ownId, dedupKey } = tasks.details[row] ?? {}
+    const { key, ownId, dedupKey, dedupUntilMs = 0, endedAtMs = 0 } = tasks.details[row] ?? {}
     if (orderKey === undefined) {
       if (state === 'waiting' && !lines.has(key)) lines.set(key, place)
     } else if (isLive && !orders.has(orderKey)) orders.set(orderKey, place)
     if (ownId !== undefined) names.set(namePrint(kind.queue, 'ownId', ownId), place)
-    if (dedupKey !== undefined) names.set(namePrint(kind.queue, 'dedupKey', dedupKey), place)
+    // Many dead letters may have the same key. Each add with that key would read all their shelves.
+    if (dedupKey !== undefined && (isLive || dedupUntilMs > endedAtMs))
+      names.set(namePrint(kind.queue, 'dedupKey', dedupKey), place)
     sums.bytes += tasks.sizeOf(row)
     sums.firstAddedAtMs = Math.min(sums.firstAddedAtMs, addedAtMs)
     sums.lastAddedAtMs = Math.max(sums.lastAddedAtMs, addedAtMs)
     sums.dueAtMs = Math.min(sums.dueAtMs, Math.max(addedAtMs, tasks.dueAtMs[row]!))
     sums.priority = Math.max(sums.priority, tasks.optionsOf(row).priority ?? 0)
   }
+  if (state === 'remembered')
+    sums.dueAtMs = rows.reduce((last, row) => Math.max(last, tasks.dueAtMs[row]!), 0)
   const ids = rows.map(row => tasks.ids[row]!).sort((a, b) => a - b)
   const fields = rows.map(row => tasks.fieldsOf(row))
   const digest = { ...digestOf(fields), ...boundsOf(fields, state === 'waiting') }

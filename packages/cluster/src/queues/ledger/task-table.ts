@@ -2,6 +2,7 @@ import { storedBytes } from '../../tasks/journal-entry.ts'
 import type { RunOptions } from '../../tasks/step-request.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { TASK_BYTES } from '../model/limits.ts'
+import type { TaskCommand } from '../model/messages.ts'
 import type { KindEntry, OrderKey } from './catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Column, type Row } from './columns.ts'
 import type { History } from './history.ts'
@@ -63,6 +64,11 @@ export interface Details {
   state?: 'dead' | 'remembered' | 'shelved' | undefined
   /** Only in the state `shelved`: the row stands for the tasks of a `Shelf`. It needs format version 2. */
   shelf?: ShelfSummary | undefined
+  /**
+   * The row waits for a shelf. An `add` is a task that may prove to be a duplicate, and is at least a duplicate of `firstId`. A command
+   * is a remembered row, whose input is its line. It exists only beside shelves, so it needs no format version of its own.
+   */
+  errand?: { readonly type: 'add'; readonly firstId?: TaskId | undefined } | TaskCommand | undefined
   endedAtMs?: number | undefined
   journal?: Journal | undefined
   history?: History | undefined

@@ -19,6 +19,8 @@ export type Command =
   | { readonly type: 'send'; readonly id: TaskId | TaskAddress; readonly event: string }
   | { readonly type: 'cancel'; readonly id: TaskId }
 
+export type TaskCommand = Exclude<Command, { readonly type: 'configure' }>
+
 /** An add names its kind by the index in the frame's list. Its line is the input. */
 export type FrameItem = number | readonly [kind: number, placing: TaskPlacing] | Command
 
@@ -182,7 +184,12 @@ export type KeeperMessage =
   /** Its line is the answer as JSON. */
   | { readonly type: 'answer'; readonly number: number }
   /** The request with this number, or the watch of these ids, needs the store, which does not answer. Release 0.3.0 ignores it. */
-  | { readonly type: 'unavailable'; readonly reason: string; readonly number?: number; readonly ids?: readonly TaskId[] }
+  | {
+      readonly type: 'unavailable'
+      readonly reason: string
+      readonly number?: number
+      readonly ids?: readonly TaskId[]
+    }
   | { readonly type: 'failure'; readonly failure: FailureView }
   /** The term has ended. */
   | { readonly type: 'deposed' }

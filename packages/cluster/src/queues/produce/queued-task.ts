@@ -52,8 +52,8 @@ export interface QueuedTask<Output = unknown> extends Omissible<{
   /** Unique in the cluster, and what `cluster.task` takes. For a task from `Queue.task`, it has the form `queue/id`. */
   readonly id: string
   /**
-   * Whether the add has returned an earlier task with the same `id` or `dedupKey`. Without a leader, that is not known yet: the task has
-   * an id of its own, which later stands for the earlier task.
+   * Whether the add has returned an earlier task with the same `id` or `dedupKey`. Without a leader, or if the earlier task is in a store
+   * that does not answer, that is not known yet: the task has an id of its own, which later stands for the earlier task.
    */
   readonly isDuplicate: boolean
   /**

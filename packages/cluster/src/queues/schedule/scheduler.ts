@@ -16,7 +16,7 @@ export const Phase = {
   none: 0,
   /** The commit with its last change. */
   unwritten: 1,
-  /** An earlier task with its order key, or a shelf with an earlier task of its line. */
+  /** An earlier task with its order key, a shelf with an earlier task of its line, or the shelf of its errand. */
   behind: 2,
   delayed: 3,
   /** Its turn. */
@@ -226,8 +226,7 @@ export class Scheduler {
     const dueAtMs = this.dueAtMsOf(row)
     if (details?.state !== undefined)
       return this.#wait(row, Phase[details.state], details.shelf?.state === 'waiting' ? Infinity : dueAtMs)
-    if (this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row))
-      return this.#wait(row, Phase.behind, Infinity)
+    if (this.#waitsForOthers(row)) return this.#wait(row, Phase.behind, Infinity)
     if (details?.journal?.seen !== undefined) {
       const atMs = resumeAtMs(details.journal)
       if (atMs > nowMs) return this.#wait(row, Phase.parked, Math.min(atMs, nextDueAtMs(details.journal)))
@@ -241,6 +240,14 @@ export class Scheduler {
     if (!isSuspected) return this.turns.push(lane, this.keyOf(row), row)
     suspects.add(row)
     this.turns.changed.add(lane)
+  }
+
+  /** Lets a task pass the shelves of its line, because others cannot go on without it. */
+  passShelves(row: Row): void {
+    const { orderKeys, details } = this.#tasks
+    if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return
+    this.#set(row, Phase.ready)
+    this.turns.push(this.#trackOf(row).lane, this.keyOf(row), row)
   }
 
   /** A worker has the task. */
@@ -273,12 +280,13 @@ export class Scheduler {
         phase >= Phase.dead
       )
         continue
-      assert(
-        (this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row)) ===
-          (phase === Phase.behind),
-        'only the first task of a key goes on',
-      )
+      assert(this.#waitsForOthers(row) === (phase === Phase.behind), 'only the first task of a key goes on')
     }
+  }
+
+  #waitsForOthers(row: Row): boolean {
+    const isErrand = this.#tasks.details[row]?.errand !== undefined
+    return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isErrand
   }
 
   #grow(): void {

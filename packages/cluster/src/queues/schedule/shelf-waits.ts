@@ -34,6 +34,13 @@ export class ShelfWaits {
     return true
   }
 
+  /** Returns the shelf with the first task of this task's order key. */
+  firstOfOrder(row: Row): Shelf | undefined {
+    if (!this.holdsForOrder(row)) return undefined
+    const print = orderPrint(this.#tasks.kinds[row]!.queue, this.#tasks.orderKeys[row]!.text)
+    return this.#shelves.at(this.#shelves.indexes.orders.first(print))
+  }
+
   /** Whether a task that is due must wait, so that it overtakes no task of its line. */
   holdsForLine(row: Row): boolean {
     const tasks = this.#tasks

@@ -70,8 +70,8 @@ export class Departures {
   }
 
   get #survey(): Survey {
-    const { tasks, scheduler, ports } = this.#state
-    return { tasks, scheduler, limits: this.#limits, nowMs: ports.now() }
+    const { tasks, scheduler, pins, ports } = this.#state
+    return { tasks, scheduler, pins, limits: this.#limits, nowMs: ports.now() }
   }
 
   #plan(): void {
@@ -128,7 +128,7 @@ function shelve(state: QueueState, rows: readonly Row[], place: { object: string
     orderKeys.add(tasks.orderKeys[row].text)
   }
   log.beginGroup()
-  const id = -ledger.nextTicket as TaskId
+  const id = (0 - ledger.nextTicket) as TaskId
   const leadMs = place.state === 'delayed' ? LEAD_MS : 0
   log.write(
     ['shelve', id, kind.number, place.state === 'waiting' ? 0 : summary.dueAtMs - leadMs, summary],

@@ -3,6 +3,7 @@ import type { Found } from '../../objects/term-objects.ts'
 import { CHANGED } from '../../store/damage.ts'
 import { formatTaskId } from '../../tasks/task-id.ts'
 import type { QueueState } from '../decide/queue-state.ts'
+import { runErrands } from '../decide/run-errands.ts'
 import type { Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import { decodeShelved, type ReturnRecord, type ShelvedTask } from '../ledger/shelved-tasks.ts'
@@ -86,9 +87,16 @@ export class Shelving {
     }
   }
 
+  isAsked(shelf: Shelf): boolean {
+    return this.#asked.has(shelf)
+  }
+
   /** The timer of a shelf's row has fired. */
   onDue(row: Row): void {
     const shelf = this.#state.ledger.shelves.at(row)!
+    const { state, dueAtMs } = shelf.summary
+    const isExpired = state === 'remembered' && dueAtMs <= this.#state.ports.now()
+    if (isExpired && !this.#state.errands.waitFor(shelf)) return this.drop(shelf)
     this.#demand.urgent.add(shelf)
     this.#state.scheduler.shelfWaits.add(shelf)
   }
@@ -97,7 +105,7 @@ export class Shelving {
   drop(shelf: Shelf): void {
     const state = this.#state
     const waiting = this.#unshelve(shelf)
-    if (shelf.summary.state === 'waiting' || shelf.summary.state === 'delayed')
+    if (shelf.isLive)
       for (const id of shelf.ids()) {
         const message = `task ${formatTaskId(id)} was lost with an object of the store`
         state.announce(
@@ -127,7 +135,7 @@ export class Shelving {
   }
 
   #next(): Shelf | undefined {
-    const { ledger, fill } = this.#state
+    const { ledger, errands, fill } = this.#state
     const isBusy = (shelf: Shelf): boolean =>
       this.#returning.has(shelf) || (this.#problems.has(shelf) && !this.#demand.urgent.has(shelf))
     const firstOf = (shelves: Iterable<Shelf>): Shelf | undefined => {
@@ -138,7 +146,9 @@ export class Shelving {
     const hasRoom = this.#departures.roomBytes > -this.#limits.frontBytes
     const mayGrow = hasRoom || (!this.#departures.isMoving && fill < 1)
     return (
-      (hasRoom || !this.#departures.isMoving ? firstOf(this.#asked.keys()) : undefined) ??
+      (hasRoom || !this.#departures.isMoving
+        ? (firstOf(this.#asked.keys()) ?? firstOf(errands.shelves))
+        : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
       (this.#store.isClosing && fill < 1 ? firstOf(ledger.shelves.values()) : undefined)
@@ -189,6 +199,7 @@ export class Shelving {
     this.#demand.urgent.delete(shelf)
     this.#problems.delete(shelf)
     this.#state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
+    runErrands(this.#state, shelf)
     this.#answer(shelf)
   }
 

@@ -6,6 +6,7 @@ import type { ShelfState } from '../ledger/shelf.ts'
 import { canLeave } from '../ledger/shelved-tasks.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { Phase, type Scheduler } from '../schedule/scheduler.ts'
+import type { Pins } from './pins.ts'
 import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
 
 /** The tasks of smaller keys stay in the order of their adds, in which they will be needed. */
@@ -20,13 +21,17 @@ export interface Bundle {
 export interface Survey {
   readonly tasks: TaskTable
   readonly scheduler: Scheduler
+  readonly pins: Pins
   readonly limits: ShelfLimits
   readonly nowMs: number
 }
 
 /** Returns the state of the shelf that could take this row. */
-export function shelfStateOf({ tasks, scheduler, limits, nowMs }: Survey, row: Row): ShelfState | undefined {
-  if (tasks.kinds[row] === undefined || !canLeave(tasks, row)) return undefined
+export function shelfStateOf(
+  { tasks, scheduler, pins, limits, nowMs }: Survey,
+  row: Row,
+): ShelfState | undefined {
+  if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
   const phase = scheduler.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
   if (tasks.dueAtMs[row]! <= nowMs + limits.soonMs) return undefined

@@ -1,0 +1,76 @@
+import type { TaskAddress } from '../../tasks/own-id.ts'
+import type { TaskId } from '../../tasks/task-id.ts'
+import { Shelf } from '../ledger/shelf.ts'
+import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
+import { isCommand, type Frame, type TaskView } from '../model/messages.ts'
+import type { KnownNames } from '../shelf/shelved-names.ts'
+import { shelfOfTask, targetOf } from './deferring.ts'
+import { firstWithNames, resolveAddress } from './own-ids.ts'
+import type { QueueState } from './queue-state.ts'
+import { inServerTime } from './server-time.ts'
+
+/** Tells which shelves a frame or a request needs. It changes no task. */
+export class Reach {
+  readonly #state: QueueState
+
+  constructor(state: QueueState) {
+    this.#state = state
+  }
+
+  get hasShelves(): boolean {
+    return this.#state.ledger.shelves.size > 0
+  }
+
+  /** Returns the shelf that has this task, or that decides whether its add is a duplicate. */
+  shelfOf(id: TaskId, only?: 'live'): Shelf | undefined {
+    return shelfOfTask(this.#state, id, only)
+  }
+
+  /** Whether errands wait for the shelf. Its object may then be behind what callers have been promised. */
+  hasErrands(shelf: Shelf): boolean {
+    return this.#state.errands.waitFor(shelf)
+  }
+
+  /** Keeps the task off shelves for some seconds. */
+  pin(id: TaskId): void {
+    this.#state.pins.add(id)
+  }
+
+  resolve(address: TaskAddress, known: KnownNames): TaskId | Shelf | undefined {
+    return resolveAddress(this.#state, address, { atMs: this.#state.ports.now(), known })
+  }
+
+  /** Returns the shelves that would make errands of the frame's items. */
+  shelvesOf({ kinds, items }: Frame, known: KnownNames): Set<Shelf> {
+    const state = this.#state
+    const lookup = { atMs: state.ports.now(), known }
+    const shelves = new Set<Shelf>()
+    for (const item of items) {
+      if (typeof item === 'number') continue
+      let found: unknown
+      if (!isCommand(item)) {
+        const queue = state.ledger.catalogue.queues.get(kinds[item[0]]!.queue)
+        found = queue && firstWithNames(state, queue, item[1], lookup)
+      } else if (item.type !== 'configure') found = targetOf(state, item, lookup)
+      if (found instanceof Shelf) shelves.add(found)
+    }
+    return shelves
+  }
+
+  /** Like `Inspection.inspect`. */
+  viewOf({ kind: { kind }, summary }: Shelf, [record, input]: ShelvedTask): TaskView {
+    const { scheduler, ports } = this.#state
+    const [, id, , , addedAtMs, storedAtMs = 0, orderKey, details = {}] = record
+    const { attempts = 0, endedAtMs, key, ownId, restarts, error, history } = details
+    const dueAtMs = storedAtMs + (details.hasFixedStart ? scheduler.leadMs() : 0)
+    const isDelayed = summary.state === 'delayed' && dueAtMs > ports.now()
+    const state = summary.state === 'dead' ? 'dead' : isDelayed ? 'delayed' : 'waiting'
+    const view: TaskView = {
+      ...{ id, queue: kind.queue, task: kind.task, state, attempts, addedAtMs, endedAtMs },
+      ...{ orderKey: orderKey ?? undefined, key, ownId, restarts, input, error, history: history?.notes },
+      dueAtMs: state === 'waiting' ? undefined : dueAtMs,
+      priority: (details.options ?? kind).priority || undefined,
+    }
+    return inServerTime(view, scheduler.leadMs())
+  }
+}

@@ -1,0 +1,207 @@
+import { deferred, type Clock } from '@conclave/core'
+import type { TermObjects } from '../../objects/term-objects.ts'
+import type { TaskAddress } from '../../tasks/own-id.ts'
+import type { TaskId } from '../../tasks/task-id.ts'
+import type { ShelfAdvice } from '../decide/admission.ts'
+import type { QueueMachine } from '../decide/queue-machine.ts'
+import { Shelf } from '../ledger/shelf.ts'
+import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
+import { StoreUnavailableError } from '../model/errors.ts'
+import type { Frame, TaskView } from '../model/messages.ts'
+import { nameKeyOf, namesOf, type KnownNames, type NameHolder } from '../shelf/shelved-names.ts'
+import { ShelfCache } from './shelf-cache.ts'
+import { withinStoreTime } from './store-time.ts'
+
+/** How long a frame waits for the store. A producer gives up its link after three seconds. */
+export const FRAME_PATIENCE_MS = 1_500
+/** A store that answers this many reads in that time is not slow. The frame has just named many shelves. */
+const MIN_READS = 16
+const READERS = 4
+
+/** What has been read about some names: by shelf, and by `nameKeyOf`. */
+export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
+
+export interface ColdTasksOptions {
+  readonly machine: QueueMachine
+  readonly objects: TermObjects
+  readonly clock: Clock
+  /** Performs the machine's effects. */
+  readonly flush: () => void
+}
+
+/** The shelves that must return, and the names that must be read from other shelves. */
+interface Needs {
+  readonly returns: readonly Shelf[]
+  readonly reads: ReadonlyMap<Shelf, ReadonlySet<string>>
+}
+
+/**
+ * Does the I/O for frames and requests that name tasks on shelves. A question only reads a shelf. A change brings the shelf back.
+ * The methods for requests throw `StoreUnavailableError`.
+ */
+export class ColdTasks {
+  readonly #options: ColdTasksOptions
+  readonly #cache: ShelfCache
+  readonly #names = new WeakMap<readonly ShelvedTask[], ReadonlyMap<string, readonly NameHolder[]>>()
+  /** How many waits have outlasted the patience of their frames, and still go on. */
+  #overdue = 0
+
+  constructor(options: ColdTasksOptions) {
+    this.#options = options
+    this.#cache = new ShelfCache(options.objects)
+  }
+
+  /**
+   * Calls `admit` when the leader can answer each item exactly, or should wait no longer. Returns a promise unless it has done so
+   * at once. `notes` belongs to an open link, and serves the items that its producer must send again.
+   */
+  admit(
+    frame: Frame,
+    notes: NameNotes | undefined,
+    admit: (advice?: ShelfAdvice) => void,
+  ): Promise<void> | undefined {
+    const { machine, objects } = this.#options
+    if (notes === undefined || !machine.reach.hasShelves) {
+      admit()
+      return undefined
+    }
+    const look = (): Needs | undefined => this.#needsOf(notes, known => machine.reach.shelvesOf(frame, known))
+    const finish = (isPatient: boolean): void => {
+      admit({ known: (shelf, type, name) => notes.get(shelf)?.get(nameKeyOf(type, name)), isPatient })
+      if (!isPatient) notes.clear()
+    }
+    const needs = look()
+    if (needs !== undefined && this.#overdue === 0 && objects.trouble === undefined)
+      return this.#waitBriefly(needs, notes, look, finish)
+    finish(false)
+    return undefined
+  }
+
+  async resolve(address: TaskAddress): Promise<TaskId | undefined> {
+    const notes: NameNotes = new Map()
+    for (;;) {
+      let found = undefined as TaskId | Shelf | undefined
+      const needs = this.#needsOf(notes, known => {
+        found = this.#options.machine.reach.resolve(address, known)
+        return found instanceof Shelf ? [found] : []
+      })
+      if (needs !== undefined) await this.#inTime(this.#meet(needs, notes, { reads: 0, isOver: false }))
+      else if (found instanceof Shelf) throw this.#lossOf(found)
+      else return found
+    }
+  }
+
+  /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
+  async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
+    const { reach } = this.#options.machine
+    const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf))
+    if (reach.shelfOf(id) !== shelf) return undefined
+    if (tasks === undefined || reach.hasErrands(shelf)) return this.bring(id, shelf).then(() => undefined)
+    return reach.viewOf(
+      shelf,
+      tasks.find(([record]) => record[1] === id)!,
+    )
+  }
+
+  /** Brings a shelf back, and keeps this task of it in the ledger for some seconds. */
+  async bring(id: TaskId, shelf: Shelf): Promise<void> {
+    const { reach, shelving } = this.#options.machine
+    reach.pin(id)
+    await this.#inTime(this.#return(shelf))
+    if (shelving.problemOf(shelf) !== undefined) throw this.#lossOf(shelf)
+  }
+
+  async #waitBriefly(
+    first: Needs,
+    notes: NameNotes,
+    look: () => Needs | undefined,
+    finish: (isPatient: boolean) => void,
+  ): Promise<void> {
+    const progress = { reads: 0, isOver: false }
+    const late = deferred<void>()
+    const timer = this.#options.clock.setTimer(FRAME_PATIENCE_MS, () => {
+      progress.isOver = true
+      late.resolve()
+    })
+    try {
+      for (let needs: Needs | undefined = first; needs !== undefined; needs = look()) {
+        const work = this.#meet(needs, notes, progress)
+        await Promise.race([work, late.promise])
+        if (!progress.isOver) continue
+        if (progress.reads >= MIN_READS) return finish(true)
+        this.#overdue++
+        const onSettled = (): void => void this.#overdue--
+        work.then(onSettled, onSettled)
+        break
+      }
+      finish(false)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** `look` returns the shelves that it needs. Waiting for a lost shelf would not help. */
+  #needsOf(notes: NameNotes, look: (known: KnownNames) => Iterable<Shelf>): Needs | undefined {
+    const isLost = (shelf: Shelf): boolean => this.#options.machine.shelving.problemOf(shelf) !== undefined
+    const reads = new Map<Shelf, Set<string>>()
+    const shelves = look((shelf, type, name) => {
+      const key = nameKeyOf(type, name)
+      const noted = notes.get(shelf)?.get(key)
+      if (noted !== undefined || isLost(shelf)) return noted
+      const tasks = this.#cache.get(shelf)
+      if (tasks !== undefined) return this.#note(notes, shelf, tasks, key)
+      reads.set(shelf, (reads.get(shelf) ?? new Set<string>()).add(key))
+      // The search goes on, so that one round finds all reads.
+      return []
+    })
+    const returns = [...shelves].filter(shelf => !isLost(shelf))
+    return returns.length + reads.size === 0 ? undefined : { returns, reads }
+  }
+
+  async #meet(
+    { returns, reads }: Needs,
+    notes: NameNotes,
+    progress: { reads: number; isOver: boolean },
+  ): Promise<void> {
+    const unread = reads.entries()
+    const read = async (): Promise<void> => {
+      for (const [shelf, keys] of unread) {
+        if (progress.isOver) return
+        const tasks = await this.#cache.read(shelf)
+        progress.reads++
+        // Only a return finds out that a shelf is lost, and reports it.
+        if (tasks === undefined) await this.#return(shelf)
+        else for (const key of keys) this.#note(notes, shelf, tasks, key)
+      }
+    }
+    await Promise.all([
+      ...returns.map(shelf => this.#return(shelf)),
+      ...Array.from({ length: READERS }, read),
+    ])
+  }
+
+  #note(notes: NameNotes, shelf: Shelf, tasks: readonly ShelvedTask[], key: string): readonly NameHolder[] {
+    if (!this.#names.has(tasks)) this.#names.set(tasks, namesOf(tasks))
+    const holders = this.#names.get(tasks)!.get(key) ?? []
+    if (!notes.has(shelf)) notes.set(shelf, new Map())
+    notes.get(shelf)!.set(key, holders)
+    return holders
+  }
+
+  #return(shelf: Shelf): Promise<void> {
+    const { machine, flush } = this.#options
+    flush()
+    return new Promise(resolve => machine.shelving.bring(shelf, resolve))
+  }
+
+  #inTime<T>(work: Promise<T>): Promise<T> {
+    return withinStoreTime(work, this.#options.objects, this.#options.clock)
+  }
+
+  #lossOf(shelf: Shelf): StoreUnavailableError {
+    const { machine, objects } = this.#options
+    return new StoreUnavailableError(
+      `${objects.describe(shelf.summary.object)} ${machine.shelving.problemOf(shelf)!}`,
+    )
+  }
+}
