@@ -14,8 +14,6 @@ import { checkJob } from './check-job.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
 import { isLost, lossOf, readRoster } from '../store/roster.ts'
 
-const ALL_OUTCOMES = { has: () => true }
-
 /** Reads all records of a cluster while it works, and returns those that are damaged or missing. @internal */
 export async function findDamage(zk: ZooKeeper, cluster: string, signal?: AbortSignal): Promise<Damage[]> {
   const layout = new ClusterLayout(cluster)
@@ -68,7 +66,7 @@ async function checkQueues(reader: RecordReader): Promise<Damage[]> {
     const { ledger, damage, pageNames } = await loadLedger(reader, {})
     found.push(...damage.map(({ path, problem, lost }) => ({ path, problem, lost })))
     const pages = ledger.outcomePages.map(({ number }) => reader.layout.page(number))
-    await check(pages, LOST.outcomes, (data, path) => readOutcomes(data, path, ALL_OUTCOMES))
+    await check(pages, LOST.outcomes, (data, path) => readOutcomes(data, path))
     const notes = pageNames.filter(name => parseNoteName(name) !== undefined)
     await check(
       notes.map(name => reader.layout.page(name)),

@@ -4,6 +4,7 @@ import type { TaskEnd } from '../../tasks/outcome.ts'
 import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import { formatTaskId, taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
+import type { ArchiveLimits } from '../archive/archive-machine.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
 import { excessOf } from '../ledger/compaction.ts'
@@ -53,6 +54,8 @@ export interface FoldLimits {
   readonly capacity?: Capacity
   /** Default: `SHELF_LIMITS`. */
   readonly shelves?: ShelfLimits
+  /** Default: `ARCHIVE_LIMITS`. */
+  readonly archive?: ArchiveLimits
 }
 
 const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }

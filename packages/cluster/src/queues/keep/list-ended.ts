@@ -1,27 +1,23 @@
-import { MAX_LIST_BYTES, type Inspection } from '../decide/inspection.ts'
-import { hasTask, matches, overlaps, subjectOfOutcome, type Subject } from '../decide/task-matching.ts'
+import { EndedPage } from '../archive/ended-page.ts'
+import { countBySummary, isOfQuery, mayMatch, type Query } from '../archive/ended-query.ts'
+import type { Inspection } from '../decide/inspection.ts'
+import { matches, subjectOfOutcome, type Subject } from '../decide/task-matching.ts'
+import { joinSummaries, scanOutcomes, type Summary } from '../ledger/outcome-summary.ts'
 import type { Outcome, OutcomePage } from '../ledger/outcome.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
 import { isNarrow } from '../model/task-filter.ts'
+import { StoredSearch } from './archive/stored-search.ts'
 import type { OutcomeArchive } from './outcome-archive.ts'
 
-type Query = Pick<Search, 'queue' | 'filter'>
-type Position = Pick<Outcome, 'id' | 'endedAtMs'>
-
-/** What a search has learned about a page, so that later searches can leave it out. */
-interface Summary {
-  /** One outcome for each name and status. */
-  readonly samples: readonly Pick<Outcome, 'name' | 'status'>[]
-  readonly firstMs: number
-  readonly lastMs: number
-  readonly hasExtras: boolean
-}
+/** How many objects one request for a list reads. */
+const READS_PER_LIST = 16
 
 /** Searches the retained outcomes. It reads one page at a time, so the leader does its other work in between. */
 export class EndedTasks {
   readonly #inspection: Inspection
   readonly #archive: OutcomeArchive
+  /** What a search has learned about a page, so that later searches can leave it out. */
   readonly #summaries = new WeakMap<OutcomePage, Summary>()
 
   constructor(inspection: Inspection, archive: OutcomeArchive) {
@@ -29,55 +25,84 @@ export class EndedTasks {
     this.#archive = archive
   }
 
-  /** Lists outcomes in the order of their ids, or those that have ended last. */
-  async list(search: Search): Promise<TaskViews> {
-    const { queue, isNewestFirst = false, after, afterMs = 0, limit } = search
-    const compare = (a: Position, b: Position): number =>
-      isNewestFirst ? b.endedAtMs - a.endedAtMs || b.id - a.id : a.id - b.id
-    const from = after === undefined ? undefined : ({ id: after, endedAtMs: afterMs } as Position)
-    let found: Outcome[] = []
-    /** The first outcome behind the page, so far. */
-    let end: Position | undefined
-    const gather = (outcomes: Iterable<Outcome>): void => {
-      for (const outcome of outcomes) {
-        if ((from && compare(outcome, from) <= 0) || (end && compare(outcome, end) >= 0)) continue
-        if (this.#isMatch(search, outcome)) found.push(outcome)
-      }
-      let bytes = 0
-      found = found.sort(compare)
-      const count = found.findIndex((each, at) => at === limit || (bytes += bytesOf(each)) > MAX_LIST_BYTES)
-      if (count > 0) end = found.splice(count)[0]
-    }
-    const pages = this.#pagesFor(search)
-    gather(this.#inspection.recentOutcomes)
-    if (isNewestFirst) {
-      for (const page of pages.reverse()) {
-        const { firstMs = -Infinity, lastMs = Infinity } = this.#summaries.get(page) ?? {}
-        if ((from && firstMs > from.endedAtMs) || (end && lastMs < end.endedAtMs)) continue
-        const outcomes = await this.#read(page)
-        gather(outcomes)
-        // The pages of one queue are in the order of their ends.
-        if (outcomes.some(({ name, endedAtMs }) => name.queue === queue && endedAtMs < (end?.endedAtMs ?? 0)))
-          break
-      }
-    } else {
-      const bounded = pages.map(page => ({ page, id: this.#archive.firstIdAbove(page.number, after) }))
-      for (const { page, id } of bounded.sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id)))
-        if (id < (end?.id ?? Infinity)) gather(await this.#read(page))
-    }
-    const last = end && found.at(-1)
-    return { views: found.flatMap(each => this.#viewOf(each)), next: last?.id, nextAtMs: last?.endedAtMs }
+  /** Lists outcomes in the order of their ids, or those that have ended last. Throws `StoreUnavailableError`. */
+  list(search: Search): Promise<TaskViews> {
+    const { queue, isNewestFirst = false } = search
+    return this.#archive.reading(async () => {
+      const found = new EndedPage(search, outcome => this.#isMatch(search, outcome))
+      const [pages, stored] = [this.#pagesFor(search), this.#storedSearch(search)]
+      found.gather(this.#inspection.recentOutcomes)
+      await (isNewestFirst ? this.#gatherNewest(found, pages, queue) : this.#gatherByIds(found, pages))
+      // Only `findByKey` searches all queues. It cannot continue, and each bundle that it reads has its key.
+      await stored?.fill(found, isNewestFirst, queue === undefined ? Infinity : READS_PER_LIST)
+      const { outcomes, next, cutAt } = found
+      const views = outcomes.flatMap(each => this.#viewOf(each))
+      return { views, next: next?.id, nextAtMs: next?.endedAtMs, ...(cutAt && { isCut: true }) }
+    })
   }
 
-  /** Visits all matching outcomes, in no order. */
-  async visit(query: Query, visit: (subject: Subject) => void): Promise<void> {
-    const gather = (outcomes: Iterable<Outcome>): void => {
-      for (const outcome of outcomes)
-        if (this.#isMatch(query, outcome)) visit(subjectOfOutcome(outcome, this.#inspection.leadMs))
+  /** Visits all matching outcomes, in no order. Throws `StoreUnavailableError`. */
+  visit(query: Query, visit: (subject: Subject) => void): Promise<void> {
+    return this.#scan(query, outcome => visit(subjectOfOutcome(outcome, this.#inspection.leadMs)))
+  }
+
+  /** Throws `StoreUnavailableError`. */
+  async count(query: Query): Promise<number> {
+    const inspection = this.#inspection
+    let count = 0
+    const takeWhole = (summary: Summary): boolean => {
+      const isKept = inspection.isKept({ expiresAtMs: summary.firstExpiresAtMs })
+      const known = isKept ? countBySummary(query, summary, inspection.leadMs) : undefined
+      count += known ?? 0
+      return known !== undefined
     }
-    const pages = this.#pagesFor(query)
-    gather(this.#inspection.recentOutcomes)
-    for (const page of pages) gather(await this.#read(page))
+    await this.#scan(query, () => count++, takeWhole)
+    return count
+  }
+
+  async #gatherNewest(
+    found: EndedPage,
+    pages: readonly OutcomePage[],
+    queue: string | undefined,
+  ): Promise<void> {
+    for (const page of pages.toReversed()) {
+      const { firstMs = -Infinity, lastMs = Infinity } = this.#summaries.get(page) ?? {}
+      const { from, end } = found
+      if ((from && firstMs > from.endedAtMs) || (end && lastMs < end.endedAtMs)) continue
+      const outcomes = await this.#read(page)
+      found.gather(outcomes)
+      // The pages of one queue are in the order of their ends.
+      const endMs = found.end?.endedAtMs ?? 0
+      if (outcomes.some(({ name, endedAtMs }) => name.queue === queue && endedAtMs < endMs)) return
+    }
+  }
+
+  async #gatherByIds(found: EndedPage, pages: readonly OutcomePage[]): Promise<void> {
+    const bounded = pages.map(page => ({ page, id: this.#archive.firstIdAbove(page.number, found.from?.id) }))
+    for (const { page, id } of bounded.sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id)))
+      if (id < (found.end?.id ?? Infinity)) found.gather(await this.#read(page))
+  }
+
+  /** It does not read a bundle that `takeWhole` accepts. */
+  #scan(
+    query: Query,
+    visit: (outcome: Outcome) => void,
+    takeWhole?: (summary: Summary) => boolean,
+  ): Promise<void> {
+    const gather = (outcomes: Iterable<Outcome>): void => {
+      for (const outcome of outcomes) if (this.#isMatch(query, outcome)) visit(outcome)
+    }
+    return this.#archive.reading(async () => {
+      const [pages, stored] = [this.#pagesFor(query), this.#storedSearch(query)]
+      gather(this.#inspection.recentOutcomes)
+      for (const page of pages) gather(await this.#read(page))
+      await stored?.scan(gather, takeWhole)
+    })
+  }
+
+  #storedSearch(query: Query): StoredSearch | undefined {
+    const { stored } = this.#archive
+    return stored && new StoredSearch(stored, query, this.#inspection.leadMs)
   }
 
   #isMatch(query: Query, outcome: Outcome): boolean {
@@ -93,46 +118,20 @@ export class EndedTasks {
   }
 
   #pagesFor(query: Query): OutcomePage[] {
-    const { queue, filter } = query
+    const { queue } = query
     const { leadMs, outcomePages } = this.#inspection
     return outcomePages.filter(page => {
       if (!this.#inspection.isKept(page) || (queue !== undefined && (page.queue ?? queue) !== queue))
         return false
       const summary = this.#summaries.get(page)
-      if (summary === undefined) return true
-      return (
-        summary.samples.some(sample => isOfQuery(query, sample)) &&
-        overlaps(filter, summary.firstMs - leadMs, summary.lastMs - leadMs) &&
-        (summary.hasExtras || (filter.key ?? filter.error ?? filter.errorPattern) === undefined)
-      )
+      return summary === undefined || mayMatch(query, summary, leadMs)
     })
   }
 
-  async #read(page: OutcomePage): Promise<readonly Outcome[]> {
-    const outcomes = await this.#archive.read(page.number)
-    if (!this.#summaries.has(page)) this.#summaries.set(page, summarize(outcomes))
-    return outcomes
+  #read(page: OutcomePage): Promise<readonly Outcome[]> {
+    const onData = (data: Buffer, path: string): void => {
+      if (!this.#summaries.has(page)) this.#summaries.set(page, joinSummaries([scanOutcomes(data, path)]))
+    }
+    return this.#archive.read(page.number, onData)
   }
-}
-
-function isOfQuery({ queue, filter }: Query, { name, status }: Pick<Outcome, 'name' | 'status'>): boolean {
-  const hasState = filter.state === undefined ? status !== 'moved' : status === filter.state
-  return hasState && (queue ?? name.queue) === name.queue && hasTask(filter, name.task)
-}
-
-function bytesOf({ value, flow }: Outcome): number {
-  return value.length + (flow?.input?.length ?? 0)
-}
-
-function summarize(outcomes: readonly Outcome[]): Summary {
-  const statuses = new Map<Outcome['name'], Set<Outcome['status']>>()
-  let [firstMs, lastMs, hasExtras] = [Infinity, -Infinity, false]
-  for (const { name, status, endedAtMs, flow } of outcomes) {
-    statuses.set(name, (statuses.get(name) ?? new Set<Outcome['status']>()).add(status))
-    firstMs = Math.min(firstMs, endedAtMs)
-    lastMs = Math.max(lastMs, endedAtMs)
-    hasExtras ||= flow !== undefined || status === 'failed'
-  }
-  const samples = [...statuses].flatMap(([name, own]) => [...own].map(status => ({ name, status })))
-  return { samples, firstMs, lastMs, hasExtras }
 }

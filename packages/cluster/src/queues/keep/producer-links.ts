@@ -1,8 +1,10 @@
+import { UsageError } from '@conclave/core'
 import { LinkError } from '../../link/link.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
+import type { Outcome } from '../ledger/outcome.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import {
@@ -157,7 +159,20 @@ export class ProducerLinks {
     await inbox.read()
     const unknown = this.#watchDeadLetters(link, machine.watch(link, ids))
     onChange()
-    machine.tellOutcomes(link, unknown, await archive.find(unknown))
+    let left = unknown
+    const onPaged = (found: ReadonlyMap<number, Outcome>): void => {
+      machine.tellOutcomes(
+        link,
+        left.filter(id => found.has(id)),
+        found,
+      )
+      left = left.filter(id => !found.has(id))
+      onChange()
+    }
+    await archive.find(unknown, { onPaged }).then(
+      found => machine.tellOutcomes(link, left, found),
+      (error: unknown) => this.#onUnavailable(link, { ids: left })(error),
+    )
   }
 
   /** The error of a dead letter on a shelf is in the store. Returns the other ids. */
@@ -232,12 +247,14 @@ export class ProducerLinks {
     return outcome === undefined ? machine.inspection.inspect(id) : machine.inspection.viewOfOutcome(outcome)
   }
 
-  /** A store that is down fails only this question. All other errors end the term. */
+  /** A store that is down, or a question that is too wide, fails only this question. All other errors end the term. */
   #onUnavailable(
     link: number,
     asked: { number: number } | { ids: readonly TaskId[] },
   ): (error: unknown) => void {
     return error => {
+      if (error instanceof UsageError && 'number' in asked)
+        return this.#options.machine.tell(link, { type: 'refused', reason: error.message, ...asked })
       if (!(error instanceof StoreUnavailableError)) throw error
       this.#options.machine.tell(link, { type: 'unavailable', reason: error.reason, ...asked })
     }

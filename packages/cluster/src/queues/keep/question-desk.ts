@@ -59,8 +59,8 @@ export class QuestionDesk {
   }
 
   async #count(queue: string, filter: Filter): Promise<number> {
-    if (!isEndedState(filter.state) && !isNarrow({ ...filter, task: undefined }))
-      return this.#machine.inspection.count(queue, filter)
+    if (isEndedState(filter.state)) return this.#ended.count({ queue, filter })
+    if (!isNarrow({ ...filter, task: undefined })) return this.#machine.inspection.count(queue, filter)
     let count = 0
     await this.#scanOf(queue, filter)(() => count++)
     return count

@@ -16,6 +16,7 @@ import type { Commit, QueueEffect } from '../decide/effects.ts'
 import { QueueMachine, type FoldLimits } from '../decide/queue-machine.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import { Archivist } from './archive/archivist.ts'
 import { ColdTasks } from './cold-tasks.ts'
 import { InboxReader } from './inbox-reader.ts'
 import { releasePages } from './losses.ts'
@@ -26,7 +27,7 @@ import { QueueClock } from './queue-clock.ts'
 import type { QueueStore } from './queue-store.ts'
 import { ShelfMover } from './shelf-mover.ts'
 import { SkippingClock } from './skipping-clock.ts'
-import { unusedOwners } from './unused-owners.ts'
+import { ValueOwners } from './unused-owners.ts'
 import { UsagePublisher } from './usage-publisher.ts'
 
 const RESOLVED = Promise.resolve()
@@ -66,6 +67,7 @@ export class QueueService {
   readonly machine: QueueMachine
   readonly #options: QueueServiceOptions
   readonly #archive: OutcomeArchive
+  readonly #archivist: Archivist | undefined
   readonly #inbox: InboxReader
   readonly #usage: UsagePublisher
   readonly #links: ProducerLinks
@@ -99,6 +101,10 @@ export class QueueService {
     const { objects, onDamage } = options
     const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
     this.#mover = objects && new ShelfMover({ ...moving, objects, onFailure: term.onFailure })
+    const foldSoon = (): void => (machine.foldSoon(), onChange())
+    const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
+    this.#archivist =
+      objects && new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
@@ -118,6 +124,13 @@ export class QueueService {
       signal,
     })
     const stalls = (): ReturnType<QueueDispatch['stalls']> => dispatch.stalls()
+    const owners = new ValueOwners({
+      term,
+      ledger,
+      inspection: machine.inspection,
+      inbox: this.#inbox,
+      archive: this.#archive,
+    })
     this.#links = new ProducerLinks({
       machine,
       inbox: this.#inbox,
@@ -126,11 +139,7 @@ export class QueueService {
       cold: new ColdTasks({ machine, objects: objects!, clock, flush: onChange }),
       stalls,
       obeyed,
-      unusedOwners: owners =>
-        unusedOwners(
-          { term, inspection: machine.inspection, inbox: this.#inbox, archive: this.#archive },
-          owners,
-        ),
+      unusedOwners: names => owners.unused(names),
       onChange,
       onFailure: term.onFailure,
     })
@@ -149,6 +158,7 @@ export class QueueService {
     await this.#inbox.catchUp()
     this.machine.isReadingInbox = false
     this.#flush()
+    this.#archivist?.advance()
     this.#usage.publishSoon()
     this.#inbox.sweepProducers().catch(this.#options.term.onFailure)
   }
@@ -183,6 +193,11 @@ export class QueueService {
     this.machine.foldSoon()
     this.flushSoon()
     return new Promise(resolve => this.#rewrites.push(resolve))
+  }
+
+  /** Gives up the objects of outcomes that are damaged at these paths. The next fold makes that durable. */
+  async dropOutcomes(paths: readonly string[]): Promise<void> {
+    await this.#archivist?.giveUp(new Set(paths))
   }
 
   /** Gives up the tasks of the shelves that are damaged at these paths. Resolves when that is durable. */
@@ -262,6 +277,7 @@ export class QueueService {
         return effect.resolve()
       case 'packed':
         this.#folding = this.#rewrites.splice(0)
+        this.#archivist?.packed()
         return this.#archive.add(effect.fold)
       case 'fold':
         return void this.#fold(effect.fold).catch(term.onFailure)
@@ -294,6 +310,7 @@ export class QueueService {
     const { store } = this.#options
     await store.writeFold(fold)
     this.#archive.written(fold)
+    this.#archivist?.written(fold)
     await store.removeReplaced(fold)
     for (const resolve of this.#folding.splice(0)) resolve()
     this.machine.folded()

@@ -5,6 +5,7 @@ import { NONE, type Row } from './columns.ts'
 import { pagesToMerge } from './compaction.ts'
 import type { LastFrame, Ledger } from './ledger.ts'
 import { dropOldOutcomes, packOutcomes } from './outcome-pages.ts'
+import type { Volume } from './outcome-volumes.ts'
 import type { OutcomePage } from './outcome.ts'
 import { packTasks } from './task-page.ts'
 
@@ -24,6 +25,7 @@ export interface Manifest {
   readonly keptKeys?: readonly string[]
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
+  readonly volumes?: readonly Volume[] | undefined
 }
 
 /** What the store must write, so that the log before `generation` can go. */
@@ -41,6 +43,8 @@ export interface Fold {
   }[]
   /** The pages that the manifest no longer lists. */
   readonly obsolete: readonly number[]
+  /** The objects of outcomes that it no longer names. */
+  readonly freedObjects: readonly string[]
 }
 
 /** Packs the tasks that have changed, and the recent outcomes, into new pages. The ledger uses these pages at once. */
@@ -52,7 +56,8 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
   rows.sort((a, b) => ledger.tasks.placeOf(a) - ledger.tasks.placeOf(b))
   const pages = [...packTasks(ledger, rows), ...packOutcomes(ledger)]
   const obsolete = [...dropEmptyPages(ledger), ...dropOldOutcomes(ledger, capacity)]
-  ledger.usesStore = ledger.shelves.size > 0
+  const { volumes, freedObjects } = ledger.archive
+  ledger.usesStore = ledger.shelves.size > 0 || volumes.length > 0
   const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
   const manifest: Manifest = {
@@ -68,8 +73,16 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     keptKeys: [...ledger.keptKeys],
     pages: ledger.pages.map(page => [page.number, page.goneRows()]),
     outcomePages: ledger.outcomePages,
+    volumes: volumes.length === 0 ? undefined : volumes,
   }
-  return { format, generation, manifest: JSON.stringify(manifest), pages, obsolete }
+  return {
+    format,
+    generation,
+    manifest: JSON.stringify(manifest),
+    pages,
+    obsolete,
+    freedObjects: freedObjects.splice(0),
+  }
 }
 
 /** Begins to restore an empty ledger. `restorePage` must follow for each page of the manifest. */
@@ -80,6 +93,7 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.nextTicket = manifest.nextTicket
   ledger.nextPage = manifest.nextPage
   ledger.outcomePages = [...manifest.outcomePages]
+  ledger.archive.volumes = manifest.volumes ?? []
   ledger.catalogue.restore(manifest.catalogue)
   ledger.tasks.reserve(manifest.taskCount)
   for (const key of manifest.keptKeys ?? []) ledger.keptKeys.add(key)

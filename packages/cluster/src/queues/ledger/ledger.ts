@@ -17,6 +17,7 @@ import {
   reopenEntries,
 } from './journal.ts'
 import { extrasOf } from './outcome-extras.ts'
+import { OutcomeVolumes } from './outcome-volumes.ts'
 import type { Outcome, OutcomePage } from './outcome.ts'
 import type { Page } from './page.ts'
 import { RecentOutcomes } from './recent-outcomes.ts'
@@ -44,6 +45,7 @@ export class Ledger {
   readonly shelves = new Shelves(this.tasks)
   readonly producers = new Map<number, LastFrame>()
   readonly outcomes = new RecentOutcomes()
+  readonly archive = new OutcomeVolumes()
   /** The order keys between their records `keep` and `pass`. */
   readonly keptKeys = new Set<string>()
   /** The queues that the records have changed since somebody has last cleared this set. */

@@ -1,47 +1,82 @@
 import { BATCH_BYTES, OUTCOME_SHARE, type Capacity } from '../model/limits.ts'
+import { RangeCover } from './id-ranges.ts'
 import type { Ledger } from './ledger.ts'
-import { OutcomePacker, type Outcome, type OutcomePage } from './outcome.ts'
+import { OutcomePacker, type Outcome, type OutcomePage, type PackedOutcomes } from './outcome.ts'
 
 const MAX_OUTCOME_PAGES = 1_000
 /** A queue gets pages of its own in a fold if its outcomes have this size. The other queues share pages. */
 const OWN_PAGE_BYTES = BATCH_BYTES / 8
+/** One for children, and one for the other tasks. */
+const RANGES_PER_PAGE = 2
 
-export interface PackedOutcomes {
-  readonly number: number
+export interface NewPage<Group> {
+  readonly group: Group
+  readonly page: Omit<OutcomePage, 'number' | 'queue'>
   readonly data: Buffer
   /** Sorted. */
   readonly outcomeIds: Float64Array
 }
 
-/** Moves the recent outcomes into new pages of the ledger, and returns the data of their znodes. */
+/** Moves the recent outcomes into new pages of the ledger, and returns the data of all pages that the servers lack. */
 export function packOutcomes(ledger: Ledger): PackedOutcomes[] {
-  const packed: PackedOutcomes[] = []
-  const seal = (packer: OutcomePacker, queue: string | undefined): void => {
-    const [number, data] = [ledger.nextPage++, packer.encode()]
-    ledger.outcomePages.push({ number, bytes: data.length, expiresAtMs: packer.expiresAtMs, queue })
-    packed.push({ number, data, outcomeIds: Float64Array.from(packer.ids).sort() })
-  }
-  const packers = new Map<string | undefined, OutcomePacker>()
-  const add = (outcome: Outcome, queue: string | undefined): void => {
-    const full = packers.get(queue)
-    if (full?.add(outcome, BATCH_BYTES) === true) return
-    if (full !== undefined) seal(full, queue)
-    packers.set(queue, new OutcomePacker(ledger.atMs))
-    add(outcome, queue)
-  }
   const sizes = ledger.outcomes.sizesByQueue()
-  for (const outcome of ledger.outcomes.values()) {
-    const { queue } = outcome.name
-    if (outcome.expiresAtMs > ledger.atMs)
-      add(outcome, sizes.get(queue)! < OWN_PAGE_BYTES ? undefined : queue)
+  const queueOf = ({ name: { queue } }: Outcome): string | undefined =>
+    sizes.get(queue)! < OWN_PAGE_BYTES ? undefined : queue
+  const isKept = ({ expiresAtMs }: Outcome): boolean => expiresAtMs > ledger.atMs
+  const packed: PackedOutcomes[] = ledger.archive.returned.splice(0)
+  for (const { group, page, data, outcomeIds } of packInGroups(
+    ledger.outcomes.values(),
+    ledger.atMs,
+    queueOf,
+    isKept,
+  )) {
+    const number = ledger.nextPage++
+    ledger.outcomePages.push({ number, ...page, queue: group })
+    packed.push({ number, data, outcomeIds })
   }
-  for (const [queue, packer] of packers) seal(packer, queue)
   ledger.outcomes.clear()
   return packed
 }
 
+/** Packs outcomes into pages. No page has outcomes of two groups. */
+export function packInGroups<Group>(
+  outcomes: Iterable<Outcome>,
+  baseMs: number,
+  groupOf: (outcome: Outcome) => Group,
+  isKept: (outcome: Outcome) => boolean = () => true,
+): NewPage<Group>[] {
+  const pages: NewPage<Group>[] = []
+  const seal = (packer: OutcomePacker, group: Group): void => {
+    const [data, outcomeIds] = [packer.encode(), Float64Array.from(packer.ids).sort()]
+    const cover = new RangeCover(RANGES_PER_PAGE)
+    for (const id of outcomeIds) cover.add(id, id)
+    const page = { bytes: data.length, expiresAtMs: packer.expiresAtMs, ids: cover.ranges }
+    pages.push({ group, page, data, outcomeIds })
+  }
+  const packers = new Map<Group, OutcomePacker>()
+  const add = (outcome: Outcome, group: Group): void => {
+    const full = packers.get(group)
+    if (full?.add(outcome, BATCH_BYTES) === true) return
+    if (full !== undefined) seal(full, group)
+    packers.set(group, new OutcomePacker(baseMs))
+    add(outcome, group)
+  }
+  for (const outcome of outcomes) if (isKept(outcome)) add(outcome, groupOf(outcome))
+  for (const [group, packer] of packers) seal(packer, group)
+  return pages
+}
+
+/** Returns how much more the servers may hold. */
+export function roomForOutcomes(
+  { outcomePages }: Ledger,
+  capacity: Capacity,
+): { bytes: number; pages: number } {
+  const bytes = outcomePages.reduce((room, page) => room - page.bytes, OUTCOME_SHARE * capacity.bytes)
+  return { bytes, pages: MAX_OUTCOME_PAGES - outcomePages.length }
+}
+
 /**
- * Drops the expired pages, and returns the numbers of all dropped pages. Beyond the limits, the queue that has the most
+ * Drops the expired pages, and returns the numbers of all pages that may go. Beyond the limits, the queue that has the most
  * loses its oldest page. So a queue with large results does not evict the outcomes of the others.
  */
 export function dropOldOutcomes(ledger: Ledger, capacity: Capacity): number[] {
@@ -50,7 +85,7 @@ export function dropOldOutcomes(ledger: Ledger, capacity: Capacity): number[] {
   evict(kept, MAX_OUTCOME_PAGES, () => 1)
   const dropped = ledger.outcomePages.filter(page => !kept.has(page))
   ledger.outcomePages = [...kept]
-  return dropped.map(({ number }) => number)
+  return [...dropped.map(({ number }) => number), ...ledger.archive.freedPages.splice(0)]
 }
 
 function evict(pages: Set<OutcomePage>, limit: number, weightOf: (page: OutcomePage) => number): void {

@@ -2,7 +2,8 @@ import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
-import { decodeLines, encodeLines } from '../model/stored-lines.ts'
+import { encodeLines, splitHeader } from '../model/stored-lines.ts'
+import type { IdRanges } from './id-ranges.ts'
 
 /** How a task has ended. */
 export interface Outcome {
@@ -37,9 +38,18 @@ export interface OutcomePage {
   readonly expiresAtMs: number
   /** Absent if queues share the page. */
   readonly queue?: string | undefined
+  /** Absent in release 0.3.0. */
+  readonly ids?: IdRanges | undefined
 }
 
-interface Header {
+export interface PackedOutcomes {
+  readonly number: number
+  readonly data: Buffer
+  /** Sorted. Absent for a page that has returned from the store. */
+  readonly outcomeIds?: Float64Array
+}
+
+export interface OutcomeHeader {
   readonly names: readonly Outcome['name'][]
   readonly ids: readonly TaskId[]
   /** The times of the lines count from here. */
@@ -92,7 +102,7 @@ export class OutcomePacker {
 
   encode(): Buffer {
     const names = [...this.#names.keys()].map(({ queue, task }) => ({ queue, task }))
-    return encodeLines({ names, ids: this.ids, baseMs: this.#baseMs } satisfies Header, this.#lines)
+    return encodeLines({ names, ids: this.ids, baseMs: this.#baseMs } satisfies OutcomeHeader, this.#lines)
   }
 }
 
@@ -100,30 +110,54 @@ export class OutcomePacker {
 export function readOutcomes(
   data: Buffer | null,
   path: string,
-  wanted: Pick<ReadonlySet<number>, 'has'>,
+  wanted?: ReadonlySet<number>,
 ): { readonly ids: readonly TaskId[]; readonly outcomes: Outcome[] } {
-  const { header, lines } = decodeLines<Header>(data, path)
+  const { header, body } = splitHeader<OutcomeHeader>(data, path)
   const outcomes: Outcome[] = []
+  if (wanted !== undefined && !header.ids.some(id => wanted.has(id))) return { ids: header.ids, outcomes }
+  const lines = body.toString().split('\n')
   let numbered = ''
+  let numbers: LineNumbers | undefined
   for (const [at, id] of header.ids.entries()) {
-    if (!lines[at]!.startsWith('\t')) numbered = lines[at]!
-    if (!wanted.has(id)) continue
+    if (!lines[at]!.startsWith('\t')) [numbered, numbers] = [lines[at]!, undefined]
+    if (wanted?.has(id) === false) continue
     const [, value, flow] = lines[at]!.split('\t')
-    const [name, status, attempts, agoMs, tookMs, keptMs] = numbered.split('\t', 1)[0]!.split(',').map(Number)
-    const endedAtMs = header.baseMs - agoMs!
+    const { nameAt, status, attempts, endedAtMs, tookMs, keptMs } = (numbers ??= parseNumbers(
+      numbered,
+      header,
+    ))
     outcomes.push({
       id,
-      name: header.names[name!]!,
-      status: STATUSES[status!]!,
+      name: header.names[nameAt]!,
+      status,
       value: value!,
-      attempts: attempts!,
-      addedAtMs: endedAtMs - tookMs!,
+      attempts,
+      addedAtMs: endedAtMs - tookMs,
       endedAtMs,
-      expiresAtMs: endedAtMs + keptMs!,
+      expiresAtMs: endedAtMs + keptMs,
       flow: flow === undefined ? undefined : (JSON.parse(flow) as Outcome['flow']),
     })
   }
   return { ids: header.ids, outcomes }
+}
+
+interface LineNumbers extends Pick<Outcome, 'status' | 'attempts' | 'endedAtMs'> {
+  readonly nameAt: number
+  readonly tookMs: number
+  readonly keptMs: number
+}
+
+/** Reads the start of a line that has numbers. */
+export function parseNumbers(line: string, { baseMs }: OutcomeHeader): LineNumbers {
+  const [nameAt, status, attempts, agoMs, tookMs, keptMs] = line.slice(0, line.indexOf('\t')).split(',')
+  return {
+    nameAt: Number(nameAt),
+    status: STATUSES[Number(status)]!,
+    attempts: Number(attempts),
+    endedAtMs: baseMs - Number(agoMs),
+    tookMs: Number(tookMs),
+    keptMs: Number(keptMs),
+  }
 }
 
 function haveSameNumbers(a: Outcome, b: Outcome | undefined): boolean {

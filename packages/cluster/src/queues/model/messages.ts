@@ -92,6 +92,8 @@ export interface TaskViews {
   readonly next: number | undefined
   /** For outcomes: when the last of these tasks has ended. */
   readonly nextAtMs?: number | undefined
+  /** The page is not full, because one request may read only so many objects. */
+  readonly isCut?: true
 }
 
 /** Only a leader answers these. Each may be repeated. */
@@ -190,6 +192,8 @@ export type KeeperMessage =
       readonly number?: number
       readonly ids?: readonly TaskId[]
     }
+  /** The request would cost the leader too much. */
+  | { readonly type: 'refused'; readonly number: number; readonly reason: string }
   | { readonly type: 'failure'; readonly failure: FailureView }
   /** The term has ended. */
   | { readonly type: 'deposed' }

@@ -14,7 +14,7 @@ export interface QueueSettings {
   readonly keyRateLimit?: RateLimit | undefined
   /** The queue is full when its tasks, dead letters and remembered dedup keys have this size. Default 256 MiB. */
   readonly maxBytes: number
-  /** How long the outcome of a task can be read, in milliseconds. All queues share 64 MiB for this. Default one hour. */
+  /** How long the outcome of a task can be read, in milliseconds. Without a store, all queues share 64 MiB for this. Default one hour. */
   readonly retentionMs: number
   /** How long a dead letter stays, in milliseconds. With 0, a failure is an outcome like any other. Default 14 days. */
   readonly deadLetterMs: number

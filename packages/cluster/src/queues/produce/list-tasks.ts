@@ -20,6 +20,8 @@ import { listedInfoOf } from './task-info.ts'
 // These functions throw `UsageError` and `NoQueueLeaderError`.
 
 const MAX_LISTED = 1_000
+/** After this time, a search of the store returns what it has found, and where it goes on. */
+const FILL_MS = 5_000
 
 /** Returns one page of the tasks of a queue. */
 export async function listTasks(
@@ -35,7 +37,7 @@ export async function listTasks(
   const [isEnded, isNewestFirst] = [isEndedState(filter.state), order === 'newest']
   const position = positionOf(options.after, isEnded, isNewestFirst)
   const search = { queue, filter, isNewestFirst, ...position, limit: limitOf(options, 100) }
-  const { views, next, nextAtMs } = await ask(connection, search, waitOf(options))
+  const { views, next, nextAtMs } = await fillPage(connection, search, waitOf(options))
   const tasks = views.map(listedInfoOf)
   if (next === undefined || !isEnded) return { tasks, next: next?.toString() }
   return { tasks, next: `${formatTaskId(next as TaskId)}${isNewestFirst ? `.${nextAtMs}` : ''}` }
@@ -82,6 +84,23 @@ export async function findByKey(
   } as const
   if (!(await connection.hasQueues())) return []
   return (await connection.askCurrent<TaskView[]>(request, waitOf(options))).map(listedInfoOf)
+}
+
+/** The leader limits the work of one request, so a page may need several. */
+async function fillPage(
+  connection: QueueConnection,
+  search: Search & { readonly queue: string },
+  wait: WaitOptions,
+): Promise<TaskViews> {
+  const { clock } = connection.source.platform
+  const untilMs = clock.nowMs() + Math.min(FILL_MS, (wait.timeoutMs ?? Infinity) / 2)
+  let page = await ask(connection, search, wait)
+  while (page.isCut === true && page.views.length < search.limit && clock.nowMs() < untilMs) {
+    const rest = { after: page.next, afterMs: page.nextAtMs, limit: search.limit - page.views.length }
+    const more = await ask(connection, { ...search, ...rest }, wait)
+    page = { ...more, views: [...page.views, ...more.views] }
+  }
+  return page
 }
 
 /** A plain list uses the requests that a leader of the release 0.3.0 knows. */

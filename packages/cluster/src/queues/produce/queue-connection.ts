@@ -268,6 +268,8 @@ export class QueueConnection {
         if (message.number !== undefined) this.#requests.get(message.number)?.answer.reject(error)
         return this.#outcomes.fail(message.ids ?? [], error)
       }
+      case 'refused':
+        return this.#requests.get(message.number)?.answer.reject(new UsageError(message.reason))
       case 'failure': {
         const failure = {
           ...message.failure,

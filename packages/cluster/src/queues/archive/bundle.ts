@@ -1,0 +1,104 @@
+// A bundle is one object with some pages of outcomes, byte for byte. So moving a page encodes no outcome again.
+
+import { coversAny } from '../ledger/id-ranges.ts'
+import { packInGroups } from '../ledger/outcome-pages.ts'
+import {
+  joinSummaries,
+  retentionClassOf,
+  scanOutcomes,
+  type ScannedPage,
+  type Summary,
+} from '../ledger/outcome-summary.ts'
+import { readOutcomes, type Outcome, type OutcomePage } from '../ledger/outcome.ts'
+import { encodeBody, splitHeader } from '../model/stored-lines.ts'
+
+/** A page of outcomes outside of the ledger. Its number only tells its age. */
+export interface LoosePage {
+  readonly page: OutcomePage
+  readonly data: Buffer
+}
+
+export interface MovingPage extends LoosePage {
+  readonly scanned: ScannedPage
+}
+
+export interface NewBundle {
+  readonly data: Buffer
+  readonly summary: Summary
+  /** Both are sorted. */
+  readonly ids: Float64Array
+  readonly keyHashes: Float64Array
+}
+
+interface Header {
+  readonly pages: readonly OutcomePage[]
+}
+
+/** Throws like `readOutcomes`. A page that queues with different retentions share is packed again, as one page for each. */
+export function preparePage({ page, data }: LoosePage, path: string): MovingPage[] {
+  const scanned = scanOutcomes(data, path)
+  if (scanned.retentionClass !== undefined) return [{ page, data, scanned }]
+  const classOf = ({ endedAtMs, expiresAtMs }: Outcome): number => retentionClassOf(expiresAtMs - endedAtMs)
+  return packInGroups(readOutcomes(data, path).outcomes, scanned.lastMs, classOf).map(packed => ({
+    page: { ...page, ...packed.page },
+    data: packed.data,
+    scanned: scanOutcomes(packed.data, path),
+  }))
+}
+
+/** A bundle expires as a whole, so its pages have one class of retention. The pages of a queue stay together, for its lists. */
+export function groupPages(pages: readonly MovingPage[], maxBytes: number): MovingPage[][] {
+  const queues = [...new Set(pages.map(({ page }) => page.queue))]
+  const sorted = pages.toSorted(
+    (a, b) =>
+      a.scanned.retentionClass! - b.scanned.retentionClass! ||
+      queues.indexOf(a.page.queue) - queues.indexOf(b.page.queue),
+  )
+  const groups: MovingPage[][] = []
+  let bytes = Infinity
+  for (const page of sorted) {
+    bytes += page.data.length
+    if (bytes > maxBytes || page.scanned.retentionClass !== groups.at(-1)![0]!.scanned.retentionClass) {
+      groups.push([])
+      bytes = page.data.length
+    }
+    groups.at(-1)!.push(page)
+  }
+  return groups
+}
+
+export function encodeBundle(pages: readonly MovingPage[]): NewBundle {
+  const header: Header = { pages: pages.map(({ page }) => page) }
+  const scans = pages.map(({ scanned }) => scanned)
+  return {
+    data: encodeBody(header, Buffer.concat(pages.map(({ data }) => data))),
+    summary: joinSummaries(scans),
+    ids: sorted(scans.map(({ ids }) => ids)),
+    keyHashes: sorted(scans.map(({ keyHashes }) => keyHashes)),
+  }
+}
+
+/** Throws `CorruptQueueError` and `NewerFormatError`. */
+export function decodeBundle(data: Buffer, path: string): LoosePage[] {
+  const { header, body } = splitHeader<Header>(data, path)
+  let end = 0
+  return header.pages.map(page => ({ page, data: body.subarray(end, (end += page.bytes)) }))
+}
+
+/** Returns the outcomes with these sorted ids, or all. */
+export function outcomesIn(pages: readonly LoosePage[], path: string, ids?: Float64Array): Outcome[] {
+  const wanted = ids && new Set(ids)
+  return pages
+    .filter(({ page }) => ids === undefined || page.ids === undefined || coversAny(page.ids, ids))
+    .flatMap(({ data }) => readOutcomes(data, path, wanted).outcomes)
+}
+
+function sorted(lists: readonly (readonly number[])[]): Float64Array {
+  const all = new Float64Array(lists.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const list of lists) {
+    all.set(list, at)
+    at += list.length
+  }
+  return all.sort()
+}
