@@ -5,7 +5,7 @@ import './scripts/zookeeper.mjs'
 
 // In unit tests packages import each other's sources, so they need no build. System tests start processes and threads,
 // which Node.js cannot run from TypeScript, so all of it runs from `dist`, as at its users'.
-const conditions = ['@conclave/source', 'node', 'import', 'module', 'default']
+const conditions = ['@conclave/source', 'node', 'import', 'default']
 // Node.js parses these certificates at every start, which takes as long as the rest of the start. Only npm needs them.
 const { NODE_EXTRA_CA_CERTS } = process.env
 if (NODE_EXTRA_CA_CERTS !== undefined) {

@@ -36,6 +36,7 @@ export const PROGRAMS = {
   // conda-forge's Prometheus lacks promtool, and Debian's cannot discover targets with Consul.
   promtool: { debian: ['prometheus'], isForTests: true },
   rabbitmq: { conda: ['rabbitmq-server'] },
+  seaweedfs: { conda: ['seaweedfs'], isForTests: true },
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },
   vault: { conda: ['vault'], isForTests: true },
