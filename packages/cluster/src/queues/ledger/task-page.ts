@@ -10,6 +10,8 @@ import type { Details } from './task-table.ts'
 const MAX_PAGE_ROWS = 4_096
 /** Compressing more in one fold could block the leader until its session ends. Events for many large flows cause such a fold. */
 const MAX_COMPRESSED_BYTES = 48 * 1024 * 1024
+/** Without a backlog, a fold packs only the tasks in flight, which end a moment later. */
+const MIN_COMPRESSED_BYTES = 512 * 1024
 /** An upper limit for the numbers of a row. */
 const ROW_BYTES = 64
 
@@ -53,7 +55,8 @@ export function* packTasks(
     const steps = (column: Float64Array): number[] =>
       packed.map((row, at) => column[row]! - (at === 0 ? 0 : column[packed[at - 1]!]!))
     const ifAny = <T>(column: T[]): T[] | undefined => (column.some(Boolean) ? column : undefined)
-    const { shapes, body } = packInputs(inputs, inputBytes, packedBytes > MAX_COMPRESSED_BYTES ? 0 : 1)
+    const level = packedBytes > MAX_COMPRESSED_BYTES || tasks.bytes < MIN_COMPRESSED_BYTES ? 0 : 1
+    const { shapes, body } = packInputs(inputs, inputBytes, level)
     const columns: Columns = {
       ids: steps(tasks.ids),
       tickets: steps(tasks.tickets),
