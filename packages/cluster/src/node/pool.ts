@@ -47,6 +47,7 @@ export interface PoolHome {
 export class Pool {
   readonly name: string
   readonly assignments: Assignments
+  onAssigned: (() => void) | undefined
   readonly #spec: PoolSpec
   readonly #home: PoolHome
   readonly #runner: TaskRunner
@@ -121,6 +122,7 @@ export class Pool {
   }
 
   onMessage(message: LeaderMessage, lines: readonly string[]): void {
+    if (message.type === 'assign') this.onAssigned?.()
     if (message.type === 'accepted') this.#accepted.resolve()
     else this.assignments.onMessage(this.assignments.leader!, message, lines)
   }

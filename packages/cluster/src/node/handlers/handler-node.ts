@@ -69,6 +69,7 @@ export class HandlerNode implements NodeCalls {
     this.#watch = new BlockWatch({
       clock: platform.clock,
       ping: () => this.#application.call('ping', []),
+      isBusy: () => this.#hasPool(({ pool }) => pool.assignments.isHolding),
       onBlocked: forMs => this.#onBlocked(forMs),
     })
     return { nodeId: node.id, valuesFolder: node.valuesFolder }
@@ -77,6 +78,8 @@ export class HandlerNode implements NodeCalls {
   async open(spec: PoolSpec, maxBlockedMs: number): Promise<void> {
     const pool = await this.#node!.pools.open(spec)
     this.#pools.set(pool.name, { pool, maxBlockedMs, hasLostTasks: false })
+    pool.onAssigned = () => this.#watch?.wake()
+    this.#watch?.wake()
     if (this.#isBlocked) pool.change({ isBlocked: true })
     const waited = deferred<void>()
     const timer = this.#connection!.platform.clock.setTimer(ACCEPT_MS, waited.resolve)
