@@ -26,6 +26,9 @@ const packages = fileURLToPath(new URL('../packages', import.meta.url))
 const server = join(packages, 'server', 'dist')
 const conclave = join(packages, 'conclave', 'dist')
 
+/** The bundles of these packages have chunks. `cluster` loads the code of a node on demand. */
+const SPLIT_LIBRARIES = ['conclave', 'cluster']
+
 const shared = { write: false, bundle: true, platform: 'node', target: 'node20.19', logLevel: 'warning' }
 
 /** A program contains the modules of our packages, not their bundles, so that it can load rare ones on demand. */
@@ -105,7 +108,7 @@ function libraryBuild(name) {
     entryPoints: { bundle: join(dist, 'index.js'), ...(name === 'conclave' ? topicEntries() : {}) },
     outdir: dist,
     chunkNames: 'bundle.[hash]',
-    splitting: name === 'conclave',
+    splitting: SPLIT_LIBRARIES.includes(name),
     format: 'esm',
     packages: 'external',
     sourcemap: true,
@@ -160,7 +163,8 @@ export default async function bundle() {
     .flat()
     .flatMap(({ entryPoints }) => Object.values(entryPoints))
   if (!entries.every(entry => existsSync(entry))) return
-  removeOthers(conclave, await buildAll(libraries), 'bundle')
+  const outputs = await buildAll(libraries)
+  for (const name of SPLIT_LIBRARIES) removeOthers(join(packages, name, 'dist'), outputs, 'bundle')
   for (const [folder, builds] of PROGRAMS) {
     removeOthers(folder, await buildAll(builds.map(options => ({ alias: modules, ...options }))))
   }

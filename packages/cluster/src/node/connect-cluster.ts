@@ -5,7 +5,7 @@ import { resolveConnection, type ClusterOptions } from '../connect/options.ts'
 import { checkClusterFormat } from '../store/access.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
-import { startNode } from './node.ts'
+import { loadAndStartNode } from './join-cluster.ts'
 
 /** Connects to a cluster. The process becomes a node only with its first `queue.work`. Nothing is written until it is needed. */
 export async function connectCluster<Tasks = AnyTaskModule>(
@@ -19,5 +19,7 @@ export async function connectCluster<Tasks = AnyTaskModule>(
     await zk.close()
     throw error
   }
-  return new ConnectedCluster<Tasks>(zk, resolved, new HandlerWorkers(resolved, startNode), () => zk.close())
+  return new ConnectedCluster<Tasks>(zk, resolved, new HandlerWorkers(resolved, loadAndStartNode), () =>
+    zk.close(),
+  )
 }

@@ -31,7 +31,6 @@ import type { ClusterNode, RoleChange } from './cluster-node.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
 import { PartitionShare } from '../partitions/partition-share.ts'
 import type { NodeRole } from '../members/node-report.ts'
-import type { AnyTaskModule } from '../tasks/task.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
 import { readOrCreate } from '../secret/secret.ts'
 import { NodeValues } from '../values/node-values.ts'
@@ -44,17 +43,8 @@ import { LeaderDialer } from './leader-dialer.ts'
 import type { Pools } from './pools.ts'
 import { NodeHealth } from './node-health.ts'
 import { sessionOf } from './node-session.ts'
-import { resolveJoin, type JoinOptions, type ResolvedJoin } from './options.ts'
+import type { JoinOptions, ResolvedJoin } from './options.ts'
 import { refuseTwin } from './refuse-twin.ts'
-
-/**
- * Makes this process a node of a cluster. It runs tasks, and also hands them out while it is the
- * leader. Resolves when the node has joined. Throws `UsageError`, `TaskModuleError`, and the client's errors if no
- * server can be reached.
- */
-export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): Promise<ClusterNode<Tasks>> {
-  return startNode<Tasks>(resolveJoin(options))
-}
 
 export async function startNode<Tasks>(resolved: ResolvedJoin): Promise<ClusterNode<Tasks> & PoolNode> {
   checkRuntime()

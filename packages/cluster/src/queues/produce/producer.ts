@@ -137,6 +137,8 @@ export class Producer {
   async #sendNext(line: KeeperLine): Promise<void> {
     const { clock } = this.#source.platform
     const { signal } = this.#closing
+    // The link opens meanwhile.
+    if (this.#registration === undefined) await this.#register()
     if (!line.isOpen) await line.awaitBriefly()
     signal.throwIfAborted()
     // An outdated leader leaves frames of version 2 in the inbox. After a later number, they would count as repeats.

@@ -1,0 +1,21 @@
+import type { AnyTaskModule } from '../tasks/task.ts'
+import type { ClusterNode } from './cluster-node.ts'
+import type { PoolNode } from './handlers/handler-node.ts'
+import { resolveJoin, type JoinOptions, type ResolvedJoin } from './options.ts'
+
+/**
+ * Makes this process a node of a cluster. It runs tasks, and also hands them out while it is the
+ * leader. Resolves when the node has joined. Throws `UsageError`, `TaskModuleError`, and the client's errors if no
+ * server can be reached.
+ */
+export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): Promise<ClusterNode<Tasks>> {
+  return loadAndStartNode<Tasks>(resolveJoin(options))
+}
+
+/** A node is half of this package. A process that only adds tasks starts faster without it. */
+export async function loadAndStartNode<Tasks>(
+  resolved: ResolvedJoin,
+): Promise<ClusterNode<Tasks> & PoolNode> {
+  const { startNode } = await import('./node.ts')
+  return startNode<Tasks>(resolved)
+}
