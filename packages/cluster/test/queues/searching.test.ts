@@ -93,11 +93,11 @@ test('search - visits about as many tasks as the page has, and looks for a rare 
   const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
   ledger.tasks.placeOf = row => (visits++, placeOf(row))
   const list = (search: Partial<Search>) => {
-    const work = machine.inspection.list({ queue: 'q', filter: {}, limit: 10, ...search })
+    const work = machine.searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
     const slices: number[] = []
     for (;;) {
       visits = 0
-      const { done, value } = work.next()
+      const { done, value } = work.next([])
       slices.push(visits)
       if (done) return { slices, found: value.views.map(({ id }) => id) }
     }

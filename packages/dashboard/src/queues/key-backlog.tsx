@@ -20,7 +20,7 @@ export function KeyBacklog({ queue, view }: Pick<SectionProps, 'queue' | 'view'>
   return (
     <section class="sub backlog" aria-labelledby="h-keys">
       <div class="section-head">
-        <h2 id="h-keys">Keys with the largest backlog</h2>
+        <h2 id="h-keys">Keys with the largest backlog{keys[0]?.isEstimate && ' (estimated)'}</h2>
       </div>
       <Failure reason={failure} />
       <table>

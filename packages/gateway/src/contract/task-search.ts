@@ -41,6 +41,7 @@ export const FailureGroupDetails = z.object({
   lastAtMs: TimeMs,
   lastId: z.string().describe('The task that has failed last.'),
   lastError: ErrorDetails,
+  isEstimate: z.literal(true).optional().describe('The store may have further tasks of this group.'),
 })
 export type FailureGroupDetails = z.infer<typeof FailureGroupDetails>
 
@@ -51,6 +52,7 @@ export const KeyBacklogDetails = z.object({
   delayed: Count,
   running: Count,
   oldestAddedAtMs: TimeMs,
+  isEstimate: z.literal(true).optional().describe('The figures for the tasks in the store are estimated.'),
 })
 export type KeyBacklogDetails = z.infer<typeof KeyBacklogDetails>
 

@@ -3,6 +3,7 @@ import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { LogRecord } from '../ledger/records.ts'
+import type { Shelf } from '../ledger/shelf.ts'
 import type { Change, Changes, FeedPosition } from '../model/questions.ts'
 import type { CommitLog } from './commit-log.ts'
 
@@ -67,6 +68,12 @@ export class ChangeFeeds {
 
   onStarted(row: Row): void {
     if (this.#feeds.size > 0) this.#push('started', this.#state.tasks.ids[row]!, this.#state.tasks.kinds[row])
+  }
+
+  /** No record names the dead letters of a shelf that is discarded as a whole. */
+  onDiscarded(shelf: Shelf): void {
+    if (this.#feeds.has(shelf.kind.queue.name))
+      for (const id of shelf.ids()) this.#push('discarded', id, shelf.kind)
   }
 
   close(queue: string): void {

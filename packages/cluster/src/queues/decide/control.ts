@@ -1,10 +1,11 @@
 import type { ControlRequest } from '../model/control.ts'
-import { applyToTargets, removeQueue, selectTargets } from './bulk-actions.ts'
+import type { Shelving } from '../shelf/shelving.ts'
+import { applyToTargets, discardShelves, removeQueue } from './bulk-actions.ts'
 import { answerChange } from './changing.ts'
 import { resolveAddress } from './own-ids.ts'
 import type { QueueState } from './queue-state.ts'
 
-export function answerControl(state: QueueState, request: ControlRequest): unknown {
+export function answerControl(state: QueueState, shelving: Shelving, request: ControlRequest): unknown {
   switch (request.type) {
     case 'resolve': {
       const found = resolveAddress(state, request.address, { atMs: state.ports.now() })
@@ -12,11 +13,11 @@ export function answerControl(state: QueueState, request: ControlRequest): unkno
     }
     case 'change':
       return answerChange(state, request)
-    case 'select':
-      return selectTargets(state, request)
     case 'apply':
-      return applyToTargets(state, request)
+      return applyToTargets(state, shelving, request)
+    case 'discardShelves':
+      return discardShelves(state, shelving, request)
     case 'removeQueue':
-      return removeQueue(state, request)
+      return removeQueue(state, shelving, request)
   }
 }

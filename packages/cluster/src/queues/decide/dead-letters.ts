@@ -1,48 +1,14 @@
-import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
-import { FIRST_ROW, type Row } from '../ledger/columns.ts'
+import type { Row } from '../ledger/columns.ts'
 import type { Details } from '../ledger/task-table.ts'
-import type { Request, Swept } from '../model/messages.ts'
-import { audit, noteAction, UNKNOWN_ACTOR } from './actions.ts'
+import { noteAction } from './actions.ts'
 import { releaseJobs } from './child-jobs.ts'
 import type { QueueState } from './queue-state.ts'
 import { deadChildrenOf, writeRevival } from './repeats.ts'
 
-/** One request handles at most this many dead letters, so that it blocks the leader only briefly. */
-const MAX_SWEPT = 10_000
 /** How often the leader looks whether the id of a duplicate is still needed. It then becomes an outcome. */
 export const DUPLICATE_CHECK_MS = 60_000
-
-/** Runs dead letters again, or removes them. A task that dies again meanwhile has a later ticket, and stays dead. */
-export function sweepDeadLetters(
-  state: QueueState,
-  request: Extract<Request, { type: 'retry' | 'discard' }>,
-): Swept {
-  const { tasks, ledger } = state
-  const { type, queue, id, before = ledger.nextTicket, by = UNKNOWN_ACTOR } = request
-  const isWanted = (row: Row): boolean =>
-    tasks.details[row]?.state === 'dead' &&
-    tasks.kinds[row]!.queue.name === queue &&
-    tasks.tickets[row]! < before
-  const found: Row[] = []
-  if (id !== undefined) found.push(...[ledger.find(id)].filter(isWanted))
-  else for (let row = FIRST_ROW; row < tasks.kinds.length; row++) if (isWanted(row)) found.push(row)
-  // The tasks of an order key keep their order.
-  const rows = found.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b)).slice(0, MAX_SWEPT)
-  let count = 0
-  for (const row of rows) {
-    // The next fold writes each revived task again.
-    if (id === undefined && type === 'retry' && state.isFoldFull) break
-    if (type === 'discard') removeTask(state, row)
-    else if (isWanted(row)) revive(state, row, { by })
-    count++
-  }
-  if (found.length > 0 && request.before === undefined) {
-    if (id !== undefined) audit(state, { by, action: `task.${type}`, subject: formatTaskId(id), queue })
-    else audit(state, { by, action: `dead-letters.${type}`, subject: queue, count: found.length })
-  }
-  return { count, before: found.length > count ? before : undefined }
-}
 
 /** The time of a dead letter or of a remembered row is over. */
 export function expireTask(state: QueueState, row: Row): void {

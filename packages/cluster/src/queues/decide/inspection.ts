@@ -1,12 +1,10 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import { decodeReference, isReference } from '../../values/value-reference.ts'
 import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue.ts'
-import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import { FIRST_ROW, NONE } from '../ledger/columns.ts'
 import type { Outcome, OutcomePage } from '../ledger/outcome.ts'
-import type { TaskView, TaskViews } from '../model/messages.ts'
-import type { Search } from '../model/questions.ts'
+import type { TaskView } from '../model/messages.ts'
 import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
-import { isNarrow, type Filter } from '../model/task-filter.ts'
 import type { QueueStats, TaskCounts, TaskNameStats } from '../model/views.ts'
 import { Phase } from '../schedule/scheduler.ts'
 import { runningAttemptOf } from './attempt-notes.ts'
@@ -15,16 +13,13 @@ import type { KindBacklog } from './kind-backlog.ts'
 import type { QueueState } from './queue-state.ts'
 import { inServerTime } from './server-time.ts'
 import { countShelved, rememberedOn, shelvesOf, storedOf } from './shelf-counts.ts'
-import type { Subject } from './task-matching.ts'
-import { countInState, searchRows, stateOf, STATES, subjectOf } from './task-search.ts'
+import { STATES, viewOf } from './task-views.ts'
 
 /** Finding the oldest tasks visits every row. With many rows, the result serves for this long. */
 const AGES_MS = 1_000
 const MANY_ROWS = 10_000
 /** A list ends at this size, even if it has fewer tasks than were asked for. */
 export const MAX_LIST_BYTES = 4 * 1024 * 1024
-/** How many tasks a survey looks at in one slice. */
-const SURVEY_ROWS = 4_096
 
 type Counts = { -readonly [Name in keyof TaskCounts]: number }
 
@@ -78,7 +73,7 @@ export class Inspection {
       const { journal, history } = this.#state.tasks.details[row] ?? {}
       const running = runningAttemptOf(this.#state, row)
       const notes = running === undefined ? history?.notes : [...(history?.notes ?? []), running]
-      return this.#shown({ ...this.#viewOf(row), journal: journal?.entries, history: notes })
+      return this.#shown({ ...viewOf(this.#state, row), journal: journal?.entries, history: notes })
     }
     const outcome = this.#state.ledger.outcomeOf(id)
     return outcome && this.viewOfOutcome(outcome)
@@ -143,70 +138,8 @@ export class Inspection {
     return owners
   }
 
-  /** Lists the tasks that have not ended, and dead letters, in the order of their adds. It yields after each slice of its work. */
-  *list(search: Search): Generator<void, TaskViews> {
-    const { tasks } = this.#state
-    const { queue, filter, limit } = search
-    const views: TaskView[] = []
-    let [bytes, lastPlace] = [0, 0]
-    for (let { after } = search; ;) {
-      const slice = searchRows(this.#state, { ...search, after, limit: limit + 1 - views.length })
-      for (const row of slice.rows) {
-        if (views.length === limit || (bytes += tasks.sizeOf(row)) > MAX_LIST_BYTES)
-          return { views, next: lastPlace }
-        views.push(this.#shown(this.#viewOf(row)))
-        lastPlace = tasks.placeOf(row)
-      }
-      // The few running tasks of a long queue are usually in its first slice.
-      const found = search.after || isNarrow(filter) ? 0 : views.length
-      if (slice.next === undefined || found >= this.count(queue, filter)) return { views, next: undefined }
-      after = slice.next
-      yield
-    }
-  }
-
-  /** Visits all matching tasks that have not ended, and dead letters. It yields like `list`. */
-  *visit(query: Pick<Search, 'queue' | 'filter'>, visit: (subject: Subject) => void): Generator<void, void> {
-    for (let after: number | undefined = 0; after !== undefined;) {
-      const { rows, next } = searchRows(this.#state, { ...query, after, limit: SURVEY_ROWS })
-      for (const row of rows) visit(subjectOf(this.#state, row))
-      after = next
-      if (after !== undefined) yield
-    }
-  }
-
-  /** Counts the tasks with the state and the name of this filter. */
-  count(queue: string | undefined, filter: Filter): number {
-    return countInState(this.#state, queue, filter)
-  }
-
   #shown(view: TaskView): TaskView {
     return inServerTime(view, this.#state.scheduler.leadMs())
-  }
-
-  #viewOf(row: Row): TaskView {
-    const { tasks } = this.#state
-    const { queue, task } = tasks.kinds[row]!.kind
-    const { attempts = 0, endedAtMs, key, ownId, restarts, parentId, error } = tasks.details[row] ?? {}
-    const state = stateOf(this.#state, row)!
-    const dueAtMs =
-      state === 'delayed' || state === 'dead' ? this.#state.scheduler.dueAtMsOf(row) || undefined : undefined
-    const times = { addedAtMs: tasks.addedAtMs[row]!, dueAtMs, endedAtMs }
-    const keys = { orderKey: tasks.orderKeys[row]?.text, key, ownId }
-    return {
-      id: tasks.ids[row]!,
-      queue,
-      task,
-      state,
-      attempts,
-      ...times,
-      ...keys,
-      priority: tasks.optionsOf(row).priority || undefined,
-      restarts,
-      parentId,
-      input: tasks.inputOf(row),
-      error,
-    }
   }
 
   #nameStats(

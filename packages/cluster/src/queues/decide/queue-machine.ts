@@ -25,7 +25,8 @@ import type { ChangeFeeds } from './change-feeds.ts'
 import { adoptJob, endJob, followAllJobs } from './child-jobs.ts'
 import type { PendingCommit, LogPosition } from './commit-log.ts'
 import { answerControl } from './control.ts'
-import { expireTask, sweepDeadLetters } from './dead-letters.ts'
+import { expireTask } from './dead-letters.ts'
+import { sweepDeadLetters } from './dead-sweeps.ts'
 import { replaceIfOutdated, watchOutdated } from './debouncing.ts'
 import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from './effects.ts'
@@ -40,6 +41,7 @@ import { QueueState, type KindRegistry, type QueuePorts } from './queue-state.ts
 import { Reach } from './reach.ts'
 import { askParents } from './renames.ts'
 import { restoreErrands } from './run-errands.ts'
+import { Searches } from './searches.ts'
 import { StalledChildren } from './stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from './steps.ts'
@@ -75,6 +77,7 @@ export class QueueMachine {
   readonly inspection: Inspection
   readonly shelving: Shelving
   readonly reach: Reach
+  readonly searches: Searches
   readonly #state: QueueState
   readonly #limits: FoldLimits
   readonly #stalledChildren: StalledChildren
@@ -101,6 +104,7 @@ export class QueueMachine {
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     this.reach = new Reach(this.#state)
     restoreErrands(this.#state)
+    this.searches = new Searches(this.#state, this.shelving)
     followAllJobs(this.#state)
     watchOutdated(this.#state)
   }
@@ -231,11 +235,11 @@ export class QueueMachine {
   }
 
   sweepDeadLetters(request: Extract<Request, { type: 'retry' | 'discard' }>): Swept {
-    return sweepDeadLetters(this.#state, request)
+    return sweepDeadLetters(this.#state, this.shelving, request)
   }
 
   control(request: ControlRequest): unknown {
-    return answerControl(this.#state, request)
+    return answerControl(this.#state, this.shelving, request)
   }
 
   /** Returns the lines for a worker. Unless `isDurable`, they contain changes that must not be sent before `whenDurable`. */

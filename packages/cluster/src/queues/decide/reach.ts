@@ -1,13 +1,11 @@
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import { Shelf } from '../ledger/shelf.ts'
-import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
-import { isCommand, type Frame, type TaskView } from '../model/messages.ts'
+import { isCommand, type Frame } from '../model/messages.ts'
 import type { KnownNames } from '../shelf/shelved-names.ts'
 import { shelfOfTask, targetOf } from './deferring.ts'
 import { firstWithNames, resolveAddress } from './own-ids.ts'
 import type { QueueState } from './queue-state.ts'
-import { inServerTime } from './server-time.ts'
 
 /** Tells which shelves a frame or a request needs. It changes no task. */
 export class Reach {
@@ -55,22 +53,5 @@ export class Reach {
       if (found instanceof Shelf) shelves.add(found)
     }
     return shelves
-  }
-
-  /** Like `Inspection.inspect`. */
-  viewOf({ kind: { kind }, summary }: Shelf, [record, input]: ShelvedTask): TaskView {
-    const { scheduler, ports } = this.#state
-    const [, id, , , addedAtMs, storedAtMs = 0, orderKey, details = {}] = record
-    const { attempts = 0, endedAtMs, key, ownId, restarts, error, history } = details
-    const dueAtMs = storedAtMs + (details.hasFixedStart ? scheduler.leadMs() : 0)
-    const isDelayed = summary.state === 'delayed' && dueAtMs > ports.now()
-    const state = summary.state === 'dead' ? 'dead' : isDelayed ? 'delayed' : 'waiting'
-    const view: TaskView = {
-      ...{ id, queue: kind.queue, task: kind.task, state, attempts, addedAtMs, endedAtMs },
-      ...{ orderKey: orderKey ?? undefined, key, ownId, restarts, input, error, history: history?.notes },
-      dueAtMs: state === 'waiting' ? undefined : dueAtMs,
-      priority: (details.options ?? kind).priority || undefined,
-    }
-    return inServerTime(view, scheduler.leadMs())
   }
 }

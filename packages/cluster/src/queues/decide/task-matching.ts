@@ -10,6 +10,8 @@ import type { TaskView } from '../model/messages.ts'
 /** What filters and surveys see of a task, whether it has ended or not. Times are by the servers' clock. */
 export interface Subject {
   readonly id: TaskId
+  /** Absent for an outcome. */
+  readonly place?: number
   readonly task: string
   readonly state: TaskView['state']
   /** Its end, or else its add. */

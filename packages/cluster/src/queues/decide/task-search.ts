@@ -1,37 +1,23 @@
-// Finds the tasks of the ledger in the order of their places. Each page is sorted by place, so merging the pages needs no index
+// Finds the rows of the ledger in the order of their places. Each page is sorted by place, so merging the pages needs no index
 // that adds and ends would have to keep. The size of a fold bounds the number of the tasks that are in no page.
 
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Page } from '../ledger/page.ts'
 import { isTask } from '../ledger/task-table.ts'
-import { canFail } from '../model/notes.ts'
 import type { Search } from '../model/questions.ts'
 import { isNarrow, type Filter } from '../model/task-filter.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from '../schedule/indexed-heap.ts'
-import { Phase } from '../schedule/scheduler.ts'
+import type { Phase } from '../schedule/scheduler.ts'
 import type { QueueState } from './queue-state.ts'
 import { countShelved } from './shelf-counts.ts'
-import { hasTask, matches, overlaps, type Subject } from './task-matching.ts'
+import { hasTask, matches, overlaps } from './task-matching.ts'
+import { stateOf, STATES, subjectOf, type LiveState } from './task-views.ts'
 
 /** One slice visits this many rows of pages, which takes a few milliseconds. */
 export const SLICE_ROWS = 20_000
 /** Reading an error of this size costs as much as visiting a row. */
 const ERROR_BYTES_PER_ROW = 32
-
-export type LiveState = 'waiting' | 'delayed' | 'running' | 'parked' | 'dead'
-
-export const STATES: Readonly<Partial<Record<Phase, LiveState>>> = {
-  [Phase.unwritten]: 'waiting',
-  [Phase.behind]: 'waiting',
-  [Phase.ready]: 'waiting',
-  [Phase.suspect]: 'waiting',
-  [Phase.roomless]: 'waiting',
-  [Phase.delayed]: 'delayed',
-  [Phase.running]: 'running',
-  [Phase.parked]: 'parked',
-  [Phase.dead]: 'dead',
-}
 
 /** Some matching rows, in order. It may have fewer than were asked for, or none. `next` continues the search. */
 export interface Slice {
@@ -65,31 +51,6 @@ const BY_RANK: HeapOrder<Cursor> = {
 }
 
 const summaries = new WeakMap<Page, Summary>()
-
-/** Returns `undefined` for a row that only remembers a key. */
-export function stateOf({ tasks, scheduler }: QueueState, row: Row): LiveState | undefined {
-  const stored = tasks.details[row]?.state
-  if (stored !== undefined) return stored === 'dead' ? stored : undefined
-  return STATES[scheduler.phaseOf(row)]
-}
-
-export function subjectOf(state: QueueState, row: Row): Subject {
-  const { tasks, scheduler } = state
-  const details = tasks.details[row]
-  const lastAtMs = details?.endedAtMs ?? details?.history?.notes.findLast(canFail)?.endedAtMs
-  return {
-    id: tasks.ids[row]!,
-    task: tasks.kinds[row]!.kind.task,
-    state: stateOf(state, row)!,
-    atMs: (details?.endedAtMs ?? tasks.addedAtMs[row]!) - scheduler.leadMs(),
-    failedAtMs: (lastAtMs ?? tasks.addedAtMs[row]!) - scheduler.leadMs(),
-    key: details?.key,
-    orderKey: tasks.orderKeys[row]?.text,
-    ownId: details?.ownId,
-    error: details?.error,
-    notes: details?.history?.notes,
-  }
-}
 
 /** Returns the test of a row, which may be free. */
 export function matcherOf(
@@ -157,24 +118,21 @@ export function searchRows(state: QueueState, search: Search): Slice {
   return { rows, next: end === Infinity ? undefined : sign * (end - 1) }
 }
 
-/** Counts the tasks with the state and the name of a filter, without visiting them. */
-export function countInState(
+/** Counts the tasks with some states and with the name of a filter, without visiting them. */
+export function countInStates(
   { scheduler, ledger, ports }: QueueState,
-  queue: string | undefined,
-  filter: Filter,
+  { queue, filter }: Pick<Search, 'queue' | 'filter'>,
+  isCounted: (state: LiveState) => boolean,
 ): number {
   let count = 0
   for (const [entry, { phases }] of scheduler.tracks) {
-    const { kind } = entry
-    if ((queue ?? kind.queue) !== kind.queue || !hasTask(filter, kind.task)) continue
+    if ((queue ?? entry.kind.queue) !== entry.kind.queue || !hasTask(filter, entry.kind.task)) continue
     for (const [phase, tasks] of phases.entries()) {
       const state = STATES[phase as Phase]
-      if (state !== undefined && (filter.state ?? state) === state) count += tasks
+      if (state !== undefined && isCounted(state)) count += tasks
     }
-    if (!ledger.shelves.byKind.has(entry)) continue
     const shelved = countShelved(ledger.shelves, entry, ports.now())
-    for (const state of ['waiting', 'delayed', 'dead'] as const)
-      if ((filter.state ?? state) === state) count += shelved[state]
+    for (const state of ['waiting', 'delayed', 'dead'] as const) if (isCounted(state)) count += shelved[state]
   }
   return count
 }

@@ -4,12 +4,12 @@ import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { ShelfAdvice } from '../decide/admission.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
+import type { ShelvedView } from '../decide/task-views.ts'
 import { Shelf } from '../ledger/shelf.ts'
-import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import type { Frame, TaskView } from '../model/messages.ts'
 import { nameKeyOf, namesOf, type KnownNames, type NameHolder } from '../shelf/shelved-names.ts'
-import { ShelfCache } from './shelf-cache.ts'
+import type { ShelfCache } from './shelf-cache.ts'
 import { withinStoreTime } from './store-time.ts'
 
 /** How long a frame waits for the store. A producer gives up its link after three seconds. */
@@ -23,6 +23,7 @@ export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
 
 export interface ColdTasksOptions {
   readonly machine: QueueMachine
+  readonly cache: ShelfCache
   readonly objects: TermObjects
   readonly clock: Clock
   /** Performs the machine's effects. */
@@ -42,13 +43,13 @@ interface Needs {
 export class ColdTasks {
   readonly #options: ColdTasksOptions
   readonly #cache: ShelfCache
-  readonly #names = new WeakMap<readonly ShelvedTask[], ReadonlyMap<string, readonly NameHolder[]>>()
+  readonly #names = new WeakMap<readonly ShelvedView[], ReadonlyMap<string, readonly NameHolder[]>>()
   /** How many waits have outlasted the patience of their frames, and still go on. */
   #overdue = 0
 
   constructor(options: ColdTasksOptions) {
     this.#options = options
-    this.#cache = new ShelfCache(options.objects)
+    this.#cache = options.cache
   }
 
   /**
@@ -93,14 +94,11 @@ export class ColdTasks {
 
   /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
   async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
-    const { reach } = this.#options.machine
+    const { reach, searches } = this.#options.machine
     const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf))
     if (reach.shelfOf(id) !== shelf) return undefined
     if (tasks === undefined || reach.hasErrands(shelf)) return this.bring(id, shelf).then(() => undefined)
-    return reach.viewOf(
-      shelf,
-      tasks.find(([record]) => record[1] === id)!,
-    )
+    return searches.inspect(tasks.find(task => task.id === id)!)
   }
 
   /** Brings a shelf back, and keeps this task of it in the ledger for some seconds. */
@@ -180,7 +178,7 @@ export class ColdTasks {
     ])
   }
 
-  #note(notes: NameNotes, shelf: Shelf, tasks: readonly ShelvedTask[], key: string): readonly NameHolder[] {
+  #note(notes: NameNotes, shelf: Shelf, tasks: readonly ShelvedView[], key: string): readonly NameHolder[] {
     if (!this.#names.has(tasks)) this.#names.set(tasks, namesOf(tasks))
     const holders = this.#names.get(tasks)!.get(key) ?? []
     if (!notes.has(shelf)) notes.set(shelf, new Map())

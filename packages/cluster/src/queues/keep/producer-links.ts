@@ -228,13 +228,14 @@ export class ProducerLinks {
       case 'resolve':
         return this.#options.cold.resolve(request.address)
       case 'change':
-      case 'select':
-      case 'apply':
+      case 'discardShelves':
       case 'removeQueue':
         return machine.control(request)
+      case 'apply':
+        return desk.apply(request)
       case 'retry':
       case 'discard':
-        return machine.sweepDeadLetters(request)
+        return desk.sweep(request)
       default:
         return desk.answer(request)
     }

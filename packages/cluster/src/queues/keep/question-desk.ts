@@ -1,26 +1,43 @@
-import { deferred, onNextTurn, type Clock, type Timer } from '@conclave/core'
+import { deferred, type Clock, type Timer } from '@conclave/core'
 import type { QueueMachine } from '../decide/queue-machine.ts'
-import type { TaskView, TaskViews } from '../model/messages.ts'
-import type { Changes, Question, Search } from '../model/questions.ts'
-import { isEndedState, isNarrow, type Filter } from '../model/task-filter.ts'
+import type { Subject } from '../decide/task-matching.ts'
+import type { ApplyRequest } from '../model/control.ts'
+import type { FailureGroup } from '../model/insights.ts'
+import type { Request, Swept, TaskView, TaskViews } from '../model/messages.ts'
+import type { Changes, Question, Search, Unfinished } from '../model/questions.ts'
+import { isEndedState, type Filter } from '../model/task-filter.ts'
 import { EndedTasks } from './list-ended.ts'
 import type { OutcomeArchive } from './outcome-archive.ts'
-import { backlogByKey, failureGroups, type Scan } from './surveys.ts'
+import type { ShelfReader } from './shelf-reader.ts'
+import { Surveyor } from './surveyor.ts'
+import { failureGroupOf, largestFailures } from './surveys.ts'
+
+type SweepRequest = Extract<Request, { type: 'retry' | 'discard' }>
 
 /** How long a request for changes waits. The leader does not learn that its reader has left. */
 const POLL_MS = 10_000
 /** The leader stops keeping the changes of a queue when nobody has asked for them for this long. */
 const IDLE_MS = 300_000
 
-/** Answers the questions that may visit many tasks. It works in slices, and lets the leader do its other work in between. */
+/** Answers the requests that may visit many tasks. It works in slices, and lets the leader do its other work in between. */
 export class QuestionDesk {
+  readonly #shelves: ShelfReader
   readonly #machine: QueueMachine
+  readonly #surveyor: Surveyor
   readonly #ended: EndedTasks
   readonly #clock: Clock
   readonly #idleTimers = new Map<string, Timer>()
 
   /** `signal` aborts when the term ends. */
-  constructor(machine: QueueMachine, archive: OutcomeArchive, clock: Clock, signal: AbortSignal) {
+  constructor(
+    machine: QueueMachine,
+    archive: OutcomeArchive,
+    shelves: ShelfReader,
+    clock: Clock,
+    signal: AbortSignal,
+  ) {
+    this.#shelves = shelves
+    this.#surveyor = new Surveyor(machine.searches, shelves)
     this.#machine = machine
     this.#ended = new EndedTasks(machine.inspection, archive)
     this.#clock = clock
@@ -35,11 +52,17 @@ export class QuestionDesk {
       case 'count':
         return this.#count(question.queue, question.filter)
       case 'failureGroups':
-        return failureGroups(this.#scanOf(question.queue, question.filter))
+        return this.#failureGroups(question.queue, question.filter)
       case 'backlogByKey':
-        return backlogByKey(this.#scanOf(question.queue, {}), question.limit)
+        return this.#surveyor.backlogByKey(question.queue, question.limit)
       case 'findByKey':
         return this.#findByKey(question.key, question.limit)
+      case 'select':
+        return question.isCount
+          ? this.#surveyor.count(question)
+          : this.#shelves.run(this.#machine.searches.select(question))
+      case 'selectShelves':
+        return this.#machine.searches.selectShelves(question)
       case 'changes':
         return this.#changes(question)
     }
@@ -48,28 +71,42 @@ export class QuestionDesk {
   search(search: Search): Promise<TaskViews> {
     return isEndedState(search.filter.state)
       ? this.#ended.list(search)
-      : inSlices(this.#machine.inspection.list(search))
+      : this.#shelves.run(this.#machine.searches.list(search))
   }
 
-  #scanOf(queue: string, filter: Filter): Scan {
-    return visit =>
-      isEndedState(filter.state)
-        ? this.#ended.visit({ queue, filter }, visit)
-        : inSlices(this.#machine.inspection.visit({ queue, filter }, visit))
+  /** Brings the first targets back from their shelves, and applies the action. */
+  apply(request: ApplyRequest): Promise<unknown> {
+    const shelves = this.#machine.searches.shelvesWith(request.targets.map(([id]) => id))
+    return this.#shelves.bring(shelves, () => this.#machine.control(request))
   }
 
-  async #count(queue: string, filter: Filter): Promise<number> {
+  /** Retries or discards some dead letters of a queue. Shelves return only when the ledger has nothing left to take. */
+  sweep(request: SweepRequest): Swept | Promise<Swept> {
+    const machine = this.#machine
+    const swept = machine.sweepDeadLetters(request)
+    const { count, before } = swept
+    if (count > 0 || before === undefined || machine.isBehind) return swept
+    const shelves = machine.searches.shelvesToSweep(request.queue, before)
+    return this.#shelves.bring(shelves, () => machine.sweepDeadLetters({ ...request, before }))
+  }
+
+  #count(queue: string, filter: Filter): Promise<number | Unfinished> {
     if (isEndedState(filter.state)) return this.#ended.count({ queue, filter })
-    if (!isNarrow({ ...filter, task: undefined })) return this.#machine.inspection.count(queue, filter)
-    let count = 0
-    await this.#scanOf(queue, filter)(() => count++)
-    return count
+    return this.#surveyor.count({ queue, filter })
+  }
+
+  async #failureGroups(queue: string, filter: Filter): Promise<FailureGroup[] | Unfinished> {
+    if (!isEndedState(filter.state)) return this.#surveyor.failureGroups({ queue, filter })
+    const cohorts = await largestFailures(({ onTask }) => this.#ended.visit({ queue, filter }, onTask))
+    return cohorts.map(cohort => failureGroupOf(cohort, cohort.last as Subject))
   }
 
   /** A task may end during the search, so the outcomes come last. */
   async #findByKey(key: string, limit: number): Promise<TaskView[]> {
     const search = { queue: undefined, filter: { key }, isNewestFirst: true, limit }
-    const views = [...(await this.search(search)).views, ...(await this.#ended.list(search)).views]
+    // Fingerprints rule out almost all other shelves, so the limit bounds the reads.
+    const live = await this.#shelves.run(this.#machine.searches.list(search, false))
+    const views = [...live.views, ...(await this.#ended.list(search)).views]
     const timeOf = ({ endedAtMs, addedAtMs }: TaskView): number => endedAtMs ?? addedAtMs
     return [...new Map(views.map(view => [view.id, view])).values()]
       .sort((a, b) => timeOf(b) - timeOf(a))
@@ -91,13 +128,5 @@ export class QuestionDesk {
       stopWaiting()
       return feeds.read(queue, from)
     })
-  }
-}
-
-async function inSlices<Result>(work: Generator<void, Result>): Promise<Result> {
-  for (;;) {
-    const step = work.next()
-    if (step.done === true) return step.value
-    await new Promise<void>(onNextTurn)
   }
 }

@@ -84,8 +84,9 @@ export class QueueRepair {
       problem,
       lost,
     })
-    // The next fold deletes the record.
-    this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
+    // The next fold deletes the record. An object of the store stays where it is.
+    if (path.startsWith(this.#term.layout.queues.root))
+      this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
     return true
   }
 

@@ -25,7 +25,9 @@ import { ProducerLinks } from './producer-links.ts'
 import { QuestionDesk } from './question-desk.ts'
 import { QueueClock } from './queue-clock.ts'
 import type { QueueStore } from './queue-store.ts'
+import { ShelfCache } from './shelf-cache.ts'
 import { ShelfMover } from './shelf-mover.ts'
+import { ShelfReader } from './shelf-reader.ts'
 import { SkippingClock } from './skipping-clock.ts'
 import { ValueOwners } from './unused-owners.ts'
 import { UsagePublisher } from './usage-publisher.ts'
@@ -105,6 +107,15 @@ export class QueueService {
     const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
     this.#archivist =
       objects && new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
+    const cache = new ShelfCache({ ...moving, objects: objects!, clock })
+    const shelves = new ShelfReader({
+      ...moving,
+      machine,
+      cache,
+      objects: objects!,
+      clock,
+      whileStill: work => this.#mover?.inTurn(work) ?? work(),
+    })
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
@@ -135,8 +146,8 @@ export class QueueService {
       machine,
       inbox: this.#inbox,
       archive: this.#archive,
-      desk: new QuestionDesk(machine, this.#archive, clock, signal),
-      cold: new ColdTasks({ machine, objects: objects!, clock, flush: onChange }),
+      desk: new QuestionDesk(machine, this.#archive, shelves, clock, signal),
+      cold: new ColdTasks({ machine, cache, objects: objects!, clock, flush: onChange }),
       stalls,
       obeyed,
       unusedOwners: names => owners.unused(names),

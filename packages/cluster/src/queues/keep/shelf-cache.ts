@@ -1,53 +1,86 @@
+import type { Clock, Timer } from '@conclave/core'
 import type { TermObjects } from '../../objects/term-objects.ts'
+import { PARALLEL_READS } from '../decide/merged-search.ts'
+import { shelvedViewsOf, type ShelvedView } from '../decide/task-views.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
+import type { Shelves } from '../ledger/shelves.ts'
 import { tasksOf } from '../shelf/shelving.ts'
 
-const MAX_READS = 4
-const MAX_CACHED = 6
+/** Enough for an exact survey, and for a page whose tasks each lie on another shelf. */
+const MAX_BYTES = 64 * 1024 * 1024
+/** The cache is emptied when nobody has used it for this long. */
+const IDLE_MS = 120_000
+
+export interface ShelfCacheOptions {
+  readonly shelves: Shelves
+  readonly objects: TermObjects
+  readonly clock: Clock
+  /** Aborts when the term ends. */
+  readonly signal: AbortSignal
+}
 
 /** Reads shelves, and leaves them in the store. */
 export class ShelfCache {
-  readonly #objects: TermObjects
+  readonly #options: ShelfCacheOptions
   /** The least recently used is first. */
-  readonly #cached = new Map<Shelf, readonly ShelvedTask[]>()
-  readonly #reading = new Map<Shelf, Promise<readonly ShelvedTask[] | undefined>>()
+  readonly #cached = new Map<Shelf, readonly ShelvedView[]>()
+  readonly #reading = new Map<Shelf, Promise<readonly ShelvedView[] | undefined>>()
   readonly #waiting: (() => void)[] = []
   #reads = 0
+  #wasUsed = false
+  #idleTimer: Timer | undefined
 
-  constructor(objects: TermObjects) {
-    this.#objects = objects
+  constructor(options: ShelfCacheOptions) {
+    this.#options = options
+    options.signal.addEventListener('abort', () => this.#idleTimer?.cancel())
   }
 
-  get(shelf: Shelf): readonly ShelvedTask[] | undefined {
+  get(shelf: Shelf): readonly ShelvedView[] | undefined {
     const tasks = this.#cached.get(shelf)
     if (tasks !== undefined && this.#cached.delete(shelf)) this.#cached.set(shelf, tasks)
+    this.#wasUsed = true
     return tasks
   }
 
   /** Resolves to `undefined` if the object is missing or damaged. The shelf may have returned meanwhile. */
-  read(shelf: Shelf): Promise<readonly ShelvedTask[] | undefined> {
+  read(shelf: Shelf): Promise<readonly ShelvedView[] | undefined> {
     const tasks = this.get(shelf)
     if (tasks !== undefined) return Promise.resolve(tasks)
     if (!this.#reading.has(shelf)) this.#reading.set(shelf, this.#read(shelf))
     return this.#reading.get(shelf)!
   }
 
-  async #read(shelf: Shelf): Promise<readonly ShelvedTask[] | undefined> {
-    if (this.#reads < MAX_READS) this.#reads++
+  async #read(shelf: Shelf): Promise<readonly ShelvedView[] | undefined> {
+    if (this.#reads < PARALLEL_READS) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
     try {
-      const found = await this.#objects.read(shelf.summary.object)
+      const found = await this.#options.objects.read(shelf.summary.object)
       const tasks = 'data' in found ? tasksOf(shelf, found.data) : found.problem
       if (typeof tasks === 'string') return undefined
-      if (this.#cached.set(shelf, tasks).size > MAX_CACHED)
-        this.#cached.delete(this.#cached.keys().next().value!)
-      return tasks
+      const views = shelvedViewsOf(shelf, tasks)
+      this.#cached.set(shelf, views)
+      this.#evict()
+      return views
     } finally {
       this.#reading.delete(shelf)
       const next = this.#waiting.shift()
       if (next === undefined) this.#reads--
       else next()
     }
+  }
+
+  #evict(): void {
+    const { shelves, clock, signal } = this.#options
+    let bytes = 0
+    for (const shelf of [...this.#cached.keys()].reverse())
+      if (!shelves.has(shelf) || (bytes += shelf.summary.bytes) > MAX_BYTES) this.#cached.delete(shelf)
+    if (this.#idleTimer !== undefined || this.#cached.size === 0 || signal.aborted) return
+    const check = (): void => {
+      if (!this.#wasUsed) this.#cached.clear()
+      this.#idleTimer = undefined
+      this.#evict()
+    }
+    this.#wasUsed = false
+    this.#idleTimer = clock.setTimer(IDLE_MS, check, { unref: true })
   }
 }

@@ -25,6 +25,7 @@ export interface ShelfMoverOptions {
 /** Performs the reads and writes of `Shelving`. */
 export class ShelfMover {
   readonly #options: ShelfMoverOptions
+  #lastTurn: Promise<unknown> = Promise.resolve()
 
   constructor(options: ShelfMoverOptions) {
     this.#options = options
@@ -65,10 +66,18 @@ export class ShelfMover {
         shelving.drop(shelf)
   }
 
+  /** Runs the work after all earlier work. The end of each read and write takes such a turn, so no shelf comes or goes meanwhile. */
+  inTurn<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    const turn = this.#lastTurn.then(work)
+    this.#lastTurn = turn.catch(() => {})
+    return turn
+  }
+
   #then<T>(request: Promise<T>, done: (answer: T) => void): void {
     const { flush, onFailure, signal } = this.#options
+    const finish = (answer: T): void => void (signal.aborted || (done(answer), flush()))
     request
-      .then(answer => void (signal.aborted || (done(answer), flush())))
+      .then(answer => this.inTurn(() => finish(answer)))
       .catch((error: unknown) => void (signal.aborted || onFailure(error)))
   }
 }

@@ -274,7 +274,8 @@ export class TaskTable {
     page.liveBytes += this.#sizes[row]!
   }
 
-  #insert({ id, ticket, kind, addedAtMs, dueAtMs, orderKey, details }: TaskFields, inputBytes: number): Row {
+  #insert(task: TaskFields, inputBytes: number): Row {
+    const { id, ticket, kind, addedAtMs, dueAtMs, orderKey, details } = task
     const row = this.#takeRow()
     this.ids[row] = id
     this.tickets[row] = ticket
@@ -286,7 +287,7 @@ export class TaskTable {
     this.#inputs[row] = ''
     this.#byId.add(row)
     this.#byTicket.add(row)
-    this.#resize(row, TASK_BYTES + inputBytes + textBytes(orderKey) + bytesOf(details))
+    this.#resize(row, sizeOfTask(task, inputBytes))
     this.#countParts(row, 1)
     kind.tasks++
     kind.queue.bytes += details?.inputBytes ?? 0
@@ -334,6 +335,10 @@ export class TaskTable {
 /** Whether the row has a task that is live or a dead letter. */
 export function isTask(details: Details | undefined): boolean {
   return details?.state === undefined || details.state === 'dead'
+}
+
+export function sizeOfTask({ orderKey, details }: TaskFields, inputBytes: number): number {
+  return TASK_BYTES + inputBytes + textBytes(orderKey) + bytesOf(details)
 }
 
 function useKey({ queue }: KindEntry, text: string): OrderKey {

@@ -39,8 +39,14 @@ export interface Selection {
   readonly filter: Filter
 }
 
-/** A task that an action concerns. Its ticket tells whether it has changed since. */
-export type Target = readonly [id: TaskId, ticket: Ticket, isChild?: true]
+/**
+ * A task that an action concerns. Its ticket tells whether it has changed since. A number names its shelf, if the action may take the
+ * task out of turn.
+ */
+export type Target = readonly [id: TaskId, ticket: Ticket, group?: 'child' | number]
+
+/** A shelf that an action concerns as a whole: the id of its row, and of one of its tasks. */
+export type ShelfTarget = readonly [id: TaskId, sampleId: TaskId, count: number]
 
 /** The answer to `select`: some targets in the order of their adds. `next` is the `after` of the next request. */
 export interface Selected {
@@ -58,6 +64,12 @@ export interface ApplyRequest extends Selection {
   readonly by: string
 }
 
+/** Discards dead letters without reading them. It is answered like `apply`. */
+export interface DiscardShelvesRequest extends Pick<ApplyRequest, 'queue' | 'total' | 'by'> {
+  readonly type: 'discardShelves'
+  readonly targets: readonly ShelfTarget[]
+}
+
 /** The answer to `apply`. The leader has looked at the first `handled` targets, and `count` of them have the wanted change. */
 export interface Applied {
   readonly handled: number
@@ -71,6 +83,6 @@ export type ControlRequest =
   /** Answered with the id of the task that has this own id. */
   | { readonly type: 'resolve'; readonly address: TaskAddress }
   | ChangeRequest
-  | (Selection & { readonly type: 'select'; readonly after: number })
   | ApplyRequest
+  | DiscardShelvesRequest
   | { readonly type: 'removeQueue'; readonly queue: string; readonly from: number; readonly by: string }

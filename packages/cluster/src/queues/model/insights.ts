@@ -12,6 +12,8 @@ export interface FailureGroup {
   /** The task that has failed last. */
   readonly lastId: string
   readonly lastError: TaskError
+  /** Set if the store has too many tasks with rare errors to read them all. The group may then be larger. */
+  readonly isEstimate?: true | undefined
 }
 
 /** The tasks of one `key` or `orderKey` that have not ended. */
@@ -21,6 +23,8 @@ export interface KeyBacklog {
   readonly delayed: number
   readonly running: number
   readonly oldestAddedAtMs: number
+  /** Set if the store has too many tasks of small keys to read them all. The figures are then estimated. */
+  readonly isEstimate?: true | undefined
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { TaskId } from '../../tasks/task-id.ts'
+import type { Selection } from './control.ts'
 import type { TaskTransition } from './insights.ts'
 import type { Filter } from './task-filter.ts'
 
@@ -30,11 +31,23 @@ export interface Changes extends FeedPosition {
   readonly changes: readonly Change[]
 }
 
+/** Answers a survey that must read more of the store than one request may. The leader keeps what it has learned, so ask again. */
+export const UNFINISHED = { isUnfinished: true } as const
+export type Unfinished = typeof UNFINISHED
+
+export function isUnfinished(answer: unknown): answer is Unfinished {
+  return (answer as Partial<Unfinished>).isUnfinished === true
+}
+
 /** Requests that change nothing. A leader of the release 0.3.0 answers them with `null`. */
 export type Question =
   | ({ readonly type: 'search' } & Search)
   | { readonly type: 'count' | 'failureGroups'; readonly queue: string; readonly filter: Filter }
   | { readonly type: 'backlogByKey'; readonly queue: string; readonly limit: number }
   | { readonly type: 'findByKey'; readonly key: string; readonly limit: number }
+  /** Answered with `Selected`. With `isCount`, it is a survey, and answered with the number of all targets. */
+  | (Selection & { readonly type: 'select'; readonly after: number; readonly isCount?: true })
+  /** Answered with a `ShelfTarget` for each shelf whose tasks all match. */
+  | (Selection & { readonly type: 'selectShelves' })
   /** With a position, the leader waits some seconds for a change. */
   | { readonly type: 'changes'; readonly queue: string; readonly from: FeedPosition | undefined }

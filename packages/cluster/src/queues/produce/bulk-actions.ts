@@ -2,8 +2,20 @@ import { currentActor, orAborted, sleep, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
 import { checkByRules, FLAG, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
-import type { Applied, BulkAction, Removal, Selected, Selection, Target } from '../model/control.ts'
+import type {
+  Applied,
+  ApplyRequest,
+  BulkAction,
+  ControlRequest,
+  DiscardShelvesRequest,
+  Removal,
+  Selected,
+  Selection,
+  ShelfTarget,
+  Target,
+} from '../model/control.ts'
 import { encodeFilter, FILTER_OPTIONS, type TaskFilter } from '../model/task-filter.ts'
+import { askSurvey } from './ask-survey.ts'
 import { DEFAULT_WAIT_MS } from './commands.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
@@ -35,6 +47,8 @@ const METHODS = {
 
 /** A request of this size takes the leader a few milliseconds. */
 const TARGETS_PER_REQUEST = 1_000
+/** An action with more targets takes those of one shelf together, except for the tasks of order keys. */
+const MAX_IN_TURN = 10_000
 /** How long to wait while the servers are behind. */
 const BUSY_MS = 50
 /** How often `remove` empties a queue before it gives up. */
@@ -68,24 +82,20 @@ export class BulkActions {
     const { dryRun, spreadMs = 0, ...wait } = options
     const selection: Selection = { action, queue: this.#queue, filter: encodeFilter(given) }
     const by = currentActor()
+    if (dryRun === true)
+      return action === 'runNow' ? (await this.#select(selection, wait)).length : this.#count(selection, wait)
+    const discarded = action === 'discard' ? await this.#discardShelves(selection, by, wait) : undefined
     const targets = await this.#select(selection, wait)
-    if (dryRun === true) return targets.length
     const stepMs = spreadMs / targets.length
-    let count = 0
-    for (let at = 0; at < targets.length;) {
-      const slice = {
-        targets: targets.slice(at, at + TARGETS_PER_REQUEST),
-        spread: spreadMs === 0 ? undefined : { firstMs: at * stepMs, stepMs },
-        total: at === 0 ? targets.length : undefined,
-      }
-      const applied = await this.#connection.askCurrent<Applied>(
-        { type: 'apply', ...selection, ...slice, by },
-        wait,
-      )
-      at += applied.handled
-      count += applied.count
-      if (applied.handled === 0) await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
-    }
+    const requestAt = (at: number): ApplyRequest => ({
+      type: 'apply',
+      ...selection,
+      targets: targets.slice(at, at + TARGETS_PER_REQUEST),
+      spread: spreadMs === 0 ? undefined : { firstMs: at * stepMs, stepMs },
+      total: at === 0 && discarded === undefined ? targets.length : undefined,
+      by,
+    })
+    const count = (discarded ?? 0) + (await this.#send(targets.length, requestAt, wait))
     if (action === 'cancel' && count > 0) await this.#connection.awaitWorkers(wait.signal)
     return count
   }
@@ -139,9 +149,65 @@ export class BulkActions {
       targets.push(...selected.targets)
       after = selected.next
     }
-    if (selection.action !== 'cancel') return targets
+    if (selection.action !== 'cancel') return byShelf(targets)
     // Otherwise the next task of an order key would start before its cancellation, and a parent would act on the end of its child.
     targets.reverse()
-    return [...targets.filter(([, , isChild]) => !isChild), ...targets.filter(([, , isChild]) => isChild)]
+    const isChild = ([, , group]: Target): boolean => group === 'child'
+    return byShelf(targets.filter(target => !isChild(target))).concat(targets.filter(isChild))
   }
+
+  #count(selection: Selection, wait: WaitOptions): Promise<number> {
+    return askSurvey(this.#connection, { type: 'select', ...selection, after: 0, isCount: true }, wait)
+  }
+
+  /** Resolves to the number of tasks, or to `undefined` if no shelf matches as a whole. */
+  async #discardShelves(selection: Selection, by: string, wait: WaitOptions): Promise<number | undefined> {
+    const shelves = await this.#connection.askCurrent<ShelfTarget[]>(
+      { type: 'selectShelves', ...selection },
+      wait,
+    )
+    if (shelves.length === 0) return undefined
+    const total = await this.#count(selection, wait)
+    const requestAt = (at: number): DiscardShelvesRequest => ({
+      type: 'discardShelves',
+      queue: this.#queue,
+      targets: shelves.slice(at, at + TARGETS_PER_REQUEST),
+      total: at === 0 ? total : undefined,
+      by,
+    })
+    return this.#send(shelves.length, requestAt, wait)
+  }
+
+  /** Sends requests until the leader has handled all targets. Resolves to the number of tasks. */
+  async #send(
+    targets: number,
+    requestAt: (at: number) => ControlRequest,
+    wait: WaitOptions,
+  ): Promise<number> {
+    let count = 0
+    for (let at = 0; at < targets;) {
+      const applied = await this.#connection.askCurrent<Applied>(requestAt(at), wait)
+      at += applied.handled
+      count += applied.count
+      if (applied.handled === 0) await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
+    }
+    return count
+  }
+}
+
+/** Moves the targets of each shelf to its first. The places of many shelves may overlap, and the ledger cannot hold them all at once. */
+function byShelf(targets: Target[]): Target[] {
+  if (targets.length <= MAX_IN_TURN) return targets
+  const shelves = new Map<number, Target[]>()
+  for (const target of targets) {
+    const [, , shelf] = target
+    if (typeof shelf === 'number') (shelves.get(shelf) ?? shelves.set(shelf, []).get(shelf)!).push(target)
+  }
+  const ordered: Target[] = []
+  for (const target of targets) {
+    const own = typeof target[2] === 'number' ? shelves.get(target[2])! : undefined
+    if (own === undefined) ordered.push(target)
+    else if (own[0] === target) ordered.push(...own)
+  }
+  return ordered
 }

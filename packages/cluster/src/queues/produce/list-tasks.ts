@@ -13,6 +13,7 @@ import {
   type TaskFilter,
 } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
+import { askSurvey } from './ask-survey.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, ListTasksOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
@@ -49,7 +50,7 @@ export async function countTasks(
   options: TaskFilter & WaitOptions,
 ): Promise<number> {
   checkOptions('count', options, FILTER_OPTIONS)
-  return connection.askCurrent({ type: 'count', queue, filter: encodeFilter(options) }, waitOf(options))
+  return askSurvey(connection, { type: 'count', queue, filter: encodeFilter(options) }, waitOf(options))
 }
 
 export async function groupFailures(
@@ -59,7 +60,7 @@ export async function groupFailures(
 ): Promise<FailureGroup[]> {
   checkOptions('failureGroups', options, FILTER_OPTIONS)
   const filter = encodeFilter({ ...options, state: options.state ?? 'dead' })
-  return connection.askCurrent({ type: 'failureGroups', queue, filter }, waitOf(options))
+  return askSurvey(connection, { type: 'failureGroups', queue, filter }, waitOf(options))
 }
 
 export async function rankKeys(
@@ -68,7 +69,7 @@ export async function rankKeys(
   options: LimitOptions,
 ): Promise<KeyBacklog[]> {
   checkOptions('backlogByKey', options, { limit: true })
-  return connection.askCurrent({ type: 'backlogByKey', queue, limit: limitOf(options, 10) }, waitOf(options))
+  return askSurvey(connection, { type: 'backlogByKey', queue, limit: limitOf(options, 10) }, waitOf(options))
 }
 
 export async function findByKey(

@@ -1,7 +1,7 @@
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { NameType } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
+import type { TaskFields } from '../ledger/task-table.ts'
 
 /** A task that has an own id or a dedup key. */
 export interface NameHolder {
@@ -19,9 +19,9 @@ export function nameKeyOf(type: NameType, name: string): string {
 }
 
 /** Returns the holders by their `nameKeyOf`. */
-export function namesOf(tasks: readonly ShelvedTask[]): Map<string, NameHolder[]> {
+export function namesOf(tasks: readonly TaskFields[]): Map<string, NameHolder[]> {
   const names = new Map<string, NameHolder[]>()
-  for (const [[, id, , ticket, , dueAtMs = 0, , details = {}]] of tasks) {
+  for (const { id, ticket, dueAtMs, details = {} } of tasks) {
     const { state, place = ticket, ownId, dedupKey, ownIdUntilMs = dueAtMs, dedupUntilMs = 0 } = details
     const add = (key: string, untilMs: number): void => {
       const holder = { id, place, untilMs: state === undefined ? Infinity : untilMs }

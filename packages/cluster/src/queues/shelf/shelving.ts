@@ -115,7 +115,8 @@ export class Shelving {
         )
       }
     state.scheduler.reconsiderBehind(waiting, state.ports.now())
-    state.scheduler.shelfWaits.review()
+    // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
+    if (shelf.isLive) state.scheduler.shelfWaits.review()
     this.#finish(shelf)
   }
 

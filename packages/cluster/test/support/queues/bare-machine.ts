@@ -3,6 +3,7 @@ import type { KindBacklog } from '../../../src/queues/decide/kind-backlog.ts'
 import { QueueMachine } from '../../../src/queues/decide/queue-machine.ts'
 import { OutcomeArchive } from '../../../src/queues/keep/outcome-archive.ts'
 import { QuestionDesk } from '../../../src/queues/keep/question-desk.ts'
+import { ShelfReader } from '../../../src/queues/keep/shelf-reader.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import type { FrameItem } from '../../../src/queues/model/messages.ts'
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
@@ -43,6 +44,15 @@ export function bareMachine() {
           backlogs.push(effect.event.backlog as KindBacklog)
       }
   }
+  const { signal } = new AbortController()
+  const unused = { cache: undefined!, objects: undefined!, clock: undefined! }
+  const reader = new ShelfReader({
+    ...unused,
+    machine,
+    shelves: ledger.shelves,
+    flush,
+    whileStill: work => work(),
+  })
   const add = (items: readonly FrameItem[], kinds = [KIND]): TaskId[] => {
     const frame = { producer: 1, number: ++frames, firstId: nextId as TaskId, kinds, items }
     machine.addFrame(1, frame, Array(items.length).fill('null'))
@@ -63,7 +73,7 @@ export function bareMachine() {
   }
   return {
     ...{ clock, ledger, machine, archive, lines, audits, flush, add, start },
-    desk: new QuestionDesk(machine, archive, undefined!, new AbortController().signal),
+    desk: new QuestionDesk(machine, archive, reader, undefined!, signal),
     configure: (changes: QueueChanges) => add([{ type: 'configure', queue: 'q', changes, by: 'ann' }]),
     info: (id: TaskId) => infoOf(JSON.parse(JSON.stringify(machine.inspection.inspect(id)))),
     fold(): void {

@@ -1,0 +1,15 @@
+import type { WaitOptions } from '@conclave/recipes'
+import { isUnfinished, type Question, type Unfinished } from '../model/questions.ts'
+import type { QueueConnection } from './queue-connection.ts'
+
+/** Repeats a question until the leader has read all that the answer needs of the store. `timeoutMs` limits each request. */
+export async function askSurvey<Answer>(
+  connection: QueueConnection,
+  question: Question,
+  wait: WaitOptions,
+): Promise<Answer> {
+  for (;;) {
+    const answer = await connection.askCurrent<Answer | Unfinished>(question, wait)
+    if (!isUnfinished(answer)) return answer
+  }
+}
