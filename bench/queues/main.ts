@@ -8,6 +8,7 @@
 import { Choice, readArguments } from '../arguments.ts'
 import { compare } from './harness/compare.ts'
 import { installed } from './harness/installed.ts'
+import { StagePool } from './harness/stage-pool.ts'
 import { TURN_OPTIONS, type Settings } from './harness/stage.ts'
 import type { System } from './harness/system.ts'
 import { added, type AddedLoad } from './rows/added.ts'
@@ -61,14 +62,15 @@ const { only, systems, seconds, turns, backlog, minutes, profile } = readArgumen
   },
 )
 
+await using pool = new StagePool()
 const chosen = installed(SYSTEMS, systems)
 const engines = chosen.filter(isConclave)
 const queues = chosen.filter(({ kind }) => kind !== 'broker')
 
 const adding = (title: string, load: AddedLoad) => (settings: Settings) =>
-  compare(added(title, load), chosen, settings)
+  compare(added(title, load), chosen, settings, pool)
 const awaiting = (title: string, producers: number, processes: number) => (settings: Settings) =>
-  compare(awaited(title, { task: 'deliver', producers, processes, seconds }), queues, settings)
+  compare(awaited(title, { task: 'deliver', producers, processes, seconds }), queues, settings, pool)
 
 const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>> = {
   'one-adds': adding('One producer, which awaits only its add', { producers: 1, processes: 1, seconds }),
@@ -76,16 +78,18 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
   'rate-2000': adding('2,000 tasks per second', { perSecond: 2_000, processes: 1, seconds }),
   'many-add': adding('100 producers, which await only their adds', { producers: 100, processes: 1, seconds }),
   'processes-add': adding('The same in 20 processes', { producers: 100, processes: 20, seconds }),
-  'first-add': settings => measureFirstAdd(chosen, settings),
-  idle: settings => measureIdle(chosen, settings),
+  'first-add': settings => measureFirstAdd(chosen, settings, pool),
+  idle: settings => measureIdle(chosen, settings, pool),
   many: awaiting('100 producers, each adds one task and awaits its result', 100, 1),
   processes: awaiting('100 producers in 20 processes', 100, 20),
   one: awaiting('One producer', 1, 1),
-  bulk: settings => compare(bulk(seconds), queues, settings),
+  bulk: settings => compare(bulk(seconds), queues, settings, pool),
   async backlog(settings) {
+    await pool.clear()
     for (const engine of engines) await measureBacklog(engine, settings, backlog)
   },
   async endurance(settings) {
+    await pool.clear()
     for (const engine of engines) await measureEndurance(engine, settings, minutes)
   },
 }

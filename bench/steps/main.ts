@@ -6,6 +6,7 @@
 import { Choice, readArguments } from '../arguments.ts'
 import { compare } from '../queues/harness/compare.ts'
 import { installed } from '../queues/harness/installed.ts'
+import { StagePool } from '../queues/harness/stage-pool.ts'
 import { TURN_OPTIONS, type Settings } from '../queues/harness/stage.ts'
 import type { System } from '../queues/harness/system.ts'
 import { awaited } from '../queues/rows/awaited.ts'
@@ -33,22 +34,30 @@ const { only, systems, seconds, turns, sleeping, profile } = readArguments('npm 
   sleeping: 100_000,
 })
 
+await using pool = new StagePool()
 const chosen = installed(SYSTEMS, systems)
 const engines = chosen.filter(isConclave)
 
 const flows =
   (title: string, task: string, producers = 100) =>
   (settings: Settings) =>
-    compare({ ...awaited(title, { task, producers, processes: 1, seconds }), unit: 'flow' }, chosen, settings)
+    compare(
+      { ...awaited(title, { task, producers, processes: 1, seconds }), unit: 'flow' },
+      chosen,
+      settings,
+      pool,
+    )
 
 const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>> = {
   steps: flows('Flows of three stages as steps, 100 at a time', 'threeSteps'),
   children: flows('Flows of three stages as children, 100 at a time', 'threeChildren'),
   alone: flows('Flows of three stages as steps, one at a time', 'threeSteps', 1),
   async one(settings) {
+    await pool.clear()
     for (const engine of engines) await measureOneStep(engine, settings)
   },
   async sleeping(settings) {
+    await pool.clear()
     for (const engine of engines) await measureSleeping(engine, settings, sleeping)
   },
 }

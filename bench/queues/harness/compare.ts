@@ -1,7 +1,8 @@
 import { format, medianOf, takeTurns } from '../../cluster/turns.ts'
 import { residentBytes } from '../../server/process-figures.ts'
 import { CPU_COLUMNS, cpuPerTask, printLine, sumOf } from './report.ts'
-import { Stage, type Measured, type Settings } from './stage.ts'
+import type { StagePool } from './stage-pool.ts'
+import type { Measured, Settings, Stage } from './stage.ts'
 import type { System } from './system.ts'
 
 /** V8 and Java compile the code during this time. Rates still rise after half of it. */
@@ -35,43 +36,36 @@ export async function compare(
   comparison: Comparison,
   systems: readonly System[],
   settings: Settings,
+  pool: StagePool,
 ): Promise<void> {
   const { title, unit, details, processes } = comparison
   const entries: Entry[] = []
-  try {
-    const contenders = []
-    for (const system of systems) {
-      const entry: Entry = { stage: await Stage.start(system, settings, processes), turns: [] }
-      entries.push(entry)
-      const runTurn = await comparison.prepare(entry.stage)
-      const measure = async (): Promise<number[]> => {
-        const turn = await entry.stage.measure(runTurn)
-        entry.turns.push(turn)
-        return [rateOf(turn), ...turn.value.details]
-      }
-      contenders.push({ name: system.name, measure, warmUp: runTurn })
+  const contenders = []
+  for (const stage of await pool.take(systems, settings, processes)) {
+    const entry: Entry = { stage, turns: [] }
+    entries.push(entry)
+    const runTurn = await comparison.prepare(entry.stage)
+    const measure = async (): Promise<number[]> => {
+      const turn = await entry.stage.measure(runTurn)
+      entry.turns.push(turn)
+      return [rateOf(turn), ...turn.value.details]
     }
-    // V8 shrinks the heaps of idle processes. Without this round, the system that has warmed up last would have an advantage.
-    for (const { warmUp } of contenders) await warmUp()
-    await takeTurns(
-      { title, columns: [`${unit}s per second`, ...details], rounds: settings.turns },
-      contenders,
-    )
-    console.log()
-    printLine(`CPU time per ${unit}, µs`, CPU_COLUMNS)
-    for (const { stage, turns } of entries)
-      printLine(stage.system.name, cpuPerTask(turns, sumOf(turns.map(({ value }) => value.tasks))))
-    console.log()
-    printLine('Memory of a worker that does not lead', ['MB'])
-    for (const { stage } of entries) {
-      const { workers } = await stage.deployment.pids()
-      if (workers.length > 0)
-        printLine(stage.system.name, [Math.max(...workers.map(residentBytes)) / 2 ** 20])
-    }
-    printLeads(entries)
-  } finally {
-    for (const { stage } of entries) await stage[Symbol.asyncDispose]()
+    contenders.push({ name: stage.system.name, measure, warmUp: runTurn })
   }
+  // V8 shrinks the heaps of idle processes. Without this round, the system that has warmed up last would have an advantage.
+  for (const { warmUp } of contenders) await warmUp()
+  await takeTurns({ title, columns: [`${unit}s per second`, ...details], rounds: settings.turns }, contenders)
+  console.log()
+  printLine(`CPU time per ${unit}, µs`, CPU_COLUMNS)
+  for (const { stage, turns } of entries)
+    printLine(stage.system.name, cpuPerTask(turns, sumOf(turns.map(({ value }) => value.tasks))))
+  console.log()
+  printLine('Memory of a worker that does not lead', ['MB'])
+  for (const { stage } of entries) {
+    const { workers } = await stage.deployment.pids()
+    if (workers.length > 0) printLine(stage.system.name, [Math.max(...workers.map(residentBytes)) / 2 ** 20])
+  }
+  printLeads(entries)
 }
 
 function printLeads(entries: readonly Entry[]): void {

@@ -7,6 +7,9 @@ import type { Deployment, Pids, System } from './system.ts'
 
 export const ROLES = ['server', 'leader', 'workers', 'producers'] as const
 
+/** A further row uses mostly code that is compiled already. */
+const REWARM_SECONDS = 4
+
 type Role = (typeof ROLES)[number]
 
 /** The arguments of the command line that every row obeys. */
@@ -42,6 +45,7 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
   readonly producers: readonly Producer[]
   readonly #profiles: string | undefined
   readonly #folder = temporaryFolder()
+  #isWarm = false
 
   private constructor(system: System<D>, deployment: D, producers: Producer[], profiles: string | undefined) {
     this.system = system
@@ -71,6 +75,13 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
 
   get producer(): Producer {
     return this.producers[0]!
+  }
+
+  /** Returns how long the warm-up of this row takes. `coldSeconds` is the time for the first row. */
+  warmUpSeconds(coldSeconds: number): number {
+    const seconds = this.#isWarm ? REWARM_SECONDS : coldSeconds
+    this.#isWarm = true
+    return seconds
   }
 
   /** No process of the system may end during the work. */

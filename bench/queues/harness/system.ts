@@ -4,7 +4,7 @@ import type { TimedEvent } from '../timed.ts'
 /** The worker processes of every system. */
 export { WORKERS } from '../../cluster/bench-cluster.ts'
 
-/** How many tasks a worker runs at a time, unless the docs of its system advise another number. */
+/** How many tasks a worker runs at a time. */
 export const SLOTS = 100
 
 /** A system under test. */

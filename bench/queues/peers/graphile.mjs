@@ -1,14 +1,15 @@
-// Graphile Worker's producer and worker, with the settings of https://worker.graphile.org/docs/performance.
+// Graphile Worker's producer and worker, with the batching of https://worker.graphile.org/docs/performance. Each slot
+// has a connection.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { librariesOf } from '../../dist/queues/harness/install.js'
+import { SLOTS } from '../../dist/queues/harness/system.js'
 import { deliver, timed } from '../../dist/queues/tasks.js'
 
 const require = librariesOf('queue-peers')
 const { Logger, makeWorkerUtils, run } = require('graphile-worker')
 const { Pool } = require('pg')
 
-const CONCURRENT_JOBS = 24
 const BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
 
 /**
@@ -42,8 +43,8 @@ function poolOf(address, max) {
 }
 
 export async function work(address) {
-  const pgPool = poolOf(address, CONCURRENT_JOBS + 1)
-  const worker = { concurrentJobs: CONCURRENT_JOBS, ...(JSON.parse(address).batching && BATCHING) }
+  const pgPool = poolOf(address, SLOTS + 1)
+  const worker = { concurrentJobs: SLOTS, ...(JSON.parse(address).batching && BATCHING) }
   await run({
     pgPool,
     logger,

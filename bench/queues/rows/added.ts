@@ -24,7 +24,7 @@ export function added(title: string, load: AddedLoad): Comparison {
     processes: load.processes,
     async prepare(stage) {
       const isBusy = load.processes === 1 && 'producers' in load && load.producers > 1
-      await runTurn(stage, { ...load, seconds: WARM_UP_SECONDS * (isBusy ? 1 : 2) })
+      await runTurn(stage, { ...load, seconds: stage.warmUpSeconds(WARM_UP_SECONDS * (isBusy ? 1 : 2)) })
       return () => runTurn(stage, load)
     },
   }

@@ -19,7 +19,7 @@ export function awaited(title: string, load: AwaitedLoad): Comparison {
     async prepare(stage) {
       // A process that runs few tasks warms up more slowly.
       const isSlow = load.processes > 1 || load.producers === 1
-      await addAndAwait(stage, { ...load, seconds: WARM_UP_SECONDS * (isSlow ? 2 : 1) })
+      await addAndAwait(stage, { ...load, seconds: stage.warmUpSeconds(WARM_UP_SECONDS * (isSlow ? 2 : 1)) })
       return () => addAndAwait(stage, load)
     },
   }

@@ -12,7 +12,8 @@ export function bulk(seconds: number): Comparison {
     unit: 'task',
     details: ['tasks in a turn'],
     processes: 1,
-    async prepare({ producer }) {
+    async prepare(stage) {
+      const { producer } = stage
       let count = FIRST_COUNT
       const runTurn = async (): Promise<Turn> => {
         const tasks = count
@@ -23,8 +24,8 @@ export function bulk(seconds: number): Comparison {
         return { tasks, details: [tasks] }
       }
       // These turns also find the number of tasks.
-      for (const endMs = performance.now() + WARM_UP_SECONDS * 1_000; performance.now() < endMs;)
-        await runTurn()
+      const endMs = performance.now() + stage.warmUpSeconds(WARM_UP_SECONDS) * 1_000
+      while (performance.now() < endMs) await runTurn()
       return runTurn
     },
   }

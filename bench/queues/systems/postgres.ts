@@ -12,8 +12,8 @@ const NOBODY = 65_534
 const SETTINGS = {
   listen_addresses: '127.0.0.1',
   unix_socket_directories: '',
-  // Each of 20 producers has a pool.
-  max_connections: 300,
+  // Each slot of Graphile Worker has a connection, and each of 20 producers a pool.
+  max_connections: 500,
   // The table stays in memory, and no checkpoint falls into a turn.
   shared_buffers: '512MB',
   max_wal_size: '4GB',
