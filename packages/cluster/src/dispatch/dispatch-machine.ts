@@ -394,14 +394,15 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   /** Recalls tasks that wait on one worker while another has an idle slot. */
   #balance(usable: readonly WorkerLoad[]): void {
-    const all = [...this.#roster.workers.values()]
-    const isUneven =
-      usable.some(each => each.hasIdleSlot && !each.isReserve) && all.some(({ hasQueue }) => hasQueue)
+    const isUneven = this.#roster.hasQueue && usable.some(each => each.hasIdleSlot && !each.isReserve)
     if (isUneven && this.#nowMs < this.#recallAtMs) {
       this.#recallAtMs = Math.min(this.#recallAtMs, this.#nowMs + RECALL_MS)
       return
     }
-    if (isUneven) this.#effects.push(...recallTasks(this.#agenda, { all, usable }, this.#nowMs))
+    if (isUneven)
+      this.#effects.push(
+        ...recallTasks(this.#agenda, { all: this.#roster.workers.values(), usable }, this.#nowMs),
+      )
     this.#recallAtMs = isUneven ? this.#nowMs + RECALL_MS : Infinity
   }
 

@@ -33,6 +33,12 @@ export class Roster {
     return false
   }
 
+  /** Whether tasks must be waiting for a slot on some worker. */
+  get hasQueue(): boolean {
+    for (const { hasQueue } of this.workers.values()) if (hasQueue) return true
+    return false
+  }
+
   found(workerId: string, nowMs: number): void {
     this.#foundAtMs ??= nowMs
     if (this.isBeginning(nowMs) && this.workers.get(workerId)?.linked !== true) this.#awaited.add(workerId)
@@ -73,13 +79,15 @@ export class Roster {
 
   /** Returns the workers that may get tasks. A sick worker gets a single task after its cooldown. */
   usable(nowMs: number): WorkerLoad[] {
-    const all = [...this.workers.values()]
-    if (all.some(({ isSelf }) => !isSelf)) this.#aloneSinceMs = undefined
-    else this.#aloneSinceMs ??= nowMs
-    return all.filter(worker => {
-      const { workerId } = worker
+    const usable: WorkerLoad[] = []
+    let isAlone = true
+    for (const worker of this.workers.values()) {
+      const { workerId, nodeId } = worker
+      isAlone &&= worker.isSelf
       worker.isSick = this.health.isSick(workerId)
-      return !this.drained.has(worker.nodeId) && !this.health.isResting(workerId, nowMs)
-    })
+      if (!this.drained.has(nodeId) && !this.health.isResting(workerId, nowMs)) usable.push(worker)
+    }
+    this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
+    return usable
   }
 }

@@ -10,6 +10,8 @@ import type { Commit, QueueEffect } from './effects.ts'
 
 /** An implied record counts like a written one, because a replay or a fold has the same work with it. */
 const IMPLIED_BYTES = 24
+/** A replay parses only the head of a record, so the further bytes of a long one count a quarter. */
+const FULLY_COUNTED_BYTES = 192
 /** How long an outcome that nobody awaits may wait for another record. Its worker keeps the result meanwhile. */
 export const OUTCOME_WAIT_MS = 20
 
@@ -63,6 +65,8 @@ export class CommitLog {
   /** The size of the log behind the last fold. */
   commits: number
   bytes: number
+  /** Like `bytes`, but weighted by the time that a replay needs. */
+  replayBytes: number
   unwrittenBytes = 0
   /** Sees each record before the ledger applies it. */
   onRecord: ((record: LogRecord) => void) | undefined = undefined
@@ -77,7 +81,7 @@ export class CommitLog {
     this.#firstTicket = firstTicket
     this.#open = newCommit(1, generation, 0)
     this.commits = commits
-    this.bytes = bytes
+    this.replayBytes = this.bytes = bytes
   }
 
   /** The commit of the next record. */
@@ -143,7 +147,7 @@ export class CommitLog {
     const generation = this.#open.generation + 1
     if (this.#open.lines.length > 0) this.#seal(generation)
     else this.#open = newCommit(this.#open.serial, generation, 0)
-    this.commits = this.bytes = 0
+    this.commits = this.bytes = this.replayBytes = 0
     return generation
   }
 
@@ -184,6 +188,7 @@ export class CommitLog {
     this.#open.lines.push(`${head}\t${text}`)
     this.#open.bytes += bytes
     this.bytes += bytes
+    this.replayBytes += Math.min(bytes, FULLY_COUNTED_BYTES + (bytes - FULLY_COUNTED_BYTES) / 4)
     this.unwrittenBytes += bytes
     this.onRecord?.(record)
     this.#ledger.apply(record, text)

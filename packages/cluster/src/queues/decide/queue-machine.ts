@@ -412,7 +412,9 @@ export class QueueMachine {
       this.shelving.returnedBytes > 0
         ? LOG_WHILE_RETURNING * bytes
         : Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
-    if (log.commits >= commits || log.bytes + tasks.unpagedBytes >= maxBytes) return 0
+    // With a backlog, a fold packs most of the log, and must not take long.
+    const logBytes = tasks.bytes < bytes ? log.replayBytes : log.bytes
+    if (log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes) return 0
     const needsAtMs = log.bytes > 0 ? 0 : (ledger.outcomePages[0]?.expiresAtMs ?? Infinity)
     return Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs)
   }
@@ -438,12 +440,13 @@ export class QueueMachine {
     if (isOnHold !== this.#wasOnHold) for (const { lane } of scheduler.tracks.values()) changed.add(lane)
     this.#wasOnHold = isOnHold
     if (changed.size === 0 && this.#released.length === 0) return undefined
-    const confirmed = this.#released.flatMap(released =>
-      [...released].map(([{ id }, { tickets, workerIds }]) => ({
-        backlogId: id,
-        results: tickets.map((index, at) => ({ index, workerId: workerIds[at]! })),
-      })),
-    )
+    const confirmed = []
+    for (const released of this.#released)
+      for (const [{ id: backlogId }, { tickets, workerIds }] of released)
+        confirmed.push({
+          backlogId,
+          results: tickets.map((index, at) => ({ index, workerId: workerIds[at]! })),
+        })
     const backlogIds = [...changed].map(({ kind }) => kind.id)
     changed.clear()
     this.#released = []

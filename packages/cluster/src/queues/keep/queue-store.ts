@@ -15,7 +15,7 @@ import { MAX_RECORD_BYTES, ownerOf, ownerOfGeneration, splitRecord, type Part } 
 import { encodeManifest } from './stored-manifest.ts'
 
 /** Commits share the connection, so each transaction of the clean-up must be short. */
-const DELETES_PER_WRITE = 250
+const DELETES_PER_WRITE = 64
 
 /** Reads and writes the log and the pages of the queues. Each write fails if the leader has been deposed. */
 export class QueueStore {
