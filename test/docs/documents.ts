@@ -31,6 +31,7 @@ export const WITH_COMMANDS = [
   'docs/guides/backup.md',
   'docs/guides/run-one-at-a-time.md',
   'docs/guides/security.md',
+  'docs/guides/store.md',
   'docs/guides/znodes.md',
   'docs/recipes/barrier.md',
   'docs/recipes/config.md',

@@ -27,6 +27,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     jobs: { args: ['list', '--json'], says: /\[/ },
     queues: { args: ['add', 'words', 'countWords', '--input', '"b.txt"', '--wait'], says: /"words":2/ },
     schedules: { args: ['set', 'yearly', '0 3 1 1 *', 'countWords'], says: /yearly/ },
+    store: { args: ['show'], says: /has the store .*conclave-server\.store/ },
     repair: { args: [], says: /0 damaged records/ },
     backup: { args: ['words.backup'], says: /Saved cluster 'default'/ },
     restore: { args: ['words.backup', '--cluster', 'restored'], says: /under the name 'restored'/ },

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { findDamage } from '@conclave/cluster'
@@ -239,6 +240,34 @@ test('histories - stop no leader of a778c4c, and go on under the next leader', a
     ...attempts,
   ])
   expect(await findDamage(cluster.zk, 'default')).toEqual([])
+})
+
+test('store - stays unused beside a node of 0.3.0, and returns all before such a node leads again', async () => {
+  await using cluster = await today.connectCluster({ connect: server.connectString })
+  await cluster.store.set(join(folder.path, 'store'))
+  const objects = async () => (await cluster.store.get()).objects
+  const queue = cluster.queue('upgrade')
+  const node = await startNode(TODAY, 'new', cluster)
+  const oldNode = await startNode(third, 'old', cluster)
+  await queue.pause()
+  const large = 'x'.repeat(300_000)
+  const early = await queue.add('echo', large)
+  const inputs = Array.from({ length: 180 }, () => randomBytes(150_000).toString('base64'))
+  const tasks = await queue.addMany(inputs.map(input => ({ task: 'echo', input })))
+  expect(await objects()).toEqual({ pages: 0, values: 0 })
+
+  await oldNode.terminate(60_000)
+  await eventually(async () => (await objects()).pages > 0, { what: 'a page in the store' })
+  const late = await queue.add('echo', large)
+  expect((await objects()).values).toBeGreaterThan(0)
+  await cluster.store.off()
+  await eventually(async () => (await cluster.store.get()).state === 'none', { what: 'an empty store' })
+  await node.terminate(60_000)
+
+  await startNode(third, 'old-again', cluster)
+  await queue.resume()
+  const results = await Promise.all([early, ...tasks, late].map(task => task.result()))
+  expect(results.join() === [large, ...inputs, large].join()).toBe(true)
 })
 
 test('own ids and changes - are refused or held back under a leader of 0.3.0, and never ignored', async () => {

@@ -151,7 +151,8 @@ export class ClusterOnHosts implements AsyncDisposable {
       const isStore = folder === 'queues' && (below.length === 0 || part === 'log' || part === 'pages')
       // So does the roster, but it must name no job. Audit lines wait for the next leader.
       const isRoster = folder === 'roster' && below.length === 0
-      if (part !== undefined && !isStore && !isRoster && folder !== 'audit') left.push(path)
+      if (part !== undefined && !isStore && !isRoster && folder !== 'audit' && folder !== 'store')
+        left.push(path)
     }
     return left
   }

@@ -17,6 +17,8 @@ import { StoredJob, type Job, type JobSource } from '../jobs/job.ts'
 import { checkJobId, checkTaskName, submitJob } from '../jobs/job-submission.ts'
 import { observeLeaderWithToken, type LeaderInfo } from '../members/observe-leader.ts'
 import type { ResolvedConnection } from './options.ts'
+import { ClusterStore } from '../objects/cluster-store.ts'
+import { storeControlOf, type StoreControl, type StoreSource } from '../objects/store-control.ts'
 import { ClusterObserver } from '../observe/cluster-observer.ts'
 import { TaskNotFoundError } from '../queues/model/errors.ts'
 import { ConnectedQueue } from '../queues/produce/connected-queue.ts'
@@ -34,6 +36,7 @@ import type { CloseWorkerOptions, StartWorker } from '../tasks/queue-worker.ts'
 import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../tasks/task.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { decodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
+import { StoredValues } from '../values/stored-values.ts'
 
 export interface SubmitOptions extends Optional<JobOptions> {
   /** @deprecated Use `attempts`. */
@@ -110,6 +113,8 @@ export interface Cluster<Tasks = AnyTaskModule> {
   queue<QueueTasks = Tasks>(name: string, options?: QueueOptions): Queue<NoInfer<QueueTasks>>
   /** Lists the queues, and follows their failures. */
   readonly queues: Queues
+  /** Shows and sets the store, which keeps long backlogs, old outcomes and large values outside ZooKeeper. */
+  readonly store: StoreControl
   /**
    * Returns the task of a queue with this id, without asking whether it exists. Write an own id after its queue, as in
    * `orders/order-17`. Throws `TaskNotFoundError` for a malformed id.
@@ -170,7 +175,10 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
   readonly zk: ZooKeeper
   readonly schedules: Schedules
   readonly queues: Queues
+  readonly store: StoreControl
   readonly network: ClusterNetwork
+  readonly objects: ClusterStore
+  readonly storedValues: StoredValues
   readonly #options: ResolvedConnection
   readonly #workers: ConnectionWorkers
   readonly #disconnect: () => Promise<void>
@@ -191,10 +199,13 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
     const { layout, platform, logger } = options
     this.zk = zk
     this.network = new ClusterNetwork({ zk, layout, platform, logger })
+    this.objects = new ClusterStore({ ...options, zk })
+    this.storedValues = new StoredValues(zk, layout, this.objects)
     this.schedules = new Schedules(zk, layout, options.cron, logger)
     this.#options = options
     this.#workers = workers
     this.#disconnect = disconnect
+    this.store = storeControlOf(this.#source, options.openS3)
     this.#budget = new Budget(zk, layout)
     this.#caller = new Caller(this.#source)
     this.#queues = new QueueConnection(this.#source)
@@ -288,9 +299,10 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
     return new AuditedJob(this.#source, { jobId: id, taskCount }, false)
   }
 
-  get #source(): JobSource {
+  get #source(): JobSource & StoreSource {
     const { layout, platform, logger, valueStore } = this.#options
-    return { zk: this.zk, layout, platform, logger, valueStore, network: this.network }
+    const { zk, network, objects: store, storedValues } = this
+    return { zk, layout, platform, logger, valueStore, network, store, storedValues }
   }
 
   status(): Promise<ClusterStatus> {
@@ -351,6 +363,7 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
     if (this.#workers.isUsed) await this.#workers.close(options)
     return this.#lifecycle.close(async () => {
       await Promise.all([this.#caller.close(), this.#queues.close()])
+      this.objects.close()
       await this.network.close()
       await this.#disconnect()
     })

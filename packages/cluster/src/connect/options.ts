@@ -6,6 +6,8 @@ import {
   type ConnectTarget,
 } from '@conclave/client'
 import { adaptLogger, nodePlatform, UsageError, type Logger, type Platform } from '@conclave/core'
+import type { OpenS3 } from '../objects/object-store.ts'
+import { checkedStoreUrl } from '../objects/store-url.ts'
 import type { CronParser } from '../schedules/schedule-record.ts'
 import { ClusterLayout } from '../store/layout.ts'
 import { checkValueStore, type ValueStore } from '../values/value-store.ts'
@@ -36,8 +38,17 @@ export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'm
    */
   readonly cron?: CronParser | undefined
   /**
-   * Keeps large inputs and results instead of the disks of the nodes, so that they outlive the nodes. Pass it to every node. Other
-   * processes get the values from a node if they have no store. Default none.
+   * The store that the cluster gets when this process leads, unless it has one: a folder that all nodes share, or
+   * `s3://bucket/prefix`. `cluster.store.set` changes it later. Default: with `embedded:DIR`, a folder in `DIR`; otherwise none.
+   */
+  readonly store?: string | undefined
+  /** Opens a store on S3. Default none: the store must be a folder. The package `conclave` passes its own. */
+  readonly openS3?: OpenS3 | undefined
+  /** The default store, which moves with the data of its servers. The package `conclave` sets it for `embedded:DIR`. Default none. */
+  readonly storeFolder?: string | undefined
+  /**
+   * Keeps large inputs and results instead of the cluster's store or the disks of the nodes. Pass it to every node. Other
+   * processes get the values from a node if they do not have it. Default none.
    */
   readonly valueStore?: ValueStore | undefined
   /** See `adaptLogger`. Default: silent. */
@@ -54,6 +65,9 @@ export interface ResolvedConnection {
   /** For `ZooKeeper.connect`. */
   readonly session: ConnectOptions
   readonly cron: CronParser | undefined
+  readonly storeUrl: string | undefined
+  readonly openS3: OpenS3 | undefined
+  readonly storeFolder: string | undefined
   readonly valueStore: ValueStore | undefined
   readonly logger: Logger
   readonly platform: Platform
@@ -71,7 +85,16 @@ const SESSION_OPTIONS = [
   'platform',
   'signal',
 ] as const
-const CONNECTION_OPTIONS = ['connect', 'cluster', 'cron', 'valueStore', ...SESSION_OPTIONS]
+const CONNECTION_OPTIONS = [
+  'connect',
+  'cluster',
+  'cron',
+  'store',
+  'openS3',
+  'storeFolder',
+  'valueStore',
+  ...SESSION_OPTIONS,
+]
 
 /** Throws `UsageError` for a value that can never work, and for an unknown option that is not among `others`. */
 export function resolveConnection(
@@ -79,13 +102,17 @@ export function resolveConnection(
   others: readonly string[] = [],
 ): ResolvedConnection {
   rejectUnknown(options, [...CONNECTION_OPTIONS, ...others])
-  const { connect, cluster = 'default', cron, valueStore, signal } = options
+  const { connect, cluster = 'default', cron, openS3, storeFolder, valueStore, signal } = options
   if (valueStore !== undefined) checkValueStore(valueStore)
+  const storeUrl = options.store === undefined ? undefined : checkedStoreUrl(options.store, openS3)
   return {
     connect,
     layout: new ClusterLayout(cluster),
     session: sessionOptions(options),
     cron,
+    storeUrl,
+    openS3,
+    storeFolder,
     valueStore,
     logger: adaptLogger(options.logger),
     platform: { ...nodePlatform, ...options.platform },

@@ -14,7 +14,7 @@ import { pathProblem } from '@conclave/protocol'
 import { encodeInput, JobInputError } from '../tasks/job-input.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
 import { chunksOf } from '../values/value-files.ts'
-import { encodeReference } from '../values/value-reference.ts'
+import { encodeReference, type ValueReference } from '../values/value-reference.ts'
 import { removeEntry } from '../store/roster.ts'
 import { applyOnce } from '../store/apply-once.ts'
 import type { Budget } from './budget.ts'
@@ -179,16 +179,20 @@ class JobUpload {
     return this.#isCreated
   }
 
-  /** Copies a large input to the nodes. Returns the reference for the segment. */
+  /** Puts a large input into the store, or copies it to the nodes. Returns the reference for the segment. */
   async storeOnNodes(json: string, index: number): Promise<string> {
     // Nodes remove the values of jobs that do not exist.
     if (!this.#isCreated) await this.#begin()
     const values = new ValueClient(this.#context)
-    const reference = await values.copy(this.jobId, () => chunksOf(json), { copies: 2 })
-    if (reference === undefined)
-      throw new JobInputError(index, `has ${json.length} characters as JSON, and ${values.whyNoCopy()}`)
-    await values.tryToProtect(this.jobId, reference, chunksOf(json))
-    return encodeReference(reference)
+    const chunks = (): Iterable<Uint8Array> => chunksOf(json)
+    const copy = async (): Promise<ValueReference> => {
+      const reference = await values.copy(this.jobId, chunks, { copies: 2 })
+      if (reference === undefined)
+        throw new JobInputError(index, `has ${json.length} characters as JSON, and ${values.whyNoCopy()}`)
+      await values.tryToProtect(this.jobId, reference, chunks())
+      return reference
+    }
+    return encodeReference(await values.keep(this.jobId, chunks, copy, this.#context.signal))
   }
 
   async writeSegment(lines: readonly string[]): Promise<void> {

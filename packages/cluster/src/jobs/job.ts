@@ -5,6 +5,7 @@ import { jobEvents, type EventsOptions, type EventsSource } from './job-events.t
 import type { TaskEvent } from '../tasks/task-event.ts'
 import { ValueClient } from '../values/value-client.ts'
 import type { ValueReference } from '../values/value-reference.ts'
+import type { StoredValues } from '../values/stored-values.ts'
 import type { ValueStore } from '../values/value-store.ts'
 import { TaskEndCode } from './checkpoint.ts'
 import {
@@ -69,6 +70,7 @@ export interface Job<Output> {
 /** What a job needs to read its events and results. */
 export interface JobSource extends EventsSource {
   readonly valueStore?: ValueStore | undefined
+  readonly storedValues?: StoredValues | undefined
 }
 
 /** A job that is read from the servers. */

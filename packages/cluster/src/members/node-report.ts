@@ -62,7 +62,7 @@ export interface NodeReport {
   /** The load of the whole machine since the last report, as a fraction of all cores. */
   readonly hostCpu: number
   readonly memoryBytes: number
-  /** The node's use of its `valueStore`. Absent without a store, and up to the release 0.3.0. */
+  /** The node's use of the cluster's store and of its `valueStore`. Absent without either, and up to the release 0.3.0. */
   readonly store?:
     | {
         /** Since the start of the process. */
@@ -70,6 +70,12 @@ export interface NodeReport {
         readonly failures: number
         /** How long the oldest request in flight has waited. 0 if there is none. */
         readonly oldestRequestMs: number
+        /** The folder or URL of the cluster's store. */
+        readonly location?: string | undefined
+        /** Why the node refuses to lead, or why its requests fail. */
+        readonly trouble?: string | undefined
+        /** The node sees another store than the cluster's. */
+        readonly refusesToLead?: boolean | undefined
       }
     | undefined
   /** Only from the leader or its stand-in: at most 256 of the jobs that it works on. Jobs that have begun come first. */

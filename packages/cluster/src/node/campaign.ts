@@ -19,6 +19,8 @@ import type { CandidateLine } from '../members/candidate-line.ts'
 import type { NodeRole, RoleReport } from '../members/node-report.ts'
 import { observeLeader } from '../members/observe-leader.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
+import type { ClusterStore } from '../objects/cluster-store.ts'
+import type { StoreGuard } from '../objects/store-guard.ts'
 import { Scheduler } from '../schedules/scheduler.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import { clusterKeys, readOrCreate } from '../secret/secret.ts'
@@ -51,6 +53,8 @@ export interface CampaignParts {
   readonly registry: ServiceRegistry
   readonly deathWatch: DeathWatch
   readonly values: NodeValues
+  readonly store: ClusterStore
+  readonly storeGuard: StoreGuard
   readonly worker: Worker
   readonly health: NodeHealth
   /** The node's entry in the registry while it is a worker. */
@@ -71,6 +75,8 @@ export class Campaign {
   #registration: Registration | undefined
   /** Whether the last term ended because the node is drained. */
   #hasResigned = false
+  /** Aborts when this node must give up its candidacy, because it sees another store than the cluster's. */
+  #permission = new AbortController().signal
   #change: RoleChange = { role: 'worker' }
   /** The present term, if this node leads or stands in. */
   #leader: Leader | undefined
@@ -196,7 +202,13 @@ export class Campaign {
     while (!signal.aborted) {
       // With its priority, a node that is drained or leaves would win the election that it has just given away.
       const isReluctant = this.#hasResigned || this.#resigning.signal.aborted
-      const lease = await candidacy.campaign(signal, isReluctant ? 0 : priority)
+      const permission = (this.#permission = await this.#parts.storeGuard.permission(signal))
+      const lease = await candidacy
+        .campaign(AbortSignal.any([signal, permission]), isReluctant ? 0 : priority)
+        .catch((error: unknown) => {
+          if (signal.aborted || !permission.aborted) throw error
+        })
+      if (lease === undefined) continue
       this.#hasResigned = false
       let failure: unknown
       try {
@@ -270,8 +282,8 @@ export class Campaign {
    * failed, and `undefined` if the office has ended or the node leaves.
    */
   async #lead(lease: Office, tokens: TermTokens, signal: AbortSignal): Promise<unknown> {
-    const { zk, network, links, registry, deathWatch, values, endpoints } = this.#parts
-    const { platform, logger, layout, nodeId, cron } = this.#parts.options
+    const { zk, network, links, registry, deathWatch, values, store, endpoints } = this.#parts
+    const { platform, logger, layout, nodeId, cron, storeUrl } = this.#parts.options
     const over = deferred<unknown>()
     const isElected = this.role === 'leader'
     const term = { platform, logger, zk, layout, lease, nodeId }
@@ -281,6 +293,9 @@ export class Campaign {
     const leader: Leader = new Leader({
       ...term,
       tokens,
+      store,
+      storeUrl,
+      values,
       network: links,
       self: endpoints.own,
       offers: this.#parts.worker.offers,
@@ -309,7 +324,7 @@ export class Campaign {
     workers.on('changed', worker => leader.workerAdded(worker))
     workers.on('removed', worker => leader.workerRemoved(worker.id))
     this.#leader = leader
-    const ended = AbortSignal.any([lease.signal, signal])
+    const ended = AbortSignal.any([lease.signal, signal, this.#permission])
     ended.addEventListener('abort', () => over.resolve(undefined), { once: true })
     if (ended.aborted) over.resolve(undefined)
     try {

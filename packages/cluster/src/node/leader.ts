@@ -10,6 +10,7 @@ import { nodeIdOf } from '../link/messages.ts'
 import type { OfferedLinks } from '../link/offered-links.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import { unreachableList } from '../members/unreachable-workers.ts'
+import type { TermStoreOptions } from '../objects/term-store.ts'
 import { reportedJobs } from '../observe/reported-jobs.ts'
 import { QueueKeeper } from '../queues/keep/queue-keeper.ts'
 import { isKindId } from '../queues/ledger/catalogue.ts'
@@ -19,7 +20,7 @@ import { awaitRestore } from '../store/restoring.ts'
 import type { TermTokens } from '../store/term-tokens.ts'
 import type { TaskId, Ticket } from '../tasks/task-id.ts'
 
-export interface LeaderOptions extends Term {
+export interface LeaderOptions extends Term, Pick<TermStoreOptions, 'store' | 'storeUrl' | 'values'> {
   readonly tokens: TermTokens
   /** Connects only to processes that know the cluster's secret. */
   readonly network: Network

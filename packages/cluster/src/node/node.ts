@@ -28,6 +28,7 @@ import { checkRuntime } from '../link/runtime.ts'
 import { WORKERS_SERVICE } from '../store/layout.ts'
 import { Campaign } from './campaign.ts'
 import type { ClusterNode, RoleChange } from './cluster-node.ts'
+import { StoreGuard } from '../objects/store-guard.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
 import { PartitionShare } from '../partitions/partition-share.ts'
 import type { NodeRole } from '../members/node-report.ts'
@@ -81,6 +82,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   #failure: Error | undefined
   #partitions: PartitionShare | undefined
   #values: NodeValues | undefined
+  #storeGuard: StoreGuard | undefined
   #rootWatch: { close(): Promise<void> } | undefined
   #deathWatch: DeathWatch | undefined
   #campaign: Campaign | undefined
@@ -196,7 +198,16 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     })
     warnOfExposure(zk, this.#logger)
     await ensureCluster(zk, layout)
-    const { network } = this.#cluster
+    const { network, objects: store, storedValues } = this.#cluster
+    const { onLeaderless } = this.#options
+    const canLead = onLeaderless === undefined
+    const storeGuard = (this.#storeGuard = new StoreGuard({
+      zk,
+      layout,
+      logger: this.#logger,
+      store,
+      canLead,
+    }))
     const [links, clusterId, rootWatch] = await Promise.all([
       network.open(),
       readOrCreate(zk, layout.values, CLUSTER_ID_BYTES),
@@ -208,6 +219,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
           this.#values?.reclaimFolder()
         },
       }),
+      storeGuard.start(),
     ])
     this.#rootWatch = rootWatch
     const context = { connect, session, platform, logger: this.#logger, zk }
@@ -231,10 +243,11 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       clusterId,
       folder,
       valueStore: this.#options.valueStore,
+      store,
+      storedValues,
       self: () => ({ nodeId, ...this.endpoint }),
       unusedOwners: owners => this.#cluster!.unusedOwners(owners),
     })
-    const { onLeaderless } = this.#options
     const listen = { host: this.#options.host ?? (await reachableAddress(zk)), port: this.#options.port }
     this.#worker = new Worker({
       platform,
@@ -253,7 +266,15 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       imports: this.#options.threadImports,
       values: this.#values,
       newJobDesk: () =>
-        new ChildJobDesk({ zk, layout, platform, logger, network, valueStore: this.#values?.store }),
+        new ChildJobDesk({
+          zk,
+          layout,
+          platform,
+          logger,
+          network,
+          valueStore: this.#values?.store,
+          storedValues,
+        }),
       health: this.#health,
       queues: () => this.#campaign?.queues,
       session: () => shareSession(zk.session),
@@ -279,6 +300,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       registry,
       deathWatch: this.#deathWatch,
       values: this.#values,
+      store,
+      storeGuard,
       worker: this.#worker,
       health: this.#health,
       describe: () => this.#describe(),
@@ -324,6 +347,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
         this.#worker?.close(),
         this.#cluster?.close(),
         this.#rootWatch?.close(),
+        this.#storeGuard?.close(),
       ])
       // The end of the session also removes the registration and the candidate.
       await this.#zk?.close()

@@ -282,7 +282,7 @@ export class Worker {
       loadError: this.#runner.loadError,
       healthProblem: this.#options.health?.problem,
       queuedTasks: queued + pools.queuedTasks,
-      store: this.#options.values.store?.report(),
+      store: this.#options.values.report(),
     }
   }
 

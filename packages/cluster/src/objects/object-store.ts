@@ -13,3 +13,13 @@ export interface ObjectStore {
   list(folder: string, signal: AbortSignal): AsyncIterable<string>
   close(): void
 }
+
+/**
+ * Opens `s3://bucket/prefix`, whose query may name an endpoint and a region. It sends no request. Throws `UsageError` for a URL
+ * that can never work.
+ */
+export interface OpenS3 {
+  (url: string): ObjectStore
+  /** Locates a module that exports this function as `openS3`, for the thread in which the node of `queue.work` runs. */
+  readonly module?: (() => URL) | undefined
+}

@@ -12,7 +12,9 @@ export interface TermObjects {
   readonly isClosing: boolean
   /** Why the store does not answer now. */
   readonly trouble: string | undefined
-  /** Calls the listener when one of these three has changed. */
+  /** Why no page moves there now, for the error of a full queue. */
+  readonly obstacle?: string | undefined
+  /** Calls the listener when one of these four has changed. */
   onChange(listener: () => void): void
   /** Resolves to the name of a new object. No other term uses that name. */
   write(data: Uint8Array): Promise<string>

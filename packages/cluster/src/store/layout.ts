@@ -30,6 +30,8 @@ export const WORKERS_SERVICE = 'workers'
  *                        /agents              one ephemeral per host agent
  *                        /secret              the pre-shared key of the links between nodes. While it changes: the new one, then the old one
  *                        /values              names the folder of large values on each host
+ *                        /store               where the cluster's store is
+ *                        /store/values        each writer of a large value to the store touches it
  *                        /counter             the next number for ids, tickets and fencing tokens
  *                        /leader-token        the fencing token of the elected leader
  *                        /audit/<n>           an audit line that no leader has logged yet
@@ -63,6 +65,8 @@ export class ClusterLayout {
   readonly workers: string
   readonly secret: string
   readonly values: string
+  readonly store: string
+  readonly storedValues: string
   readonly counter: string
   readonly leaderToken: string
   readonly audit: string
@@ -95,6 +99,8 @@ export class ClusterLayout {
     this.workers = `${this.root}/${WORKERS_SERVICE}`
     this.secret = `${this.root}/secret`
     this.values = `${this.root}/values`
+    this.store = `${this.root}/store`
+    this.storedValues = `${this.store}/values`
     this.counter = `${this.root}/counter`
     this.leaderToken = `${this.root}/leader-token`
     this.audit = `${this.root}/audit`

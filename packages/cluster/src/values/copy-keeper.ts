@@ -4,6 +4,7 @@ import type { ClusterLayout } from '../store/layout.ts'
 import { guardSweep } from '../store/restoring.ts'
 import { CopiesMachine, type CopiesEffect, type CopiesEvent } from './copies-machine.ts'
 import { isQueuedOwner } from './queued-owner.ts'
+import type { StoredValues } from './stored-values.ts'
 import type { ValueClient } from './value-client.ts'
 import { splitName, type ValueFiles } from './value-files.ts'
 import { watchNodes } from './value-nodes.ts'
@@ -17,6 +18,7 @@ export interface CopyKeeperOptions {
   readonly files: ValueFiles
   readonly client: ValueClient
   readonly store: ValueStore | undefined
+  readonly storedValues?: StoredValues | undefined
   readonly self: () => ValuePlace
   /** Asks the leader which of these owners of values the queues no longer know. */
   readonly unusedOwners?: ((owners: readonly string[]) => Promise<readonly string[]>) | undefined
@@ -31,7 +33,7 @@ const FAILED: Readonly<Record<CopiesEffect['type'], CopiesEvent>> = {
   copy: { type: 'copied', nodeId: undefined },
 }
 
-/** Maintains a host's values: removes the values of old jobs and tasks, and replicates values that no other host has. */
+/** Maintains a host's values: removes the values of old jobs and tasks, and replicates values that neither the store nor another host has. */
 export class CopyKeeper {
   readonly #options: CopyKeeperOptions
   readonly #runner: MachineRunner<CopiesEvent, CopiesEffect>
@@ -83,7 +85,7 @@ export class CopyKeeper {
   }
 
   async #list(): Promise<CopiesEvent> {
-    const { zk, layout, files, client, store, self } = this.#options
+    const { zk, layout, files, client, store, storedValues, self } = this.#options
     if (store === undefined) await watchNodes(zk, layout, this.#onChange)
     const mayRemove = await guardSweep(zk, layout)
     const unused = await this.#unusedOwners()
@@ -92,8 +94,9 @@ export class CopyKeeper {
       !(await mayRemove())
     await files.sweep(isKept, async key => store?.delete(key))
     await client.serverCopies.sweep(isKept)
-    const values = await files.names()
-    if (values.length === 0 || store !== undefined) return NOTHING
+    if (store !== undefined) return NOTHING
+    const values = await (storedValues?.onlyOnDisks(files, { uploads: true }) ?? files.names())
+    if (values.length === 0) return NOTHING
     const { host, nodeId } = self()
     const nodes = (await client.nodes()).toSorted((a, b) => (a.place.nodeId < b.place.nodeId ? 1 : -1))
     // The nodes of a host share its values. The node with the lowest id maintains the values.

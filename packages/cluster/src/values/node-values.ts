@@ -1,17 +1,23 @@
 import { messageOf, orAborted, sleep, type Logger } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
+import type { NodeReport } from '../members/node-report.ts'
+import type { ClusterStore } from '../objects/cluster-store.ts'
+import { StoreMeter } from '../objects/store-meter.ts'
+import type { SweptValues } from '../objects/value-sweep.ts'
 import { CopyKeeper, type CopyKeeperOptions } from './copy-keeper.ts'
 import { handOver } from './hand-over.ts'
 import { RESTART_MS } from './patience.ts'
 import { reclaimFolder } from './reclaim-folder.ts'
 import { isQueuedOwner } from './queued-owner.ts'
+import { PUT_MS } from './stored-values.ts'
 import { ValueClient, type ValueSource } from './value-client.ts'
 import { storeKeyOf, ValueFiles } from './value-files.ts'
 import type { ValueKey, ValuePlace, ValueReference } from './value-reference.ts'
 import { serveValues, type ServedValues } from './value-server.ts'
+import type { ValueStore } from './value-store.ts'
 import { clusterFolderOf } from './values-folder.ts'
-import { WatchedStore } from './watched-store.ts'
+import { watchedStore } from './watched-store.ts'
 
 /** Ends a hand-over to a host whose disk hangs. */
 const MAX_HAND_OVER_MS = 10 * 60_000
@@ -19,21 +25,26 @@ const MAX_HAND_OVER_MS = 10 * 60_000
 /** The delay after a hand-over that a drained node could not finish. */
 const ASK_AGAIN_MS = 5_000
 
+/** A request for a value does not tell its size. No string is longer. */
+const MAX_VALUE_BYTES = 2 ** 29
+
 export interface NodeValuesOptions extends ValueSource {
   readonly logger: Logger
   /** Each cluster has a folder of its own in this folder. */
   readonly folder: string
   /** Random bytes, which are the same for all nodes of the cluster. Other users of the host cannot guess the folder. */
   readonly clusterId: Uint8Array
+  readonly store?: ClusterStore | undefined
   readonly self: () => ValuePlace
   readonly unusedOwners?: CopyKeeperOptions['unusedOwners']
 }
 
 /** The large values of a node: on the disk of its host, with copies on other hosts or in a store. */
-export class NodeValues {
+export class NodeValues implements SweptValues {
   /** The nodes of a host share this folder. Its name is different for each cluster. */
   readonly folder: string
-  readonly store: WatchedStore | undefined
+  readonly store: ValueStore | undefined
+  readonly #meter: StoreMeter
   readonly #options: NodeValuesOptions
   readonly #files: ValueFiles
   readonly #client: ValueClient
@@ -43,7 +54,8 @@ export class NodeValues {
 
   constructor(options: NodeValuesOptions) {
     const { folder, clusterId, zk, valueStore } = options
-    const store = valueStore && new WatchedStore(valueStore, zk.platform.clock)
+    this.#meter = options.store?.meter ?? new StoreMeter(zk.platform.clock)
+    const store = valueStore && watchedStore(valueStore, this.#meter)
     this.store = store
     this.folder = clusterFolderOf(folder, clusterId)
     this.#options = options
@@ -51,6 +63,20 @@ export class NodeValues {
     // A task fails for good without its input, so it waits longer than a reader, who can ask again.
     this.#client = new ValueClient({ ...options, valueStore: store }, RESTART_MS)
     this.#keeper = new CopyKeeper({ ...options, store, files: this.#files, client: this.#client })
+  }
+
+  /** Absent while the node has no store of either kind. */
+  report(): NodeReport['store'] {
+    const report = this.#meter.report()
+    return (this.store ?? report.location ?? report.trouble) === undefined ? undefined : report
+  }
+
+  async unusedOwners(owners: readonly string[]): Promise<readonly string[]> {
+    return (await this.#options.unusedOwners?.(owners)) ?? []
+  }
+
+  async takeBack(owner: string, value: Uint8Array): Promise<void> {
+    await this.#shareOnDisks(owner, await this.#files.write(owner, [value]))
   }
 
   /** Begins to remove the values of old jobs, and to replace lost copies. */
@@ -104,6 +130,10 @@ export class NodeValues {
     const values: ServedValues = {
       files: this.#files,
       read: (...chunk) => this.#read(...chunk),
+      findStore: async place => {
+        const store = this.#options.store!
+        await store.request(PUT_MS, undefined, async limit => store.at(place).check(limit))
+      },
       keepInStore: async (jobId, hash) => {
         if (this.store !== undefined)
           await this.#client.copy(jobId, () => this.#files.chunks(jobId, hash), { copies: 1 })
@@ -115,7 +145,12 @@ export class NodeValues {
   }
 
   /** Copies a value of this host to the store, or to another host if there is one. Returns the reference to all copies. */
-  async share(jobId: string, key: ValueKey): Promise<ValueReference> {
+  share(jobId: string, key: ValueKey): Promise<ValueReference> {
+    const chunks = (): AsyncIterable<Uint8Array> => this.#files.chunks(jobId, key.hash)
+    return this.#client.keep(jobId, chunks, () => this.#shareOnDisks(jobId, key))
+  }
+
+  async #shareOnDisks(jobId: string, key: ValueKey): Promise<ValueReference> {
     const reference = await this.#copy(jobId, key)
     // The results of jobs can have gigabytes, and no later task depends on them.
     if (isQueuedOwner(jobId))
@@ -141,7 +176,7 @@ export class NodeValues {
   /** Makes sure that this host has the value. Throws `ValueLostError`. */
   async obtain(jobId: string, reference: ValueReference): Promise<void> {
     if (await this.#isIntact(jobId, reference.hash)) return
-    await this.#files.write(jobId, this.#client.read(jobId, reference))
+    await this.#files.write(jobId, this.#client.read(jobId, reference, this.#closing.signal))
   }
 
   async #isIntact(jobId: string, hash: string): Promise<boolean> {
@@ -168,10 +203,11 @@ export class NodeValues {
 
   /** Returns the reason if some values have found no other host. */
   async #handOver(signal: AbortSignal): Promise<string | undefined> {
-    const { zk, layout, valueStore, self } = this.#options
+    const { zk, layout, valueStore, storedValues, self } = this.#options
     if (valueStore !== undefined) return undefined
     try {
-      const names = await this.#files.names()
+      const onDisks = storedValues?.onlyOnDisks(this.#files, { uploads: false }) ?? this.#files.names()
+      const names = await orAborted(onDisks, signal)
       const options = { zk, layout, files: this.#files, client: this.#client, self: self() }
       const limits = { timeoutMs: MAX_HAND_OVER_MS, signal }
       const { length } = await limited(zk.platform.clock, 'the hand-over', limits, limit =>
@@ -185,14 +221,16 @@ export class NodeValues {
     }
   }
 
-  /** Gets the value from the store if necessary. So processes that do not know the store can read all values. */
-  async #read(jobId: string, hash: string, offset: number): Promise<Buffer | undefined> {
+  /** Gets the value from a store if necessary. So processes that cannot reach the store can read all values. */
+  async #read(jobId: string, hash: string, offset: number): Promise<Buffer | string | undefined> {
     const isUsable = offset > 0 || (await this.#isIntact(jobId, hash))
     const chunk = isUsable ? await this.#files.read(jobId, hash, offset) : undefined
     if (chunk !== undefined) return chunk
-    const stored = await this.store?.get(storeKeyOf(jobId, hash))
-    if (stored === undefined) return undefined
-    await this.#files.write(jobId, [stored])
+    const own = await this.store?.get(storeKeyOf(jobId, hash))
+    const key = { hash, bytes: MAX_VALUE_BYTES }
+    const stored = own === undefined ? await this.#options.storedValues?.get(jobId, key) : { data: own }
+    if (stored?.data === undefined) return stored?.trouble
+    await this.#files.write(jobId, [stored.data])
     return this.#files.read(jobId, hash, offset)
   }
 }

@@ -1,12 +1,13 @@
-import { createHash } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
 import { ConclaveError, formatEndpoint, shuffle, sleep } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
+import type { StorePlace } from '../objects/store-setting.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { Patience, REPLACEMENT_MS } from './patience.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
+import { concat, hashOf, type Chunks, type StoredValue, type StoredValues } from './stored-values.ts'
 import { storeKeyOf } from './value-files.ts'
 import { ValueLink } from './value-link.ts'
 import type { ValueReply } from './value-messages.ts'
@@ -24,14 +25,21 @@ const MAX_NAMED_NODES = 3
 /** No copy of a large value is available any more. */
 export class ValueLostError extends ConclaveError {
   override readonly name = 'ValueLostError'
-  /** `silent` are the hosts of the cluster that could not be asked. */
-  constructor(jobId: string, { bytes, places }: ValueReference, silent: readonly string[] = []) {
+  /** `silent` are the hosts of the cluster that could not be asked. `problem` names the object in the cluster's store. */
+  constructor(
+    jobId: string,
+    { bytes, places }: ValueReference,
+    silent: readonly string[] = [],
+    problem?: string,
+  ) {
     const nodes = places.map(({ nodeId, host }) => `${nodeId} (${host})`).join(' and ')
     const unknown =
       silent.length === 0 ? '' : `, unless it is on ${silent.join(' or ')}, which cannot be reached`
     const reason =
       places.length === 0
-        ? 'it is neither in the value store of this process nor on a node'
+        ? problem === undefined
+          ? 'it is neither in the value store of this process nor on a node'
+          : `${problem}, and no node has the value`
         : `it was on ${nodes}, and no node has it now${unknown}`
     const owner = isQueuedOwner(jobId) ? 'a queued task' : `job ${jobId}`
     super(`a value of ${owner} with ${bytes} bytes is lost: ${reason}`, { code: 'VALUE_LOST' })
@@ -42,8 +50,9 @@ export interface ValueSource {
   readonly zk: ZooKeeper
   readonly layout: ClusterLayout
   readonly network: ClusterNetwork
-  /** If set, values go to this store instead of being copied to other hosts. */
+  /** If set, values go to this store instead of the cluster's store or other hosts. */
   readonly valueStore?: ValueStore | undefined
+  readonly storedValues?: StoredValues | undefined
 }
 
 interface CopyOptions {
@@ -62,30 +71,30 @@ export class ValueClient {
   readonly #layout: ClusterLayout
   readonly #network: ClusterNetwork
   readonly #store: ValueStore | undefined
+  readonly #storedValues: StoredValues | undefined
   readonly #patience: Patience
   /** The last list of nodes. It spares readers the timeouts of hosts that are long gone. */
   #nodes: readonly ValueNode[] | undefined
 
   /** `awayMs` is how long reads wait for a host that has left the cluster. */
-  constructor({ zk, layout, network, valueStore }: ValueSource, awayMs = REPLACEMENT_MS) {
+  constructor({ zk, layout, network, valueStore, storedValues }: ValueSource, awayMs = REPLACEMENT_MS) {
     this.#patience = new Patience(awayMs)
     this.serverCopies = new ServerCopies({ zk, layout })
     this.#zk = zk
     this.#layout = layout
     this.#network = network
     this.#store = valueStore
+    this.#storedValues = storedValues
   }
 
   /** Reads and parses a value. Throws `ValueLostError`. */
   async parse(jobId: string, reference: ValueReference, signal?: AbortSignal): Promise<unknown> {
-    const chunks: Uint8Array[] = []
-    for await (const chunk of this.read(jobId, reference, signal)) chunks.push(chunk)
-    return decodeValue(Buffer.concat(chunks).toString())
+    return decodeValue((await concat(this.read(jobId, reference, signal))).toString())
   }
 
   /**
    * Yields the bytes of a value. If a node dies meanwhile, continues with another one. Throws `ValueLostError` if no host has the
-   * value, or if a host that has it is away for too long.
+   * value, or if a host that has it is away for too long. Waits for as long as the cluster's store is down.
    */
   async *read(jobId: string, reference: ValueReference, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     const stored = await this.#store?.get(storeKeyOf(jobId, reference.hash))
@@ -94,8 +103,13 @@ export class ValueClient {
     const startMs = clock.nowMs()
     let wasEmpty = false
     let offset = 0
+    const askStore = async (): Promise<StoredValue> =>
+      (await this.#storedValues?.get(jobId, reference, signal)) ?? {}
     for (;;) {
+      const first = reference.places.length === 0 ? await askStore() : undefined
+      if (first?.data !== undefined) return yield first.data.subarray(offset)
       const hostsWithout = new Set<string>()
+      const answers = new Set<ValueReply['type']>()
       for await (const place of this.#placesOf(reference)) {
         try {
           await using link = await this.#open(place)
@@ -103,6 +117,7 @@ export class ValueClient {
           while (offset < reference.bytes) {
             const { reply, lines } = await link.request({ type: 'read', jobId, hash: reference.hash, offset })
             const chunk = Buffer.from(lines[0] ?? '', 'base64')
+            answers.add(reply.type)
             if (reply.type !== 'chunk' || chunk.length === 0) break
             offset += chunk.length
             yield chunk
@@ -115,7 +130,15 @@ export class ValueClient {
       }
       const copy = await this.serverCopies.read(jobId, reference, signal)
       if (copy !== undefined) return yield copy.subarray(offset)
-      if (reference.places.length === 0) throw new ValueLostError(jobId, reference)
+      // The nodes put the values of their disks into the store, too.
+      const { data, problem, trouble } = first ?? (await askStore())
+      if (data !== undefined) return yield data.subarray(offset)
+      // This process may never reach the store, so the word of a node counts.
+      if (trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))) {
+        await sleep(clock, LOOK_AGAIN_MS, signal)
+        continue
+      }
+      if (reference.places.length === 0) throw new ValueLostError(jobId, reference, [], problem)
       const unanswered = (places: readonly ValuePlace[]): readonly string[] =>
         [...new Set(places.map(({ host }) => host))].filter(host => !hostsWithout.has(host))
       const members = this.#nodes!.map(({ place }) => place)
@@ -132,13 +155,24 @@ export class ValueClient {
     }
   }
 
+  /** Puts a value into the cluster's store. Calls `elsewhere` if that is not possible now, and if there is a `valueStore`. */
+  keep(
+    jobId: string,
+    chunks: Chunks,
+    elsewhere: () => Promise<ValueReference>,
+    signal?: AbortSignal,
+  ): Promise<ValueReference> {
+    if (this.#store !== undefined || this.#storedValues === undefined) return elsewhere()
+    return this.#storedValues.keep(jobId, chunks, elsewhere, signal)
+  }
+
   /**
-   * Writes a value to the store. Without a store, copies the value to up to `copies` hosts that are not in `except`.
+   * Writes a value to the `valueStore`. Without one, copies the value to up to `copies` hosts that are not in `except`.
    * Returns a reference to the copies, or `undefined` if no node has accepted a copy.
    */
   async copy(
     jobId: string,
-    chunks: () => Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    chunks: Chunks,
     { copies, except = [], isStored }: CopyOptions,
   ): Promise<ValueReference | undefined> {
     if (this.#store !== undefined) return putValue(this.#store, jobId, chunks())
@@ -212,6 +246,11 @@ export class ValueClient {
     return this.#visit(place, async link => (await link.request({ type: 'handOver' })).reply)
   }
 
+  /** Asks a node whether it finds a place of a store. Returns `undefined` if the node cannot be reached. */
+  findStore(node: ValuePlace, place: StorePlace): Promise<ValueReply | undefined> {
+    return this.#visit(node, async link => (await link.request({ type: 'findStore', place })).reply)
+  }
+
   /** Returns all nodes of the cluster. */
   async nodes(): Promise<readonly ValueNode[]> {
     this.#nodes = await listNodes(this.#zk, this.#layout)
@@ -267,10 +306,8 @@ async function putValue(
   jobId: string,
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<ValueReference> {
-  const all: Uint8Array[] = []
-  for await (const chunk of chunks) all.push(chunk)
-  const value = Buffer.concat(all)
-  const hash = createHash('sha256').update(value).digest('hex')
+  const value = await concat(chunks)
+  const hash = hashOf(value)
   await store.put(storeKeyOf(jobId, hash), value)
   return { hash, bytes: value.length, places: [] }
 }

@@ -1,3 +1,5 @@
+import type { StorePlace } from '../objects/store-setting.ts'
+
 /** What a process asks the `values` service of a node. The bytes of `write` are a line in Base64. Each request has one reply. */
 export type ValueRequest =
   | { readonly type: 'read'; readonly jobId: string; readonly hash: string; readonly offset: number }
@@ -9,6 +11,8 @@ export type ValueRequest =
   | { readonly type: 'list'; readonly after: string }
   /** Asks a drained node to copy its values to other hosts. It fails on nodes that are too old for this. */
   | { readonly type: 'handOver' }
+  /** Asks whether the node finds this place of a store. The reply is `ready` or `noStore`. It fails on nodes up to release 0.3.0. */
+  | { readonly type: 'findStore'; readonly place: StorePlace }
 
 /** The bytes of `chunk` are a line in Base64. */
 export type ValueReply =
@@ -20,4 +24,7 @@ export type ValueReply =
   | { readonly type: 'handedOver' }
   /** The hand-over has left values that no other host has. */
   | { readonly type: 'stranded'; readonly reason: string }
+  | { readonly type: 'noStore'; readonly reason: string }
+  /** The node does not have the value, and the cluster's store does not answer the node. */
+  | { readonly type: 'storeDown'; readonly reason: string }
   | { readonly type: 'failed'; readonly reason: string }

@@ -17,7 +17,7 @@ export interface ValuePlace extends Endpoint {
 
 /** Stands for a large value in a segment. */
 export interface ValueReference extends ValueKey {
-  /** Empty if the value is in a `ValueStore`. */
+  /** Empty if the value is in the cluster's store, or in a `ValueStore`. */
   readonly places: readonly ValuePlace[]
   /** Only for a value of a queue. See `QUEUED_PREFIX`. */
   readonly owner?: string | undefined

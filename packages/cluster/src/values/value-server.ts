@@ -1,13 +1,17 @@
 import { messageOf } from '@conclave/core'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
+import type { StorePlace } from '../objects/store-setting.ts'
 import type { ValueFiles, ValueWriter } from './value-files.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
 
 /** What a node offers to other processes. */
 export interface ServedValues {
   readonly files: ValueFiles
-  readonly read: ValueFiles['read']
-  /** With a store, nobody replaces or hands over the copies on disks. So a value must not rely on them. */
+  /** Like `ValueFiles.read`. A string says why the cluster's store does not answer. */
+  readonly read: (jobId: string, hash: string, offset: number) => Promise<Buffer | string | undefined>
+  /** Rejects if this node cannot use the place. */
+  readonly findStore: (place: StorePlace) => Promise<void>
+  /** With a `valueStore`, nobody replaces or hands over the copies on disks. So a value must not rely on them. */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
   readonly isLeaving: () => boolean
   /** Resolves to the reason if some values have found no other host. */
@@ -21,7 +25,7 @@ const LEAVING: ValueReply = { type: 'failed', reason: 'it is leaving the cluster
 
 /** Lets another process read the large values of this node, and write copies. The process waits for each reply. */
 export function serveValues(values: ServedValues, sendAny: ServiceSender): ServiceHandler {
-  const { files, read, keepInStore, isLeaving, handOver } = values
+  const { files, read, findStore, keepInStore, isLeaving, handOver } = values
   const send: (reply: ValueReply, lines?: readonly string[]) => void = sendAny
   let writer: ValueWriter | undefined
   let answering = Promise.resolve()
@@ -56,6 +60,7 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
       }
       case 'read': {
         const chunk = await read(request.jobId, request.hash, request.offset)
+        if (typeof chunk === 'string') return send({ type: 'storeDown', reason: chunk })
         return chunk === undefined
           ? send({ type: 'missing' })
           : send({ type: 'chunk' }, [chunk.toString('base64')])
@@ -66,6 +71,11 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
         const reason = await handOver()
         return send(reason === undefined ? { type: 'handedOver' } : { type: 'stranded', reason })
       }
+      case 'findStore':
+        return findStore(request.place).then(
+          () => send({ type: 'ready' }),
+          (error: unknown) => send({ type: 'noStore', reason: messageOf(error) }),
+        )
       default:
         return send({ type: 'failed', reason: 'it does not know this request' })
     }

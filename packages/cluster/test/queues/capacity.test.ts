@@ -66,7 +66,7 @@ test('tasks of the cluster - are refused at the limit, except in a small queue',
   const producer = world.producers[0]!
   const tasks = Array.from({ length: 1_001 }, () => ({ task: 'work', input: 1, ...DELAYED }))
   await expect(world.passing(producer.queue('q', 200).addMany(tasks))).rejects.toThrow(
-    /only 1000 of 1001 tasks were added: .* the cluster's limit of 1000 tasks$/,
+    /only 1000 of 1001 tasks were added: .* the cluster's limit of 1000 tasks, and the cluster has no store: see 'conclave store set'$/,
   )
   await world.passing(producer.queue('small', 200).add('work', 1, DELAYED))
 })

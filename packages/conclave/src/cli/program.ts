@@ -27,6 +27,7 @@ import { scheduleCommand } from './commands/schedule/command.ts'
 import { schedulesCommand } from './commands/schedules/command.ts'
 import { schemaCommand } from './commands/schema/command.ts'
 import { secretCommand } from './commands/secret/command.ts'
+import { storeCommand } from './commands/store/command.ts'
 import { serverCommand } from './commands/server/command.ts'
 import { servicesCommand } from './commands/services/command.ts'
 import { snapshotCommand } from './commands/snapshot/command.ts'
@@ -55,6 +56,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     jobsCommand,
     queuesCommand,
     schedulesCommand,
+    storeCommand,
     repairCommand,
     backupCommand,
     restoreCommand,

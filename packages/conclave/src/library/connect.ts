@@ -5,6 +5,7 @@ import { adaptLogger, type LevelLogger, type Logger } from '@conclave/core'
 import { builtModule } from './built-module.ts'
 import { cron as parseCron } from './cron.ts'
 import { defaultDataFolder } from '../servers/default-data-folder.ts'
+import { defaultStoreOf } from '../servers/default-store.ts'
 import { EmbeddedEngine } from '../servers/embedded-engine.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 
@@ -21,6 +22,11 @@ export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
   if (typeof connect !== 'string' || !connect.startsWith(SCHEME)) return connect
   const folder = connect.slice(SCHEME.length)
   return new EmbeddedEngine(folder === '' ? defaultDataFolder() : folder)
+}
+
+/** What this package adds to the options of a connection. */
+function storeOptionsOf(target: ConnectTarget): Pick<cluster.ClusterOptions, 'openS3' | 'storeFolder'> {
+  return { storeFolder: target instanceof EmbeddedEngine ? defaultStoreOf(target.folder) : undefined }
 }
 
 /** A ZooKeeper session. */
@@ -74,11 +80,13 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
 ): Promise<cluster.ClusterNode<Tasks>> {
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
   const loaders = threadImportsFor(tasks)
+  const connect = resolveTarget(options.connect)
   return cluster.joinCluster<Tasks>({
     cron,
+    ...storeOptionsOf(connect),
     ...withLogger(options),
     tasks,
-    connect: resolveTarget(options.connect),
+    connect,
     threadImports: [...loaders, ...(options.threadImports ?? [])],
   })
 }
@@ -94,11 +102,8 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
 export function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ClusterOptions>> = {},
 ): Promise<cluster.Cluster<Tasks>> {
-  return cluster.connectCluster<Tasks>({
-    cron,
-    ...withLogger(options),
-    connect: resolveTarget(options.connect),
-  })
+  const connect = resolveTarget(options.connect)
+  return cluster.connectCluster<Tasks>({ cron, ...storeOptionsOf(connect), ...withLogger(options), connect })
 }
 
 /**

@@ -50,6 +50,7 @@ const VALID: Readonly<Record<string, string>> = {
   shell: 'bash',
   task: './tasks.js#f',
   times: '* * * * *',
+  url: 'documents',
   value: '{}',
 }
 
@@ -139,6 +140,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--size': '2',
   '--slots': '1.5',
   '--spread': 'long',
+  '--store': 'https://bucket',
   '--tasks': 'none.js',
   '--threads': '0',
   '--task': '',

@@ -64,6 +64,10 @@ export interface NodeThreadData {
   readonly isTlsRenewed: boolean
   /** The URL of a module that exports `cron`. */
   readonly cronModule: string | undefined
+  /** The URL of a module that exports `openS3`. */
+  readonly s3Module: string | undefined
+  readonly store: string | undefined
+  readonly storeFolder: string | undefined
   readonly hasLogger: boolean
   readonly hasValueStore: boolean
 }

@@ -44,7 +44,8 @@ export class NodeHandle {
   }
 
   #startThread(port: MessagePort): Worker {
-    const { connect, layout, session, cron, logger, valueStore } = this.#options.connection
+    const { connect, layout, session, cron, logger, valueStore, openS3, storeUrl, storeFolder } =
+      this.#options.connection
     const { sessionTimeoutMs, auth, sasl, tls } = session
     const canLead = this.#options.settings.lead !== false
     if (canLead && cron !== undefined && cron.module === undefined)
@@ -59,6 +60,9 @@ export class NodeHandle {
       tls: typeof tls === 'function' ? tls() : tls,
       isTlsRenewed: typeof tls === 'function',
       cronModule: canLead ? cron?.module?.().href : undefined,
+      s3Module: openS3?.module?.().href,
+      store: storeUrl,
+      storeFolder,
       hasLogger: logger !== silentLogger,
       hasValueStore: valueStore !== undefined,
     }

@@ -4,6 +4,7 @@ import { workerData } from 'node:worker_threads'
 import type { HostProvider } from '@conclave/client'
 import { deferred, nodeClock, type Endpoint, type Logger, type TlsOptions } from '@conclave/core'
 import { resolveConnection, type ResolvedConnection } from '../../connect/options.ts'
+import type { OpenS3 } from '../../objects/object-store.ts'
 import type { CronParser } from '../../schedules/schedule-record.ts'
 import type { ValueStore } from '../../values/value-store.ts'
 import { startNode } from '../node.ts'
@@ -19,13 +20,16 @@ type Application = PortCalls<ApplicationCalls>
 const data = workerData as NodeThreadData
 
 async function connection(application: Application): Promise<ResolvedConnection> {
-  const { cronModule, tls } = data
+  const { cronModule, s3Module, tls } = data
   return resolveConnection({
     ...data.session,
     connect: data.connect ?? serversOf(application),
     cluster: data.cluster,
     tls: data.isTlsRenewed ? renewedTls(application, tls!) : tls && withBuffers(tls),
     cron: cronModule === undefined ? undefined : ((await import(cronModule)) as { cron: CronParser }).cron,
+    openS3: s3Module === undefined ? undefined : ((await import(s3Module)) as { openS3: OpenS3 }).openS3,
+    store: data.store,
+    storeFolder: data.storeFolder,
     logger: data.hasLogger ? loggerOf(application) : undefined,
     valueStore: data.hasValueStore ? valueStoreOf(application) : undefined,
   })

@@ -61,6 +61,8 @@ export class QueueState {
   effects: QueueEffect[] = []
   /** Set until a new leader has read the inbox. */
   isReadingInbox = false
+  /** See `TermObjects.obstacle`. */
+  storeObstacle: string | undefined
   /** What the last fold has left for the next folds to take out of the pages. See `excessOf`. */
   excessBytes: number
   /** The zxid of the last commit that gave up an attempt. */

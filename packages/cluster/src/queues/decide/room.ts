@@ -30,6 +30,7 @@ export interface Sizes {
   readonly capacity: Capacity
   readonly fill: number
   readonly isFoldBehind: boolean
+  readonly storeObstacle?: string | undefined
 }
 
 /** How many more bytes of tasks the queue may take. It is negative beyond the limit. */
@@ -52,15 +53,16 @@ export function slackOf({ settings }: QueueEntry): number {
 
 /** Returns why the queue takes no task now. */
 export function whyFull(state: Sizes, queue: QueueEntry): string | undefined {
-  const { ledger, capacity } = state
+  const { ledger, capacity, storeObstacle } = state
+  const note = storeObstacle === undefined ? '' : `, and ${storeObstacle}`
   if (roomInQueue(state, queue, Tier.begin) <= 0)
-    return `${countedContentOf(ledger, queue)} have reached its maxBytes of ${queue.settings.maxBytes}`
+    return `${countedContentOf(ledger, queue)} have reached its maxBytes of ${queue.settings.maxBytes}${note}`
   if (roomInCluster(state, queue, Tier.begin) <= 0) {
     const all = contentOf(ledger.catalogue.queues.values(), 'the')
     const content = ledger.shelves.size === 0 ? all : `${all} ${OUTSIDE_STORE}`
     const limit =
       ledger.tasks.count / capacity.tasks < state.fill ? `${capacity.bytes} bytes` : `${capacity.tasks} tasks`
-    return `${content} of all queues together have reached the cluster's limit of ${limit}`
+    return `${content} of all queues together have reached the cluster's limit of ${limit}${note}`
   }
   return state.isFoldBehind ? 'the servers do not store the tasks as fast as they arrive' : undefined
 }

@@ -1,9 +1,10 @@
 import type { Watcher } from '@conclave/client'
-import { codeOf, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
+import { codeOf, deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
+import { TermStore, type TermStoreOptions } from '../../objects/term-store.ts'
 import { applyFenced } from '../../store/apply-fenced.ts'
 import type { Damage } from '../../store/damage.ts'
-import type { Duty, Term } from '../../store/duty.ts'
+import type { Duty } from '../../store/duty.ts'
 import type { Begun } from '../../store/segment.ts'
 import { untilAnswered } from '../../store/until-answered.ts'
 import { parseTaskId, type Ticket } from '../../tasks/task-id.ts'
@@ -14,13 +15,14 @@ import { CAPACITY } from '../model/limits.ts'
 import { NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredQueues } from './ledger-loader.ts'
 import { checkInbox } from './missing-frames.ts'
+import { namedObjects } from './named-objects.ts'
 import { pauseAll } from './pause-all.ts'
 import { QueueRepair } from './queue-repair.ts'
 import { QueueService, type QueueDispatch } from './queue-service.ts'
 import { QueueStore } from './queue-store.ts'
 import { RecordReader } from './record-reader.ts'
 
-export interface QueueKeeperOptions extends Term {
+export interface QueueKeeperOptions extends TermStoreOptions {
   readonly dispatch: QueueDispatch
   /** Where producers reach this node. */
   readonly advertised: Endpoint
@@ -35,13 +37,17 @@ export class QueueKeeper implements Duty {
   readonly #closing = new AbortController()
   readonly #onCreated: Watcher = () => void this.start().catch(this.#options.onFailure)
   readonly #repair: QueueRepair
+  readonly #objects: TermStore
   #service: QueueService | undefined
   #isLoading = false
+  /** Resolves when the term serves the queues, or knows that it does not. */
+  readonly #started = deferred()
   /** The parents of the jobs that were found before the queues were loaded, by the id of the job. */
   readonly #parents = new Map<string, string>()
 
   constructor(options: QueueKeeperOptions) {
     this.#options = options
+    this.#objects = new TermStore(options, () => this.#forgetStore())
     this.#repair = new QueueRepair(options, this.#closing.signal, paths => this.#setAside(paths))
   }
 
@@ -55,6 +61,8 @@ export class QueueKeeper implements Duty {
     const { zk, layout, logger } = this.#options
     const { signal } = this.#closing
     const { root } = layout.queues
+    // Jobs keep their large values in the store, too.
+    void this.#objects.start()
     try {
       const stat = await untilAnswered(zk, () => zk.exists(root, { watch: this.#onCreated }), signal)
       if (stat === null || this.#isLoading) return
@@ -68,6 +76,8 @@ export class QueueKeeper implements Duty {
       // Jobs go on, and the stored tasks stay as they are.
       if (!(error instanceof NewerFormatError)) throw error
       logger.log('error', 'this leader cannot serve the queues', { reason: messageOf(error) })
+    } finally {
+      this.#started.resolve()
     }
   }
 
@@ -89,6 +99,7 @@ export class QueueKeeper implements Duty {
 
   close(): void {
     this.#closing.abort()
+    this.#objects.close()
     this.#options.zk.forgetWatcher(this.#options.layout.queues.root, this.#onCreated)
   }
 
@@ -110,6 +121,7 @@ export class QueueKeeper implements Duty {
       store.load({ firstTicket: this.#options.firstTicket }),
       checkInbox(new RecordReader(zk, layout.queues, signal)),
       this.#repair.restoreFolders(false),
+      this.#objects.start(),
     ])
     signal.throwIfAborted()
     const damage = [...loaded.damage, ...inbox.damage]
@@ -126,10 +138,13 @@ export class QueueKeeper implements Duty {
       await this.#foldSalvaged(store, loaded)
       return this.#serve()
     }
+    // A damaged record may name further objects.
+    if (loaded.damage.length === 0) void this.#sweep(loaded.ledger)
     const offsetMs = written!.stat.mtime - writtenAtMs
     this.#service = new QueueService({
       term: this.#options,
       store,
+      objects: this.#objects,
       dispatch,
       ledger: loaded.ledger,
       onDamage: damage => this.#repair.report(damage),
@@ -155,6 +170,22 @@ export class QueueKeeper implements Duty {
     } satisfies KeeperAddress)
     applyFenced(zk, lease.check, [{ op: 'setData', path: keeper, data }]).catch(this.#options.onFailure)
     return { ...loaded, damage }
+  }
+
+  /** It may have to read the store, so the term does not wait for it. */
+  async #sweep(ledger: StoredQueues['ledger']): Promise<void> {
+    try {
+      const { names, isComplete } = await namedObjects(ledger, name => this.#objects.read(name))
+      if (isComplete) this.#objects.sweep(names)
+    } catch (error) {
+      if (!this.#closing.signal.aborted) this.#options.onFailure(error)
+    }
+  }
+
+  /** Records that name objects keep a leader of 0.3.0 away, until a fold has replaced them. */
+  async #forgetStore(): Promise<void> {
+    await this.#started.promise
+    await this.service?.rewrite(new Set())
   }
 
   async #setAside(paths: readonly string[]): Promise<void> {

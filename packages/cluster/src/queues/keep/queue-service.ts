@@ -50,7 +50,7 @@ export interface QueueDispatch {
 export interface QueueServiceOptions {
   readonly term: Term
   readonly store: QueueStore
-  readonly objects?: TermObjects
+  readonly objects: TermObjects
   readonly dispatch: QueueDispatch
   readonly ledger: Ledger
   readonly position: LogPosition
@@ -69,12 +69,12 @@ export class QueueService {
   readonly machine: QueueMachine
   readonly #options: QueueServiceOptions
   readonly #archive: OutcomeArchive
-  readonly #archivist: Archivist | undefined
+  readonly #archivist: Archivist
   readonly #inbox: InboxReader
   readonly #usage: UsagePublisher
   readonly #links: ProducerLinks
   readonly #clock: QueueClock
-  readonly #mover: ShelfMover | undefined
+  readonly #mover: ShelfMover
   /** Those who wait for the next fold that begins, and for the fold that has begun. */
   readonly #rewrites: (() => void)[] = []
   #folding: (() => void)[] = []
@@ -102,19 +102,18 @@ export class QueueService {
     this.#archive = new OutcomeArchive(store, term, ledger.outcomePages, options.onDamage)
     const { objects, onDamage } = options
     const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
-    this.#mover = objects && new ShelfMover({ ...moving, objects, onFailure: term.onFailure })
+    this.#mover = new ShelfMover({ ...moving, objects, onFailure: term.onFailure })
     const foldSoon = (): void => (machine.foldSoon(), onChange())
     const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
-    this.#archivist =
-      objects && new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
-    const cache = new ShelfCache({ ...moving, objects: objects!, clock })
+    this.#archivist = new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
+    const cache = new ShelfCache({ ...moving, objects, clock })
     const shelves = new ShelfReader({
       ...moving,
       machine,
       cache,
-      objects: objects!,
+      objects,
       clock,
-      whileStill: work => this.#mover?.inTurn(work) ?? work(),
+      whileStill: work => this.#mover.inTurn(work),
     })
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
@@ -147,7 +146,7 @@ export class QueueService {
       inbox: this.#inbox,
       archive: this.#archive,
       desk: new QuestionDesk(machine, this.#archive, shelves, clock, signal),
-      cold: new ColdTasks({ machine, cache, objects: objects!, clock, flush: onChange }),
+      cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
       stalls,
       obeyed,
       unusedOwners: names => owners.unused(names),
@@ -169,7 +168,7 @@ export class QueueService {
     await this.#inbox.catchUp()
     this.machine.isReadingInbox = false
     this.#flush()
-    this.#archivist?.advance()
+    this.#archivist.advance()
     this.#usage.publishSoon()
     this.#inbox.sweepProducers().catch(this.#options.term.onFailure)
   }
@@ -208,12 +207,12 @@ export class QueueService {
 
   /** Gives up the objects of outcomes that are damaged at these paths. The next fold makes that durable. */
   async dropOutcomes(paths: readonly string[]): Promise<void> {
-    await this.#archivist?.giveUp(new Set(paths))
+    await this.#archivist.giveUp(new Set(paths))
   }
 
   /** Gives up the tasks of the shelves that are damaged at these paths. Resolves when that is durable. */
   dropShelves(paths: readonly string[]): Promise<void> {
-    this.#mover?.drop(new Set(paths))
+    this.#mover.drop(new Set(paths))
     return this.#durable()
   }
 
@@ -288,7 +287,7 @@ export class QueueService {
         return effect.resolve()
       case 'packed':
         this.#folding = this.#rewrites.splice(0)
-        this.#archivist?.packed()
+        this.#archivist.packed()
         return this.#archive.add(effect.fold)
       case 'fold':
         return void this.#fold(effect.fold).catch(term.onFailure)
@@ -296,7 +295,7 @@ export class QueueService {
       case 'readObject':
       case 'removeObjects':
       case 'shelfLost':
-        return this.#mover?.perform(effect)
+        return this.#mover.perform(effect)
     }
   }
 
@@ -321,7 +320,7 @@ export class QueueService {
     const { store } = this.#options
     await store.writeFold(fold)
     this.#archive.written(fold)
-    this.#archivist?.written(fold)
+    this.#archivist.written(fold)
     await store.removeReplaced(fold)
     for (const resolve of this.#folding.splice(0)) resolve()
     this.machine.folded()

@@ -31,8 +31,8 @@ export class ShelfMover {
     this.#options = options
     const { shelving, objects, flush } = options
     const tell = (): void => {
-      const { isOpen, isClosing, trouble } = objects
-      shelving.store = { isOpen, isClosing, isDown: trouble !== undefined }
+      const { isOpen, isClosing, trouble, obstacle } = objects
+      shelving.store = { isOpen, isClosing, isDown: trouble !== undefined, obstacle }
     }
     tell()
     objects.onChange(() => (tell(), flush()))

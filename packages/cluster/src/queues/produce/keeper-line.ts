@@ -13,6 +13,7 @@ import { ServiceLink } from '../../link/service-link.ts'
 import type { ClusterNetwork } from '../../secret/cluster-network.ts'
 import type { ClusterLayout } from '../../store/layout.ts'
 import { onDataLost } from '../../store/lost-data.ts'
+import type { StoredValues } from '../../values/stored-values.ts'
 import type { ValueStore } from '../../values/value-store.ts'
 import { decodeKeeperAddress, type KeeperAddress } from '../model/keeper-address.ts'
 import type { KeeperMessage, ProducerMessage } from '../model/messages.ts'
@@ -29,6 +30,7 @@ export interface QueueSource {
   readonly logger: Logger
   readonly network: ClusterNetwork
   readonly valueStore?: ValueStore | undefined
+  readonly storedValues?: StoredValues | undefined
 }
 
 export interface KeeperLineHandler {

@@ -7,7 +7,7 @@ import { inputOwnerOf, isQueuedOwner, ownerNameOf } from '../../values/queued-ow
 import { MAX_SERVER_COPY_BYTES, type ServerCopies } from '../../values/server-copies.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { chunksOf } from '../../values/value-files.ts'
-import { encodeReference, isLarge } from '../../values/value-reference.ts'
+import { encodeReference, isLarge, type ValueReference } from '../../values/value-reference.ts'
 import { InvalidInputError, QueueFullError } from '../model/errors.ts'
 import type { QueueSource } from './keeper-line.ts'
 import type { Entry } from './outbox.ts'
@@ -18,7 +18,7 @@ import { ensureQueues } from './registration.ts'
 const CHECK_MS = 100
 const ROOM_CHECK_MS = 500
 
-const SINGLE_HOST = `only one host can keep it, and the servers have ${MAX_SERVER_COPY_BYTES / 2 ** 20} MiB for all such values; add a host or a valueStore`
+const SINGLE_HOST = `only one host can keep it, and the servers have ${MAX_SERVER_COPY_BYTES / 2 ** 20} MiB for all such values; add a host, or a store with 'conclave store set'`
 
 /** A large input, or the large value of an event, on its way into a queue. */
 interface Upload {
@@ -101,7 +101,7 @@ export class LargeInputs {
   }
 
   /** Returns the reference. */
-  #store(upload: Upload, timeoutMs: number): Promise<string> {
+  async #store(upload: Upload, timeoutMs: number): Promise<string> {
     const { zk, layout, platform, valueStore } = this.#source
     const { owner, what, text } = upload
     const name = 'kind' in what ? `the input of '${what.kind.task}'` : 'the value of the event'
@@ -121,9 +121,9 @@ export class LargeInputs {
       upload.sessionId = zk.session.sessionId
     }
     let lack: string | undefined
-    const copy = async (signal: AbortSignal): Promise<string> => {
-      const chunks = (): Iterable<Uint8Array> => chunksOf(text)
-      const client = new ValueClient(this.#source)
+    const chunks = (): Iterable<Uint8Array> => chunksOf(text)
+    const client = new ValueClient(this.#source)
+    const copy = async (signal: AbortSignal): Promise<ValueReference> => {
       const reference = await client.copy(owner, chunks, { copies: 2 })
       if (reference === undefined) throw refusal(client.whyNoCopy())
       // The add must survive the loss of the only host that has its input.
@@ -134,24 +134,28 @@ export class LargeInputs {
         lack = SINGLE_HOST
         await this.#makeRoom(client.serverCopies, signal)
       }
-      // Only a host with a copy deletes a value from the store, and the task may never run.
+      // Only a host with a copy deletes a value from a `valueStore`, and the task may never run.
       if (valueStore !== undefined)
         await new ValueClient({ ...this.#source, valueStore: undefined }).copy(owner, chunks, {
           copies: 1,
           isStored: true,
         })
-      return encodeReference({ ...reference, owner })
+      return reference
     }
     const limits = { timeoutMs: Number.isFinite(timeoutMs) ? timeoutMs : undefined, signal: this.#signal }
-    return limited(platform.clock, `storing ${name}`, limits, async signal => {
-      await untilAnswered(zk, claim, signal)
-      return orAborted(copy(signal), signal)
-    }).catch((error: unknown) => {
-      if (!(error instanceof TimeoutError) || lack === undefined) throw error
-      throw 'kind' in what
-        ? new QueueFullError(what.kind.queue, `${name} is large, and ${lack}`)
-        : refusal(lack)
-    })
+    const inTime = <T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+      limited(platform.clock, `storing ${name}`, limits, signal => orAborted(step(signal), signal))
+    await inTime(signal => untilAnswered(zk, claim, signal))
+    // The wait for a store that is down does not use up the time of the nodes.
+    const reference = await client
+      .keep(owner, chunks, () => inTime(copy), this.#signal)
+      .catch((error: unknown) => {
+        if (!(error instanceof TimeoutError) || lack === undefined) throw error
+        throw 'kind' in what
+          ? new QueueFullError(what.kind.queue, `${name} is large, and ${lack}`)
+          : refusal(lack)
+      })
+    return encodeReference({ ...reference, owner })
   }
 
   /** The nodes sweep only once a minute, which would limit the rate of large adds. Waits a little if nothing can go. */

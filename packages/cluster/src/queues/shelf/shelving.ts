@@ -22,6 +22,7 @@ export interface StoreState {
   readonly isOpen: boolean
   readonly isClosing: boolean
   readonly isDown: boolean
+  readonly obstacle?: string | undefined
 }
 
 /** Moves tasks to the store and back. It has no I/O: it asks for each read and write by an effect. */
@@ -54,6 +55,7 @@ export class Shelving {
   set store(store: StoreState) {
     const { scheduler, ports } = this.#state
     this.#store = store
+    this.#state.storeObstacle = store.obstacle
     if (store.isDown === scheduler.shelfWaits.isStoreDown) return
     scheduler.shelfWaits.isStoreDown = store.isDown
     scheduler.reviewLines(ports.now())

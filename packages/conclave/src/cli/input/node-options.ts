@@ -16,6 +16,7 @@ import {
   portOption,
   priorityOption,
   slotsOption,
+  storeOption,
   tasksOption,
   threadsOption,
   valuesFolderOption,
@@ -38,6 +39,7 @@ export interface NodeValues extends NodeExports, HealthValues {
   readonly host?: string
   readonly advertisedHost?: string
   readonly port?: PortRange
+  readonly store?: string
   readonly valuesFolder?: string
   readonly drainTimeout?: number
 }
@@ -57,6 +59,7 @@ export function addNodeOptions(command: Command): Command {
     .addOption(hostOption())
     .addOption(advertisedHostOption())
     .addOption(portOption())
+    .addOption(storeOption())
     .addOption(valuesFolderOption())
     .addOption(valueStoreOption())
     .addOption(partitionsOption())

@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { consoleLogger, type Logger } from '@conclave/core'
+import { consoleLogger, UsageError, type Logger } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { jsonLogger, logsJson } from '../../library/json-log.ts'
 import { LOG_ENVIRONMENT_VARIABLE } from '../../library/local-cluster/node-log.ts'
@@ -115,6 +115,15 @@ export function valuesFolderOption(): Option {
   ).argParser(folderPath)
 }
 
+export function storeOption(): Option {
+  return new Option(
+    '--store <url>',
+    'the store of a cluster that has none: a folder that all nodes share, or s3://bucket/prefix',
+  )
+    .env('CONCLAVE_STORE_URL')
+    .argParser(storeUrl)
+}
+
 export function valueStoreOption(): Option {
   return new Option(
     '--value-store <file#name>',
@@ -134,6 +143,14 @@ function exportReference(text: string): string {
   const { path, name } = splitReference(text)
   if (name !== '' && existsSync(resolve(path))) return text
   throw new InvalidArgumentError("It must be an existing file, '#' and the name of its export.")
+}
+
+/** Commander would repeat a wrong value, and a URL may contain a password. */
+function storeUrl(text: string): string {
+  if (/^(s3:\/\/|file:\/\/\/)/.test(text)) return text
+  if (text === '' || /^[a-z][a-z0-9+]+:\//i.test(text))
+    throw new UsageError('--store must be a folder, or s3://bucket/prefix')
+  return folderPath(text)
 }
 
 /** Returns the absolute path of a folder, which need not exist. */

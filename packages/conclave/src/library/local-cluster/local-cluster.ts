@@ -55,6 +55,8 @@ export interface LocalClusterOptions extends NodeExports {
   readonly ports?: readonly [first: number, last: number] | undefined
   /** See `JoinOptions.valuesFolder`. */
   readonly valuesFolder?: string | undefined
+  /** See `ClusterOptions.store`. */
+  readonly store?: string | undefined
   /** Default 10,000 ms. */
   readonly sessionTimeoutMs?: number | undefined
   /** How long a node that shuts down lets its running tasks finish. Default 10,000 ms. */
@@ -100,6 +102,7 @@ const OPTIONS: OptionNames<LocalClusterOptions> = {
   advertisedHost: true,
   ports: true,
   valuesFolder: true,
+  store: true,
   valueStore: true,
   partitions: true,
   sessionTimeoutMs: true,
@@ -156,6 +159,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     advertisedHost: options.advertisedHost,
     ports: options.ports,
     valuesFolder: options.valuesFolder,
+    store: options.store,
     valueStore: options.valueStore,
     partitions: options.partitions,
     clientConfig,

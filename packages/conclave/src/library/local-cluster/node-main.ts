@@ -30,6 +30,7 @@ export interface NodeArguments extends NodeExports {
   readonly advertisedHost?: string | undefined
   readonly ports?: PortRange | undefined
   readonly valuesFolder?: string | undefined
+  readonly store?: string | undefined
   /** The path of a file for `readClientConfig`. */
   readonly clientConfig?: string | undefined
 }

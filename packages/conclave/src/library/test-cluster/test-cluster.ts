@@ -85,9 +85,9 @@ export async function testCluster<Tasks = AnyTaskModule>(
     await server.close()
   }
   try {
-    const { cluster: name, auth, sasl, tls, valueStore, logger, signal } = given
+    const { cluster: name, auth, sasl, tls, store, valueStore, logger, signal } = given
     const shared = {
-      ...{ cluster: name, auth, sasl, tls, valueStore, logger, signal },
+      ...{ cluster: name, auth, sasl, tls, store, valueStore, logger, signal },
       ...(given.cron && { cron: given.cron }),
       connect: server.connectString,
       sessionTimeoutMs: given.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,

@@ -5,7 +5,10 @@ import { EmbeddedServerError } from '../embedded-server-error.ts'
 import { checkOwnership } from './ownership.ts'
 
 /** The path of a file beside the data, with information about the folder's server. */
-export function serverFile(folder: string, ending: 'json' | 'log' | 'settings' | 'starting'): string {
+export function serverFile(
+  folder: string,
+  ending: 'json' | 'log' | 'settings' | 'starting' | 'store',
+): string {
   return join(folder, `conclave-server.${ending}`)
 }
 

@@ -68,6 +68,7 @@ async function join(options: JoinOptions, command: Command): Promise<void> {
     advertisedHost: options.advertisedHost,
     healthPort: options.healthPort,
     healthHost: options.healthHost,
+    store: options.store,
     valuesFolder: options.valuesFolder,
     drainTimeoutMs: options.drainTimeout,
     slots: options.slots,

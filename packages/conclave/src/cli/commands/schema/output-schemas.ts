@@ -3,6 +3,7 @@ import { backupSchemas } from './backups.ts'
 import * as cluster from './cluster.ts'
 import { queueSchemas } from './queues.ts'
 import * as servers from './servers.ts'
+import { Store } from './store.ts'
 import { operationSchemas } from './zk.ts'
 
 /** What each command prints with `--json`. If a command prints several lines, the schema describes each of them. */
@@ -19,6 +20,7 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   'jobs remove': cluster.JobChange,
   ...queueSchemas,
   'schedules list': cluster.Schedules,
+  'store show': Store,
   ...backupSchemas,
   status: cluster.Status,
   repair: cluster.DamagedRecords,

@@ -1,0 +1,148 @@
+import { dirname, join } from 'node:path'
+import { codeOf, deferred, orAborted, uuid, type DiskFile, type Platform } from '@conclave/core'
+import type { ObjectStore } from './object-store.ts'
+import { storeNotFound } from './store-errors.ts'
+
+const UNFINISHED = 'unfinished'
+/** An unfinished file of this age belongs to a process that has died. */
+const ABANDONED_MS = 3_600_000
+/** Node.js has four threads for files, DNS and compression. A network drive that hangs must not get them all. */
+const MAX_IN_FLIGHT = 3
+
+/** Keeps each object in a file. It never creates its own folder, so it writes nothing to the mount point of a missing drive. */
+export class FolderStore implements ObjectStore {
+  readonly #platform: Pick<Platform, 'disk' | 'clock' | 'random'>
+  readonly #root: string
+  /** Oldest first. */
+  readonly #waiting = new Set<() => void>()
+  #inFlight = 0
+
+  constructor(platform: Pick<Platform, 'disk' | 'clock' | 'random'>, folder: string) {
+    this.#platform = platform
+    this.#root = folder
+  }
+
+  put(name: string, data: Uint8Array, signal: AbortSignal): Promise<void> {
+    const { disk, clock, random } = this.#platform
+    const path = join(this.#root, name)
+    const unfinished = join(this.#root, UNFINISHED, `${Math.floor(clock.wallMs())}-${uuid(random)}`)
+    return this.#inTurn(signal, async () => {
+      const file = await this.#withFolderOf(unfinished, () => disk.open(unfinished, 'create'))
+      try {
+        await writeAndClose(file, data)
+        await this.#withFolderOf(path, () => disk.rename(unfinished, path))
+      } catch (error) {
+        await disk.remove(unfinished).catch(() => {})
+        throw error
+      }
+      await disk.syncFolder(dirname(path))
+    })
+  }
+
+  get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.#inTurn(signal, async () => {
+      const file = await this.#unlessAbsent(this.#platform.disk.open(join(this.#root, name), 'read'))
+      if (file === undefined) return undefined
+      try {
+        const data = Buffer.allocUnsafe(await file.sizeBytes())
+        return data.subarray(0, await file.read(data, 0))
+      } finally {
+        await file.close()
+      }
+    })
+  }
+
+  async delete(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const { disk } = this.#platform
+    for (const name of names)
+      await this.#inTurn(signal, () => this.#unlessAbsent(disk.remove(join(this.#root, name))))
+  }
+
+  /** Also removes the unfinished files of dead processes. */
+  async *list(folder: string, signal: AbortSignal): AsyncIterable<string> {
+    const nowMs = this.#platform.clock.wallMs()
+    const unfinished = await this.#namesIn(UNFINISHED, signal)
+    const abandoned = unfinished.filter(name => nowMs - Number.parseInt(name) > ABANDONED_MS)
+    await this.delete(
+      abandoned.map(name => `${UNFINISHED}/${name}`),
+      signal,
+    )
+    for (const name of await this.#namesIn(folder, signal)) yield `${folder}/${name}`
+  }
+
+  close(): void {}
+
+  async #namesIn(folder: string, signal: AbortSignal): Promise<readonly string[]> {
+    const { disk } = this.#platform
+    return (await this.#inTurn(signal, () => this.#unlessAbsent(disk.list(join(this.#root, folder))))) ?? []
+  }
+
+  async #withFolderOf<T>(path: string, use: () => Promise<T>): Promise<T> {
+    const { disk } = this.#platform
+    try {
+      return await use()
+    } catch (error) {
+      if (!isAbsence(error)) throw error
+    }
+    await this.#checkRoot()
+    await disk.makeFolder(dirname(path))
+    await disk.syncFolder(this.#root)
+    return use()
+  }
+
+  async #unlessAbsent<T>(request: Promise<T>): Promise<T | undefined> {
+    try {
+      return await request
+    } catch (error) {
+      if (!isAbsence(error)) throw error
+      await this.#checkRoot()
+      return undefined
+    }
+  }
+
+  async #checkRoot(): Promise<void> {
+    try {
+      await this.#platform.disk.list(this.#root)
+    } catch (error) {
+      throw isAbsence(error) ? storeNotFound(this.#root, error) : error
+    }
+  }
+
+  /** A request keeps its turn until the disk has answered, even if its caller has given up. */
+  async #inTurn<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted()
+    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++
+    else {
+      const { promise, resolve } = deferred()
+      this.#waiting.add(resolve)
+      await orAborted(promise, signal).catch((error: unknown) => {
+        if (!this.#waiting.delete(resolve)) this.#passTurn()
+        throw error
+      })
+    }
+    return orAborted(
+      request().finally(() => this.#passTurn()),
+      signal,
+    )
+  }
+
+  #passTurn(): void {
+    const [next] = this.#waiting
+    if (next === undefined) return void this.#inFlight--
+    this.#waiting.delete(next)
+    next()
+  }
+}
+
+async function writeAndClose(file: DiskFile, data: Uint8Array): Promise<void> {
+  try {
+    await file.write(data, 0)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+function isAbsence(error: unknown): boolean {
+  return codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR'
+}

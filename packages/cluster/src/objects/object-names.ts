@@ -1,0 +1,32 @@
+/** An object that shows that a folder is the cluster's store, and not an empty mount point. */
+export const MARKER = 'identity'
+export const PAGES = 'pages'
+export const VALUES = 'values'
+
+export function pageObjectOf(firstTicket: number, number: number): string {
+  return `${PAGES}/${firstTicket}-${number}`
+}
+
+/** Returns the first ticket of the term that has written the page, or `undefined` for a file of somebody else. */
+export function termOfObject(name: string): number | undefined {
+  const digits = /^pages\/(\d+)-\d+$/.exec(name)?.[1]
+  return digits === undefined ? undefined : Number(digits)
+}
+
+/** The id of a job can contain any character. Each other byte becomes `_` and two hexadecimal digits. */
+export function valueObjectOf(owner: string, hash: string): string {
+  const escaped = owner.replace(/[^A-Za-z0-9-]/gu, character =>
+    Buffer.from(character).toString('hex').replace(/../g, '_$&'),
+  )
+  return `${VALUES}/${escaped}.${hash}`
+}
+
+/** Returns `undefined` for a file of somebody else. */
+export function valueOfObject(name: string): { readonly owner: string; readonly hash: string } | undefined {
+  const [, escaped, hash] = /^values\/((?:[A-Za-z0-9-]|_[0-9a-f]{2})+)\.([0-9a-f]{64})$/.exec(name) ?? []
+  if (escaped === undefined || hash === undefined) return undefined
+  const owner = escaped.replace(/(?:_..)+/g, bytes =>
+    Buffer.from(bytes.replaceAll('_', ''), 'hex').toString(),
+  )
+  return { owner, hash }
+}

@@ -1,0 +1,150 @@
+import { checkOptions, codeOf, messageOf, orAborted, UsageError, type Logger } from '@conclave/core'
+import { AuditTrail } from '../audit/audit-trail.ts'
+import { ensureWholeCluster } from '../store/access.ts'
+import { untilAnswered } from '../store/until-answered.ts'
+import { ValueClient, type ValueSource } from '../values/value-client.ts'
+import { listAll } from './checked-store.ts'
+import { LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
+import { PAGES, VALUES } from './object-names.ts'
+import type { OpenS3 } from './object-store.ts'
+import { settingAt, settingOfCopy } from './setting-changes.ts'
+import { storeUnusable } from './store-errors.ts'
+import { NO_STORE, type StorePlace } from './store-setting.ts'
+import { checkedStoreUrl } from './store-url.ts'
+
+/** The store of a cluster, as this process sees it. */
+export interface StoreInfo {
+  /** `moving`: the leader still copies objects from `movingFrom`. `closing`: the objects return, and then the state is `none`. */
+  readonly state: 'none' | 'open' | 'moving' | 'closing'
+  /** The folder, or the URL of S3. Absent without a store. */
+  readonly url?: string | undefined
+  /** The part of `url` that belongs to this cluster. */
+  readonly location?: string | undefined
+  readonly movingFrom: readonly string[]
+  /** How many objects are there. Absent without a store, and with `trouble`. */
+  readonly objects?: { readonly pages: number; readonly values: number } | undefined
+  /** Why this process cannot list the objects. */
+  readonly trouble?: string | undefined
+}
+
+/** The options of a change of the store. */
+export interface StoreChangeOptions {
+  /** Gives up the objects that are not at the new place. Their tasks and values are lost. Default `false`. */
+  readonly abandon?: boolean | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The cluster's store, which keeps long backlogs, old outcomes and large values outside ZooKeeper. */
+export interface StoreControl {
+  /** Reads the setting, and counts the objects. */
+  get(options?: { readonly signal?: AbortSignal | undefined }): Promise<StoreInfo>
+  /**
+   * Gives the cluster a store: a folder that all nodes share, or `s3://bucket/prefix`. The leader copies the objects of the present
+   * store there. Throws `UsageError`, and `STORE_UNUSABLE` if this process cannot write there, or if no running node finds it.
+   *
+   * @example await cluster.store.set('/mnt/shared/conclave')
+   */
+  set(url: string, options?: StoreChangeOptions): Promise<void>
+  /** Lets the objects return to the servers and the nodes, as far as they fit. It does not wait for that. */
+  off(options?: StoreChangeOptions): Promise<void>
+}
+
+export interface StoreSource extends ValueSource {
+  readonly store: ClusterStore
+  readonly logger: Logger
+}
+
+export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined): StoreControl {
+  const { zk, layout, store, logger } = source
+  const change = async (
+    action: string,
+    details: { readonly url?: string },
+    options: StoreChangeOptions,
+    next: SettingChange,
+  ): Promise<void> => {
+    checkOptions(action, options, { abandon: true, signal: true })
+    const { abandon = false, signal } = options
+    if (typeof abandon !== 'boolean') throw new UsageError('abandon must be true or false')
+    store.signal.throwIfAborted()
+    await untilAnswered(zk, () => ensureWholeCluster(zk, layout), signal)
+    let hasChanged = false
+    const noted: SettingChange = async present => {
+      const setting = await next(present)
+      hasChanged ||= setting !== undefined
+      return setting
+    }
+    await store.change(noted, signal, { ignoresDamage: abandon })
+    if (hasChanged)
+      await new AuditTrail(zk, layout, logger).record(action, layout.cluster, { ...details, abandon })
+  }
+  return {
+    async get(options = {}) {
+      checkOptions('store.get', options, { signal: true })
+      return infoOf(store, options.signal)
+    },
+    async set(text, options = {}) {
+      const url = checkedStoreUrl(text, openS3)
+      await change('store.set', { url }, options, async present => {
+        const { abandon: abandons = false, signal } = options
+        const setting = await settingAt(store, url, present, { abandons, signal }).catch(explain(url, signal))
+        if (setting !== undefined) await checkNodes(source, setting.place!, signal)
+        return setting
+      })
+    },
+    off: (options = {}) =>
+      change('store.off', {}, options, async present => {
+        const { abandon, signal } = options
+        if (present?.place === undefined || abandon === true) return NO_STORE
+        if (!present.isCopied) return present.isClosing === true ? undefined : { ...present, isClosing: true }
+        const own = await settingOfCopy(store, present, signal).catch(explain(present.place.url, signal))
+        return { ...own, isClosing: true }
+      }),
+  }
+}
+
+async function infoOf(store: ClusterStore, signal: AbortSignal | undefined): Promise<StoreInfo> {
+  const setting = await store.read(signal)
+  if (setting?.place === undefined) return { state: 'none', movingFrom: [] }
+  const { place, earlier, isClosing, isCopied } = setting
+  const info: StoreInfo = {
+    state: isClosing === true ? 'closing' : earlier.length > 0 || isCopied ? 'moving' : 'open',
+    url: store.urlOf(place),
+    location: store.locationOf(place),
+    movingFrom: earlier.map(each => store.locationOf(each)),
+  }
+  const count = async (folder: string): Promise<number> =>
+    (await store.request(LIST_MS, signal, limit => listAll(store.open(setting), folder, limit))).length
+  try {
+    return { ...info, objects: { pages: await count(PAGES), values: await count(VALUES) } }
+  } catch (error) {
+    signal?.throwIfAborted()
+    return { ...info, trouble: messageOf(error) }
+  }
+}
+
+/** A folder of the operator's own machine would leave the cluster without a leader. */
+async function checkNodes(
+  source: ValueSource,
+  place: StorePlace,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const client = new ValueClient(source)
+  const ask = async (node: Parameters<ValueClient['findStore']>[0]): Promise<string | true | undefined> => {
+    const reply = await client.findStore(node, place)
+    return reply?.type === 'noStore'
+      ? `${node.nodeId}: ${reply.reason}`
+      : reply?.type === 'ready' || undefined
+  }
+  const nodes = await orAborted(client.nodes(), signal)
+  const answers = await orAborted(Promise.all(nodes.map(node => ask(node.place))), signal)
+  const refusal = answers.find(answer => typeof answer === 'string')
+  if (refusal !== undefined && !answers.includes(true))
+    throw storeUnusable(place.url, `no node finds it (${refusal})`)
+}
+
+function explain(url: string, signal: AbortSignal | undefined): (error: unknown) => never {
+  return error => {
+    const isClear = error instanceof UsageError || signal?.aborted === true || codeOf(error) === 'CLOSED'
+    throw isClear ? error : storeUnusable(url, error)
+  }
+}

@@ -1,0 +1,108 @@
+import type { Term } from '../store/duty.ts'
+import { listAll } from './checked-store.ts'
+import { LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
+import { PAGES, VALUES } from './object-names.ts'
+import type { Retries } from './retries.ts'
+import { settingAt, settingOfCopy } from './setting-changes.ts'
+import { NO_STORE, type PresentSetting } from './store-setting.ts'
+
+const COPIES_IN_FLIGHT = 4
+
+export interface UpkeepParts {
+  readonly term: Term
+  readonly store: ClusterStore
+  readonly retries: Retries
+  /** The option `store` of this node. */
+  readonly wantedUrl: string | undefined
+}
+
+/** Carries out what one version of the setting asks of the leader. Each step changes the setting, which ends this object's work. */
+export class StoreUpkeep {
+  readonly #parts: UpkeepParts
+  readonly #setting: PresentSetting | undefined
+  readonly #signal: AbortSignal
+
+  /** `signal` aborts when the setting changes, or the term ends. */
+  constructor(parts: UpkeepParts, setting: PresentSetting | undefined, signal: AbortSignal) {
+    this.#parts = parts
+    this.#setting = setting
+    this.#signal = signal
+  }
+
+  async run(): Promise<void> {
+    const { term, store, wantedUrl } = this.#parts
+    const [setting, signal] = [this.#setting, this.#signal]
+    const moveTo = (url: string): Promise<void> =>
+      this.#change(() => settingAt(store, url, setting, { signal }))
+    const firstUrl = wantedUrl ?? store.defaultUrl
+    if (setting === undefined) return firstUrl === undefined ? undefined : moveTo(firstUrl)
+    if (setting.isCopied) {
+      term.logger.log('warn', 'this cluster is a copy, so it copies the objects of the original')
+      return this.#change(() => settingOfCopy(store, setting, signal))
+    }
+    const { place } = setting
+    const url = place && store.urlOf(place)
+    // The data folder has moved, and processes without `embedded:` must find it, too.
+    if (place !== undefined && url !== place.url)
+      return this.#change(() => ({ ...setting, place: { ...place, url: url! } }))
+    if (wantedUrl !== undefined && wantedUrl !== url) {
+      if (place?.isDefault === true && setting.isClosing !== true) return moveTo(wantedUrl)
+      const reason = `the cluster has ${url ?? 'turned its store off'}; 'conclave store set' changes that`
+      term.logger.log('warn', 'the option store of this node has no effect', { reason })
+    }
+    if (setting.earlier.length > 0) await this.#copyEarlier(setting)
+  }
+
+  /** Turns a closing store off if it has no objects. No write may be in flight. */
+  async finishClosing(onEmpty: () => Promise<void>): Promise<void> {
+    const { term, store, retries } = this.#parts
+    const isEmpty = async (limit: AbortSignal): Promise<boolean> => {
+      const objects = store.open(this.#setting!)
+      for (const folder of [PAGES, VALUES]) for await (const _ of objects.list(folder, limit)) return false
+      return true
+    }
+    if (!(await retries.run(() => store.request(LIST_MS, this.#signal, isEmpty), this.#signal))) return
+    await onEmpty()
+    this.#signal.throwIfAborted()
+    term.logger.log('info', 'the store is empty, and the cluster no longer uses it')
+    await this.#change(() => NO_STORE)
+  }
+
+  async #copyEarlier(setting: PresentSetting): Promise<void> {
+    const { term, store, retries } = this.#parts
+    const signal = this.#signal
+    const place = setting.place!
+    // A large value can take as long as a list.
+    const send = <T>(request: (limit: AbortSignal) => Promise<T>): Promise<T> =>
+      retries.run(() => store.request(LIST_MS, signal, request), signal)
+    for (const folder of [PAGES, VALUES]) {
+      const present = new Set(await send(limit => listAll(store.at(place), folder, limit)))
+      for (const earlier of setting.earlier) {
+        const names = await send(limit => listAll(store.at(earlier), folder, limit))
+        const missing = names.filter(name => !present.has(name)).values()
+        const copy = async (): Promise<void> => {
+          for (const name of missing) {
+            const data = await send(limit => store.at(earlier).get(name, limit))
+            if (data === undefined) continue
+            await send(limit => store.at(place).put(name, data, limit))
+            present.add(name)
+          }
+        }
+        await Promise.all(Array.from({ length: COPIES_IN_FLIGHT }, copy))
+      }
+    }
+    const from = setting.earlier.map(each => store.locationOf(each)).join(', ')
+    term.logger.log('info', 'the objects are copied', { from, to: store.locationOf(place) })
+    await this.#change(() => ({ ...setting, earlier: [] }))
+  }
+
+  #change(next: () => ReturnType<SettingChange>): Promise<void> {
+    const { term, store, retries } = this.#parts
+    const ifUnchanged: SettingChange = present =>
+      present?.version === this.#setting?.version ? next() : undefined
+    return retries.run(
+      () => store.change(ifUnchanged, this.#signal, { fence: term.lease.check }),
+      this.#signal,
+    )
+  }
+}

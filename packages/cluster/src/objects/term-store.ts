@@ -1,0 +1,308 @@
+import { setMaxListeners } from 'node:events'
+import type { Watcher } from '@conclave/client'
+import { deferred, orAborted } from '@conclave/core'
+import { CandidateLine } from '../members/candidate-line.ts'
+import { applyFenced } from '../store/apply-fenced.ts'
+import { CHANGED, MISSING } from '../store/damage.ts'
+import type { Duty, Term } from '../store/duty.ts'
+import { awaitBackups } from '../store/restoring.ts'
+import { untilAnswered } from '../store/until-answered.ts'
+import { listAll } from './checked-store.ts'
+import { LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
+import { decodeObject, encodeObject } from './object-frame.ts'
+import { pageObjectOf, PAGES, termOfObject } from './object-names.ts'
+import { Retries, SLOW_MS } from './retries.ts'
+import type { PresentSetting } from './store-setting.ts'
+import { StoreUpkeep } from './store-upkeep.ts'
+import { below } from './store-url.ts'
+import type { Found, TermObjects } from './term-objects.ts'
+import { ValueSweep, type SweptValues } from './value-sweep.ts'
+
+/** S3 deletes this many objects in one request. */
+const DELETES_PER_REQUEST = 1_000
+
+export interface TermStoreOptions extends Term {
+  readonly firstTicket: number
+  /** Without it, the term behaves as in a cluster without a store. */
+  readonly store?: ClusterStore | undefined
+  /** The store that the cluster gets if it has none, or only the default. */
+  readonly storeUrl?: string | undefined
+  readonly values?: SweptValues | undefined
+}
+
+/** The leader's duty to the cluster's store. It follows the setting, and never makes the term wait for the store. */
+export class TermStore implements TermObjects, Duty {
+  readonly #options: TermStoreOptions
+  readonly #onEmpty: () => Promise<void>
+  readonly #retries: Retries
+  readonly #closing = new AbortController()
+  readonly #listeners: (() => void)[] = []
+  readonly #unnamed: string[] = []
+  /** Resolves after the first look at the setting. */
+  readonly #started = deferred()
+  #setting: PresentSetting | undefined
+  #upkeep: StoreUpkeep | undefined
+  /** Aborts when the setting changes. */
+  #version = new AbortController()
+  #settingChange = deferred()
+  /** Unknown while the cluster has no store. */
+  #hasOldNode: boolean | undefined
+  #isFollowing = false
+  #isFollowingNodes = false
+  #isDeleting = false
+  #written = 0
+  #writesInFlight = 0
+  #told: Partial<Pick<TermObjects, 'isOpen' | 'isClosing' | 'trouble' | 'obstacle'>> = {}
+
+  /** A closing store is turned off only after `onEmpty` has resolved. */
+  constructor(options: TermStoreOptions, onEmpty: () => Promise<void> = () => Promise.resolve()) {
+    this.#onEmpty = onEmpty
+    this.#options = options
+    this.#retries = new Retries(options.platform, () => this.#tell())
+    setMaxListeners(0, this.#closing.signal)
+  }
+
+  get isOpen(): boolean {
+    return isOwn(this.#setting) && !this.isClosing && this.#hasOldNode === false
+  }
+
+  get isClosing(): boolean {
+    return this.#setting?.isClosing === true
+  }
+
+  get trouble(): string | undefined {
+    return this.#retries.trouble
+  }
+
+  get obstacle(): string | undefined {
+    if (this.trouble !== undefined) return `the store does not answer: ${this.trouble}`
+    if (this.#setting?.place === undefined || this.isClosing)
+      return "the cluster has no store: see 'conclave store set'"
+    return this.#hasOldNode === true ? 'the store stays unused until all nodes are upgraded' : undefined
+  }
+
+  /** Resolves when `isOpen` and `isClosing` hold. It asks only ZooKeeper. */
+  start(): Promise<void> {
+    const { store, zk, layout } = this.#options
+    if (store === undefined) return Promise.resolve()
+    if (!this.#isFollowing) {
+      this.#isFollowing = true
+      const read = (watch: Watcher): Promise<PresentSetting | undefined> =>
+        store.read(this.#closing.signal, watch).catch((error: unknown) => {
+          // A damaged setting stops only what needs the store.
+          this.#started.resolve()
+          throw error
+        })
+      this.#follow(layout.store, async watch => {
+        const setting = await this.#retries.run(() => read(watch), this.#closing.signal)
+        if (setting?.place !== undefined && !this.#isFollowingNodes)
+          await this.#followNodes(new CandidateLine(zk, layout))
+        this.#apply(store, setting)
+      })
+    }
+    return this.#started.promise
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#version.abort()
+    this.#started.resolve()
+    if (this.#options.store !== undefined) this.#options.store.meter.termTrouble = undefined
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  async write(data: Uint8Array): Promise<string> {
+    const name = pageObjectOf(this.#options.firstTicket, this.#written++)
+    this.#writesInFlight++
+    try {
+      const frame = await encodeObject(name, data)
+      await this.#send(isOwn, (store, setting, limit) => store.open(setting).put(name, frame, limit))
+      return name
+    } finally {
+      this.#writesInFlight--
+    }
+  }
+
+  async read(name: string): Promise<Found> {
+    const frame = await this.#send(
+      setting => setting !== undefined,
+      async (store, setting, limit) => setting.place && store.open(setting).get(name, limit),
+    )
+    if (frame === undefined) return { problem: MISSING }
+    const data = await decodeObject(name, frame)
+    return data === undefined ? { problem: CHANGED } : { data }
+  }
+
+  remove(names: readonly string[]): void {
+    for (const name of names) this.#unnamed.push(name)
+    if (this.#isDeleting || this.#unnamed.length === 0) return
+    this.#isDeleting = true
+    this.#run(async () => {
+      while (this.#unnamed.length > 0) await this.#delete(this.#unnamed.splice(0), this.#closing.signal)
+      this.#isDeleting = false
+      this.#finishClosing()
+    })
+  }
+
+  sweep(named: ReadonlySet<string>): void {
+    const { store, firstTicket } = this.#options
+    if (store === undefined) return
+    this.#run(async () => {
+      const { signal } = this.#closing
+      const list = async (): Promise<readonly string[]> => {
+        const setting = await this.#untilSetting(isSettled, signal)
+        return store.request(LIST_MS, signal, limit => listAll(store.open(setting), PAGES, limit))
+      }
+      const names = await this.#retries.run(list, signal)
+      this.remove(names.filter(name => (termOfObject(name) ?? Infinity) < firstTicket && !named.has(name)))
+    })
+  }
+
+  describe(name: string): string {
+    const place = this.#setting?.place
+    return place === undefined ? name : below(this.#options.store!.locationOf(place), name)
+  }
+
+  /** All deletes of the leader pass through here. The decision to delete must come before the call. */
+  async #delete(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const { zk, layout, lease, store } = this.#options
+    for (let at = 0; at < names.length; at += DELETES_PER_REQUEST) {
+      const some = names.slice(at, at + DELETES_PER_REQUEST)
+      await this.#retries.run(async () => {
+        // During a move, the copy would bring the objects back.
+        const setting = await this.#untilSetting(isSettled, signal)
+        await applyFenced(zk, lease.check, [])
+        await awaitBackups(zk, layout, signal)
+        await store!.request(REQUEST_MS, signal, limit => store!.open(setting).delete(some, limit))
+      }, signal)
+    }
+  }
+
+  /** Repeats a request until it has an answer from the store that the cluster has at that time. */
+  #send<T>(
+    fits: (setting: PresentSetting | undefined) => boolean,
+    request: (store: ClusterStore, setting: PresentSetting, limit: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const { store, layout } = this.#options
+    const send = async (): Promise<T> => {
+      await this.start()
+      for (;;) {
+        const [setting, { signal }] = [this.#setting, this.#version]
+        this.#closing.signal.throwIfAborted()
+        if (!fits(setting))
+          throw new Error(`the cluster has objects, but ${layout.store} names no store for them`)
+        try {
+          const answer = await store!.request(REQUEST_MS, signal, limit => request(store!, setting!, limit))
+          if (!signal.aborted) return answer
+        } catch (error) {
+          if (!signal.aborted) throw error
+        }
+      }
+    }
+    return this.#retries.run(send, this.#closing.signal, SLOW_MS)
+  }
+
+  async #untilSetting(
+    fits: (setting: PresentSetting | undefined) => boolean,
+    signal: AbortSignal,
+  ): Promise<PresentSetting> {
+    while (!fits(this.#setting)) await orAborted(this.#settingChange.promise, signal)
+    return this.#setting!
+  }
+
+  #apply(store: ClusterStore, setting: PresentSetting | undefined): void {
+    this.#closing.signal.throwIfAborted()
+    const previous = this.#version
+    const { signal } = (this.#version = new AbortController())
+    setMaxListeners(0, signal)
+    this.#setting = setting
+    previous.abort()
+    this.#settingChange.resolve()
+    this.#settingChange = deferred()
+    const { storeUrl: wantedUrl, values } = this.#options
+    const parts = { term: this.#options, store, retries: this.#retries, wantedUrl }
+    const upkeep = (this.#upkeep = new StoreUpkeep(parts, setting, signal))
+    this.#run(() => upkeep.run(), signal)
+    if (values !== undefined && isSettled(setting)) {
+      const remove = async (names: readonly string[], limit: AbortSignal): Promise<void> => {
+        await this.#delete(names, limit)
+        this.#finishClosing()
+      }
+      this.#run(() => new ValueSweep({ ...parts, values, remove }, setting!, signal).run(), signal)
+    }
+    this.#finishClosing()
+    this.#tell()
+    this.#started.resolve()
+  }
+
+  #finishClosing(): void {
+    if (this.isClosing && isSettled(this.#setting) && this.#writesInFlight === 0)
+      this.#run(() => this.#upkeep!.finishClosing(this.#onEmpty), this.#version.signal)
+  }
+
+  /** Resolves after the first look at the candidates. */
+  #followNodes(line: CandidateLine): Promise<void> {
+    const { zk, layout } = this.#options
+    const { signal } = this.#closing
+    const known = deferred()
+    this.#isFollowingNodes = true
+    this.#follow(layout.election, async watch => {
+      const look = (): Promise<[unknown, boolean]> =>
+        Promise.all([zk.getChildren(layout.election, { watch }), line.hasOldNode()])
+      const [, hasOldNode] = await untilAnswered(zk, look, signal)
+      this.#hasOldNode = hasOldNode
+      this.#tell()
+      known.resolve()
+    })
+    return orAborted(known.promise, signal)
+  }
+
+  /** Calls `look` now, and again whenever the watcher that it has set on `path` fires. */
+  #follow(path: string, look: (watch: Watcher) => Promise<void>): void {
+    this.#run(async () => {
+      let change = deferred()
+      const watch = (): void => change.resolve()
+      try {
+        for (;;) {
+          await look(watch)
+          await orAborted(change.promise, this.#closing.signal)
+          change = deferred()
+        }
+      } finally {
+        this.#options.zk.forgetWatcher(path, watch)
+      }
+    })
+  }
+
+  #run(work: () => Promise<void>, signal: AbortSignal = this.#closing.signal): void {
+    work().catch((error: unknown) => {
+      if (!signal.aborted) this.#options.onFailure(error)
+    })
+  }
+
+  #tell(): void {
+    const { isOpen, isClosing, trouble, obstacle } = this
+    const { logger, store } = this.#options
+    const told = this.#told
+    if (this.#closing.signal.aborted) return
+    if (isOpen === told.isOpen && isClosing === told.isClosing && obstacle === told.obstacle) return
+    this.#told = { isOpen, isClosing, trouble, obstacle }
+    if (store !== undefined) store.meter.termTrouble = trouble
+    if (told.trouble === undefined && trouble !== undefined)
+      logger.log('warn', 'the store does not answer', { reason: trouble })
+    if (told.trouble !== undefined && trouble === undefined) logger.log('info', 'the store answers again')
+    for (const listener of this.#listeners) listener()
+  }
+}
+
+function isOwn(setting: PresentSetting | undefined): boolean {
+  return setting?.place !== undefined && !setting.isCopied
+}
+
+/** Whether all objects are in the cluster's own place. */
+function isSettled(setting: PresentSetting | undefined): boolean {
+  return isOwn(setting) && setting!.earlier.length === 0
+}

@@ -1,0 +1,185 @@
+import { createHash } from 'node:crypto'
+import type { ZooKeeper } from '@conclave/client'
+import { messageOf, orAborted } from '@conclave/core'
+import { limited } from '@conclave/recipes'
+import { CandidateLine } from '../members/candidate-line.ts'
+import { listAll } from '../objects/checked-store.ts'
+import { REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
+import { valueObjectOf, VALUES } from '../objects/object-names.ts'
+import type { PresentSetting } from '../objects/store-setting.ts'
+import { below } from '../objects/store-url.ts'
+import { CHANGED, MISSING } from '../store/damage.ts'
+import type { ClusterLayout } from '../store/layout.ts'
+import { splitName, type ValueFiles } from './value-files.ts'
+import type { ValueKey, ValueReference } from './value-reference.ts'
+
+/** A value that the store has not taken in this time goes to the disks of the nodes. A large value gets more time. */
+export const PUT_MS = 5_000
+const BYTES_PER_MS = 2_000
+/** After a failure, values go to the disks at once for this long. */
+export const REST_MS = 30_000
+
+export type Chunks = () => Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+
+/** `problem`: the store does not have the value. `trouble`: the store may have the value. No field: the cluster has no store. */
+export interface StoredValue {
+  readonly data?: Uint8Array
+  readonly problem?: string
+  readonly trouble?: string
+}
+
+/** A process's large values in the cluster's store. The leader deletes them: see `ValueSweep`. */
+export class StoredValues {
+  readonly #zk: ZooKeeper
+  readonly #layout: ClusterLayout
+  readonly #store: ClusterStore
+  readonly #line: CandidateLine
+  #restsUntilMs = -Infinity
+  /** The values of this host that the store has, for one version of the setting. */
+  #known = { version: -1, names: new Set<string>() }
+
+  constructor(zk: ZooKeeper, layout: ClusterLayout, store: ClusterStore) {
+    this.#zk = zk
+    this.#layout = layout
+    this.#store = store
+    this.#line = new CandidateLine(zk, layout)
+  }
+
+  /** Puts a value into the store. Calls `elsewhere` if the cluster has no store, or if this process cannot use it now. */
+  async keep(
+    owner: string,
+    chunks: Chunks,
+    elsewhere: () => Promise<ValueReference>,
+    signal?: AbortSignal,
+  ): Promise<ValueReference> {
+    const isResting = this.#zk.platform.clock.nowMs() < this.#restsUntilMs
+    const key = isResting ? undefined : await this.#put(owner, chunks, signal)
+    if (key !== undefined) return { ...key, places: [] }
+    try {
+      return await elsewhere()
+    } catch (error) {
+      const lateKey = isResting ? await this.#put(owner, chunks, signal) : undefined
+      if (lateKey === undefined) throw error
+      return { ...lateKey, places: [] }
+    }
+  }
+
+  /** Rejects only if the signal aborts, or the connection closes. */
+  async get(owner: string, { hash, bytes }: ValueKey, signal?: AbortSignal): Promise<StoredValue> {
+    const store = this.#store
+    try {
+      const setting = await store.read(signal)
+      if (setting?.place === undefined) return {}
+      const name = valueObjectOf(owner, hash)
+      const data = await store.request(REQUEST_MS + bytes / BYTES_PER_MS, signal, limit =>
+        store.open(setting).get(name, limit),
+      )
+      if (data !== undefined && hashOf(data) === hash) return { data }
+      return {
+        problem: `${below(store.locationOf(setting.place), name)} ${data === undefined ? MISSING : CHANGED}`,
+      }
+    } catch (error) {
+      signal?.throwIfAborted()
+      store.signal.throwIfAborted()
+      return { trouble: messageOf(error) }
+    }
+  }
+
+  /**
+   * Returns those values of a host that depend on the disks of the nodes, because the store does not have them. With `uploads`, it
+   * first puts them there.
+   */
+  async onlyOnDisks(
+    files: ValueFiles,
+    { uploads }: { readonly uploads: boolean },
+  ): Promise<readonly string[]> {
+    const store = this.#store
+    const names = await files.names()
+    const setting = names.length === 0 ? undefined : await this.#openSetting().catch(() => undefined)
+    if (setting === undefined) return names
+    const before = this.#known.version === setting.version ? this.#known.names : undefined
+    const known = new Set(names.filter(name => before?.has(name)))
+    this.#known = { version: setting.version, names: known }
+    const unknown = (): readonly string[] => names.filter(name => !known.has(name))
+    if (unknown().length === 0) return []
+    const listed = await store
+      .request(uploads ? REQUEST_MS : PUT_MS, undefined, limit => listAll(store.open(setting), VALUES, limit))
+      .catch(() => undefined)
+    if (listed === undefined) return unknown()
+    const objects = new Set(listed)
+    for (const name of unknown()) {
+      const { jobId, hash } = splitName(name)
+      if (objects.has(valueObjectOf(jobId, hash))) known.add(name)
+    }
+    for (const name of uploads ? unknown() : []) {
+      const { jobId, hash } = splitName(name)
+      if ((await files.check(jobId, hash)) !== 'intact') continue
+      if ((await this.#put(jobId, () => files.chunks(jobId, hash), undefined)) === undefined) break
+      known.add(name)
+    }
+    return unknown()
+  }
+
+  async #put(owner: string, chunks: Chunks, signal: AbortSignal | undefined): Promise<ValueKey | undefined> {
+    const store = this.#store
+    try {
+      const setting = await this.#openSetting(signal)
+      if (setting === undefined) return undefined
+      const value = await concat(chunks())
+      const hash = hashOf(value)
+      await store.request(PUT_MS + value.length / BYTES_PER_MS, signal, limit =>
+        store.open(setting).put(valueObjectOf(owner, hash), value, limit),
+      )
+      this.#restsUntilMs = -Infinity
+      return (await this.#announce(setting, signal)) ? { hash, bytes: value.length } : undefined
+    } catch {
+      signal?.throwIfAborted()
+      this.#restsUntilMs = this.#zk.platform.clock.nowMs() + REST_MS
+      return undefined
+    }
+  }
+
+  /** Tells the leader of a new value. Fails if the setting has changed, because a move of the store may have missed the value. */
+  #announce({ version }: PresentSetting, signal: AbortSignal | undefined): Promise<boolean> {
+    const zk = this.#zk
+    const { store, storedValues } = this.#layout
+    const announce = async (): Promise<boolean> => {
+      if ((await zk.exists(storedValues)) === null) await zk.ensurePath(storedValues)
+      await zk.multi([
+        { op: 'check', path: store, expectedVersion: version },
+        { op: 'setData', path: storedValues, data: null },
+      ])
+      return true
+    }
+    return this.#soon(announce, signal).catch(() => false)
+  }
+
+  /** Resolves to `undefined` if no value may move to the store now. */
+  #openSetting(signal?: AbortSignal): Promise<PresentSetting | undefined> {
+    return this.#soon(async limit => {
+      const setting = await this.#store.read(limit)
+      if (setting?.place === undefined || setting.isCopied || setting.isClosing === true) return undefined
+      return (await this.#line.hasOldNode()) ? undefined : setting
+    }, signal)
+  }
+
+  /** The disks of the nodes may work while the servers do not. */
+  #soon<T>(ask: (limit: AbortSignal) => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    return limited(
+      this.#zk.platform.clock,
+      'a request to the servers',
+      { timeoutMs: PUT_MS, signal },
+      limit => orAborted(ask(limit), limit),
+    )
+  }
+}
+
+export async function concat(chunks: ReturnType<Chunks>): Promise<Buffer> {
+  const all: Uint8Array[] = []
+  for await (const chunk of chunks) all.push(chunk)
+  return Buffer.concat(all)
+}
+
+export function hashOf(value: Uint8Array): string {
+  return createHash('sha256').update(value).digest('hex')
+}

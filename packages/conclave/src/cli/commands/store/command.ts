@@ -1,0 +1,85 @@
+import type { StoreInfo } from '@conclave/cluster'
+import { Command } from 'commander'
+import { connectForCommand, withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { addConnectionOptions } from '../../input/connection-options.ts'
+import { clusterOption } from '../../input/options.ts'
+import { interruptSignal } from '../../interrupt.ts'
+import { LineWriter } from '../../terminal/line-writer.ts'
+import { count, say, toJson } from '../../terminal/output.ts'
+import { shown } from '../../terminal/shown.ts'
+
+interface StoreValues extends ClusterValues {
+  readonly abandon?: true
+  readonly json?: true
+}
+
+/** `conclave store`: where a cluster keeps what does not fit into ZooKeeper. */
+export function storeCommand(): Command {
+  const subcommand = (name: string): Command =>
+    addConnectionOptions(new Command(name)).addOption(clusterOption())
+  return new Command('store')
+    .description('show or set where a cluster keeps long backlogs, old outcomes and large values')
+    .addCommand(
+      subcommand('show')
+        .description('show the store, and count its objects')
+        .option('--json', 'as one JSON object, for programs')
+        .action(show),
+      { isDefault: true },
+    )
+    .addCommand(
+      subcommand('set')
+        .description('give the cluster a store; the leader copies the objects of the present store there')
+        .argument('<url>', 'a folder that all nodes share, or s3://bucket/prefix')
+        .option('--abandon', 'give up the objects that are not at this place, and lose their tasks')
+        .action(set),
+    )
+    .addCommand(
+      subcommand('off')
+        .description('let the objects return to the servers and the nodes, and then use no store')
+        .option('--abandon', 'give up the objects at once, and lose their tasks')
+        .action(off),
+    )
+    .addHelpText(
+      'after',
+      '\nExamples:\n  $ conclave store set /mnt/shared/conclave --connect zk1:2181,zk2:2181\n  $ conclave store show --connect zk1:2181,zk2:2181',
+    )
+}
+
+async function show(options: StoreValues, command: Command): Promise<void> {
+  await withCluster(options, command, async (cluster, signal) => {
+    const info = await cluster.store.get({ signal })
+    const output = await LineWriter.open(undefined)
+    if (options.json === true) await output.write(toJson(info))
+    else for (const line of describe(options.cluster, info)) await output.write(shown`${line}`)
+    await output.end()
+  })
+}
+
+async function set(url: string, options: StoreValues, command: Command): Promise<void> {
+  const signal = interruptSignal()
+  await using cluster = await connectForCommand(options, command, signal)
+  await cluster.store.set(url, { abandon: options.abandon, signal })
+  for (const line of describe(options.cluster, await cluster.store.get({ signal }))) say(line)
+}
+
+async function off(options: StoreValues, command: Command): Promise<void> {
+  await withCluster(options, command, async (cluster, signal) => {
+    await cluster.store.off({ abandon: options.abandon, signal })
+    for (const line of describe(options.cluster, await cluster.store.get({ signal }))) say(line)
+  })
+}
+
+function describe(cluster: string, info: StoreInfo): readonly string[] {
+  const { state, url, location, movingFrom, objects, trouble } = info
+  if (state === 'none') return [`Cluster ${cluster} has no store.`]
+  return [
+    `Cluster ${cluster} ${state === 'closing' ? 'is leaving' : 'has'} the store ${url}.`,
+    objects === undefined
+      ? `This command cannot list it: ${trouble}`
+      : `${location} has ${count(objects.pages, 'page')} and ${count(objects.values, 'large value')}.`,
+    ...movingFrom.map(place => `The leader is copying the objects of ${place}.`),
+    ...(state === 'closing'
+      ? ["The objects return as far as they fit. 'conclave store' tells when the cluster has no store."]
+      : []),
+  ]
+}
