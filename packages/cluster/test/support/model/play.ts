@@ -1,4 +1,5 @@
 import { codeOf, messageOf } from '@conclave/core'
+import { FIRST_LINKS_MS } from '../../../src/dispatch/roster.ts'
 import type { Queue } from '../../../src/queues/produce/queue.ts'
 import type { QueuedTask } from '../../../src/queues/produce/queued-task.ts'
 import type { SimulatedProducer } from '../queues/simulated-producer.ts'
@@ -20,8 +21,17 @@ import { System } from './system.ts'
  * - `no link`: the caller cannot reach the leader's port, so its calls pass through the inbox.
  * - `takeovers`: leaders die between actions, before their writes, and before the replies to their writes.
  * - `handlers`: the same takeovers, but the workers are those of `queue.work`.
+ * - `shelves`, `shelves and no leader`: like the first two, but most tasks that do not run are in the store.
  */
-export const MODES = ['one leader', 'no leader', 'no link', 'takeovers', 'handlers'] as const
+export const MODES = [
+  'one leader',
+  'no leader',
+  'no link',
+  'takeovers',
+  'handlers',
+  'shelves',
+  'shelves and no leader',
+] as const
 export type Mode = (typeof MODES)[number]
 
 const WITHOUT_LEADER: readonly Action['type'][] = ['add', 'addMany', 'configure', 'send', 'wait']
@@ -30,7 +40,10 @@ const VERBS = { cancelAll: 'cancel', retryAll: 'retry', discardAll: 'discard', r
 
 /** Performs a history on the real system and on the model. Throws at the first disagreement. */
 export async function play(history: readonly Action[], mode: Mode): Promise<void> {
-  await using system = await System.start({ hasHandlers: mode === 'handlers' })
+  await using system = await System.start({
+    hasHandlers: mode === 'handlers',
+    hasShelves: mode.startsWith('shelves'),
+  })
   const player = new Player(system, mode)
   for (const [at, action] of history.entries()) {
     try {
@@ -66,14 +79,14 @@ class Player {
 
   /** Whether the leader answers the caller itself. The inbox cannot know of duplicates, or of tasks that have ended. */
   get #isAnswered(): boolean {
-    return this.#mode === 'one leader'
+    return this.#mode === 'one leader' || this.#mode === 'shelves'
   }
 
   async play(action: Action, at: number): Promise<void> {
     const system = this.#system
     const hasTakeovers = this.#mode === 'takeovers' || this.#mode === 'handlers'
     const needsLeader = !WITHOUT_LEADER.includes(action.type)
-    if (this.#mode === 'no leader' && !needsLeader) {
+    if (this.#mode.endsWith('no leader') && !needsLeader) {
       if (system.hasLeader) await system.killLeader()
       return system.world.passing(this.#perform(action, at))
     }
@@ -96,6 +109,10 @@ class Player {
     if (this.#system.hasLeader) return
     this.#model.changeLeader()
     await this.#system.startLeader()
+    await this.#comparison.settle()
+    if (!this.#mode.startsWith('shelves')) return
+    // Shelving begins when the workers have reported.
+    await this.#system.world.advance(2 * FIRST_LINKS_MS)
     await this.#comparison.settle()
   }
 

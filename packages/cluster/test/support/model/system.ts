@@ -10,6 +10,9 @@ const SLOTS = 500
 /** Most histories fold their log several times. */
 const FOLD_LIMITS = { commits: 12, bytes: 1024 * 1024, ageMs: 600_000 }
 
+/** Nearly each task that can leave the ledger does so at once. */
+const SHELVES = { ledgerBytes: 1, frontBytes: 1, shelfBytes: 600, soonMs: 60_000 }
+
 /** The real system: a server, a node that only leads, nodes that only work, and two producers. */
 export class System implements AsyncDisposable {
   readonly world: QueueWorld
@@ -38,8 +41,10 @@ export class System implements AsyncDisposable {
   }
 
   /** `hasHandlers`: the workers are applications with a pool for each queue. */
-  static async start({ hasHandlers = false } = {}): Promise<System> {
-    const world = await QueueWorld.start({ foldLimits: FOLD_LIMITS })
+  static async start({ hasHandlers = false, hasShelves = false } = {}): Promise<System> {
+    const foldLimits = hasShelves ? { ...FOLD_LIMITS, shelves: SHELVES } : FOLD_LIMITS
+    const world = await QueueWorld.start({ foldLimits })
+    if (hasShelves) await world.openStore()
     const { simulated } = world
     const start = simulated.process.bind(simulated)
     // A client takes a jump of its wall clock for a suspension of its host, and gives up its leases.
