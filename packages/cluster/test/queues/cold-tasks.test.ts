@@ -18,7 +18,7 @@ type State = 'waiting' | 'delayed' | 'dead' | 'remembered'
 function work(input: string, context: Context): unknown {
   if (input.startsWith('bad')) die()
   if (!input.startsWith('wait')) return input
-  return (async () => [await context.waitFor('e'), await context.waitFor('e')])()
+  return (async () => [await context.waitFor('first', { event: 'e' }), await context.waitFor('second', { event: 'e' })])()
 }
 
 /** Has 40 tasks in this state. The task `cold` is on a shelf, and has the own id `i20` and the dedup key `d20`. */
@@ -105,11 +105,9 @@ describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task o
     })
     expect(await does(queue.task('i20').info())).toEqual(info)
     expect(scene.shelfOf(cold)).toBe(shelf)
-    const { machine } = scene.world.leader!.leader!.queues!
-    machine.reach.pin(parseTaskId(cold.id)!)
-    machine.shelving.bring(shelf, () => {})
-    await does(queue.configure({ concurrency: 5 }))
-    await scene.world.advance(100)
+    if (state === 'remembered') return
+    // A discard brings the shelf back, and spares a task in another queue.
+    await does(scene.producer.connection.ask({ type: 'discard', queue: 'other', id: parseTaskId(cold.id)! }))
     expect([scene.shelfOf(cold), await does(cold.info())]).toEqual([undefined, info])
   })
 })

@@ -19,7 +19,7 @@ export function stalledWaits(
   if (ledger.shelves.size === 0 && ![...stalls.values()].some(reason => reason !== undefined)) return []
   const reasonOfShelf = (shelf: Shelf | undefined): string | undefined => {
     const problem = shelf && shelving.problemOf(shelf)
-    if (problem !== undefined) return `the object ${shelf!.summary.object} of the store ${problem}`
+    if (problem !== undefined) return `the store's object ${shelf!.summary.object} ${problem}`
     return shelf?.summary.state === 'waiting' ? stalls.get(shelf.kind.id) : undefined
   }
   const reasonOfRow = (row: Row): string | undefined => {
