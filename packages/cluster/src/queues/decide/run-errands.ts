@@ -15,8 +15,7 @@ import type { QueueState } from './queue-state.ts'
 
 /** The last leader may have died between the return of a shelf and its errands. */
 export function restoreErrands(state: QueueState): void {
-  const { tasks, ledger } = state
-  if (!ledger.usesStore) return
+  const { tasks } = state
   const rows: Row[] = []
   for (let row = 0 as Row; row < tasks.details.length; row++)
     if (tasks.details[row]?.errand !== undefined) rows.push(row)
