@@ -18,7 +18,10 @@ type State = 'waiting' | 'delayed' | 'dead' | 'remembered'
 function work(input: string, context: Context): unknown {
   if (input.startsWith('bad')) die()
   if (!input.startsWith('wait')) return input
-  return (async () => [await context.waitFor('first', { event: 'e' }), await context.waitFor('second', { event: 'e' })])()
+  return (async () => [
+    await context.waitFor('first', { event: 'e' }),
+    await context.waitFor('second', { event: 'e' }),
+  ])()
 }
 
 /** Has 40 tasks in this state. The task `cold` is on a shelf, and has the own id `i20` and the dedup key `d20`. */

@@ -4,6 +4,7 @@ import type { Leader } from '../../../src/node/leader.ts'
 import type { FoldLimits } from '../../../src/queues/decide/queue-machine.ts'
 import { ensureCluster } from '../../../src/store/access.ts'
 import { ClusterLayout } from '../../../src/store/layout.ts'
+import { MemoryStore } from '../memory-store.ts'
 import { Auditor } from './auditor.ts'
 import { FLOW_ATTEMPTS, type Plan } from './flow-plan.ts'
 import { History, type Add } from './history.ts'
@@ -29,6 +30,8 @@ export class QueueWorld implements AsyncDisposable {
   /** No fault affects this client. */
   readonly zk: ZooKeeper
   readonly foldLimits: FoldLimits | undefined
+  /** Leaders can reach it if `foldLimits` has `shelves`. The cluster uses it after `openStore`. */
+  readonly store: MemoryStore
   /** The registry of workers. */
   readonly nodes = new Set<SimulatedNode>()
   /** The terms that follow the registry. A deposed leader stays here until it notices. */
@@ -48,6 +51,7 @@ export class QueueWorld implements AsyncDisposable {
     this.simulated = simulated
     this.zk = zk
     this.foldLimits = foldLimits
+    this.store = new MemoryStore(simulated.clock)
     this.history = new History(simulated.clock)
     this.auditor = new Auditor(zk, this.layout, this.history)
   }
@@ -64,6 +68,10 @@ export class QueueWorld implements AsyncDisposable {
   /** A node that believes that it leads. */
   get leader(): SimulatedNode | undefined {
     return [...this.nodes].find(({ leader }) => leader !== undefined)
+  }
+
+  openStore(): Promise<void> {
+    return this.passing(this.store.setUp({ zk: this.zk, layout: this.layout, platform: this.zk.platform }))
   }
 
   addNode(slots = 2, role?: NodeRole): SimulatedNode {

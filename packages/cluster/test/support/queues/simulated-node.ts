@@ -14,6 +14,7 @@ import type { ClusterLayout } from '../../../src/store/layout.ts'
 import { zxidTokens } from '../../../src/store/term-tokens.ts'
 import { holdOffice, standIn, type Office } from '../../../src/store/office.ts'
 import type { Plan } from './flow-plan.ts'
+import type { MemoryStore } from '../memory-store.ts'
 import type { Add, History } from './history.ts'
 import type { TaskCode } from './scripted-flow.ts'
 import { ScriptedRunner, type ScriptedRunnerOptions } from './scripted-runner.ts'
@@ -32,6 +33,7 @@ export interface NodeWorld {
   readonly layout: ClusterLayout
   readonly history: History
   readonly foldLimits: FoldLimits | undefined
+  readonly store: MemoryStore
   readonly nodes: ReadonlySet<SimulatedNode>
   readonly leaders: Set<Leader>
   readonly dead: WeakSet<SimulatedProcess>
@@ -145,7 +147,7 @@ export class SimulatedNode {
       await this.#pools.open({ name: queue, queue, slots: this.#slots, labels, handlers })
     await this.toPeers.platform.network.listen(this.endpoint, connection => this.#accept(connection))
     while (this.isAlive && this.#role.only !== 'works') {
-      const data = JSON.stringify({ nodeId: this.id, pid: 0, endpoint: this.endpoint })
+      const data = JSON.stringify({ nodeId: this.id, pid: 0, endpoint: this.endpoint, countsTokens: true })
       const lease = await new LeaderElection(zk, layout.election, { data }).campaign()
       await holdOffice(zk, lease, office => this.#lead(office))
       await lease.release()
@@ -192,6 +194,7 @@ export class SimulatedNode {
       self: this.endpoint,
       advertised: this.endpoint,
       foldLimits,
+      store: foldLimits?.shelves && this.#world.store.connect({ zk: this.zk!, layout, platform }),
       workWhileLeading: this.#role.handles !== undefined,
       deathWatch: new DeathWatch({
         platform,
