@@ -3,10 +3,10 @@ import { OUTCOME_WAIT_MS } from '../../src/queues/decide/commit-log.ts'
 import type { AddOptions } from '../../src/queues/produce/queue.ts'
 import { parseTaskId } from '../../src/tasks/task-id.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
+import { addSleeper, finish, FOLD_AGE_MS } from '../support/queues/scenarios.ts'
 import type { NodeRole } from '../support/queues/simulated-node.ts'
 
 const HANDLERS: NodeRole = { handles: ['q'] }
-const RUN_MS = 0
 
 /** The first node leads. The leader has seen enough tasks to know that they are short. */
 async function start(...roles: NodeRole[]) {
@@ -20,8 +20,8 @@ async function start(...roles: NodeRole[]) {
   const queue = producer.queue()
   let serial = 0
   /** Nobody awaits the result. */
-  const add = async (options: AddOptions = {}) => {
-    const adding = queue.add('work', { serial: serial++, runMs: RUN_MS, failures: 0 }, options)
+  const add = async (options: AddOptions = {}, runMs = 0) => {
+    const adding = queue.add('work', { serial: serial++, runMs, failures: 0 }, options)
     await world.advance(0)
     return adding
   }
@@ -114,3 +114,49 @@ test("task on the leader's node - has lost an attempt if that node dies", async 
   await scene.world.passing(task.result())
   expect(scene.lastRun()).toMatchObject({ taskId: task.id, nodeId: 'node2', attempt: 2 })
 })
+
+test('assignment - is lazy until somebody waits for a running task', async () => {
+  await using scene = await start({}, {})
+  const { counts } = scene.world.history
+  counts.clear()
+  const task = await scene.add({}, 100)
+  expect([counts.get('lazy assignments'), counts.get('hurries')]).toEqual([1, undefined])
+  const result = task.result()
+  await scene.world.advance(0)
+  expect(counts.get('hurries')).toBe(1)
+  await scene.world.passing(result)
+})
+
+test('assignment - is not lazy while half of the slots are taken', async () => {
+  await using scene = await start({}, {})
+  const { counts } = scene.world.history
+  counts.clear()
+  for (let count = 0; count < 52; count++) await scene.add({}, 100)
+  expect([counts.get('lazy assignments'), counts.get('hurries')]).toEqual([50, 2])
+})
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  "tasks on the leader's node - keep their guarantees if it dies at step %i of their writes",
+  async step => {
+    await using world = await QueueWorld.start({ foldLimits: { commits: 3, bytes: 1e6, ageMs: FOLD_AGE_MS } })
+    const producer = await world.addProducer()
+    await addSleeper(world)
+    world.addNode(4, HANDLERS)
+    await world.advance(2_500)
+    producer.add()
+    await world.advance(100)
+    let steps = 0
+    world.onWrite = leader => {
+      if (++steps !== step) return 'pass'
+      world.kill(leader)
+      world.addNode(4, HANDLERS)
+      return 'cut'
+    }
+    for (let count = 0; count < 4; count++) {
+      producer.add({ failures: count % 2 })
+      await world.advance(5)
+    }
+    await finish(world, { settings: {}, isOrderly: true })
+    expect(world.history.takeovers).toHaveLength(2)
+  },
+)

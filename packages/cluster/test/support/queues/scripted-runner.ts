@@ -70,7 +70,11 @@ export class ScriptedRunner {
     for (const [id, entries] of news) this.#flows.get(id)?.onRecorded(JSON.parse(entries) as JournalEntry[])
   }
 
-  readonly lazyResults = { allowFrom: (): void => {}, collect: (): void => {} }
+  /** Only counts. The results leave at once. */
+  readonly lazyResults = {
+    allowFrom: (): void => this.#options.history.count('lazy assignments'),
+    collect: (): void => this.#options.history.count('hurries'),
+  }
 
   tellRelinked(): void {
     for (const replay of this.#flows.values()) replay.onRelinked()
