@@ -65,7 +65,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'the target of `scale`': ['cluster/fleet/fleet-control MAX_NODES'],
 
   'an input or a result on the servers': [INLINE, SEGMENT],
-  "the servers' copies of large values, on a single host": [
+  "the servers' copies of large values, on a single host without a store": [
     'cluster/values/server-copies MAX_SERVER_COPY_BYTES',
   ],
   'the error of an attempt': ['cluster/tasks/task-error MAX_ERROR_CHARS'],

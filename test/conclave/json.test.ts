@@ -166,6 +166,7 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   'config history': () => ['app'],
   'config rollback': () => ['app'],
   doctor: () => [],
+  'store show': () => [],
   repair: () => ['--dry-run'],
   'server status': () => ['--data-dir', server.dataDir],
   'ensemble status': () => ['--data', join(folder.path, 'ensemble')],

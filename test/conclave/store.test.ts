@@ -106,6 +106,23 @@ test('store - takes the values from before its setting, and returns all when it 
   expect((await Promise.all([before.result(), after.result()])).join() === `${LARGE}0,${LARGE}1`).toBe(true)
 })
 
+test("store - a program's own valueStore keeps its values", async () => {
+  await using scene = await TaskCluster.start()
+  await scene.cluster.store.set(scene.path('store'))
+  const fromStore = await scene.cluster.queue('q').add('echo', `${LARGE}0`)
+  const own = new Map<string, Uint8Array>()
+  const valueStore = {
+    put: async (key, bytes) => void own.set(key, bytes),
+    get: async key => own.get(key),
+    delete: async key => void own.delete(key),
+  }
+  const node = await scene.join({ ...NODE, valueStore })
+  const fromOwn = await node.cluster.queue('q').add('echo', `${LARGE}1`)
+  const results = await Promise.all([fromStore, fromOwn].map(({ id }) => scene.cluster.task(id).result()))
+  expect(results.join() === `${LARGE}0,${LARGE}1`).toBe(true)
+  expect([own.size, (await scene.cluster.store.get()).objects]).toEqual([3, { pages: 0, values: 1 }])
+})
+
 test('store - names a damaged value', async () => {
   await using scene = await TaskCluster.start()
   await scene.cluster.store.set(scene.path('store'))

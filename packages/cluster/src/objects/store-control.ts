@@ -12,6 +12,9 @@ import { storeUnusable } from './store-errors.ts'
 import { NO_STORE, type StorePlace } from './store-setting.ts'
 import { checkedStoreUrl } from './store-url.ts'
 
+/** A list may take minutes, so a short request first shows whether the store answers at all. */
+const ANSWER_MS = 10_000
+
 /** The store of a cluster, as this process sees it. */
 export interface StoreInfo {
   /** `moving`: the leader still copies objects from `movingFrom`. `closing`: the objects return, and then the state is `none`. */
@@ -115,6 +118,7 @@ async function infoOf(store: ClusterStore, signal: AbortSignal | undefined): Pro
   const count = async (folder: string): Promise<number> =>
     (await store.request(LIST_MS, signal, limit => listAll(store.open(setting), folder, limit))).length
   try {
+    await store.request(ANSWER_MS, signal, async limit => store.at(place).check(limit))
     return { ...info, objects: { pages: await count(PAGES), values: await count(VALUES) } }
   } catch (error) {
     signal?.throwIfAborted()

@@ -1,12 +1,14 @@
 import { deferred } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { WatchedStore } from '../../src/values/watched-store.ts'
+import { StoreMeter } from '../../src/objects/store-meter.ts'
+import { watchedStore } from '../../src/values/watched-store.ts'
 
 test('watched store - counts requests that reject or throw, and shows one that hangs', async () => {
   const clock = new VirtualClock()
   const hanging = deferred<undefined>()
-  const store = new WatchedStore(
+  const meter = new StoreMeter(clock)
+  const store = watchedStore(
     {
       get: () => hanging.promise,
       put: () => Promise.reject(new Error('full')),
@@ -14,14 +16,14 @@ test('watched store - counts requests that reject or throw, and shows one that h
         throw new Error('denied')
       },
     },
-    clock,
+    meter,
   )
   const reading = store.get('a')
   await clock.advance(61_000)
   await expect(store.put('b', new Uint8Array())).rejects.toThrow('full')
   await expect(store.delete('b')).rejects.toThrow('denied')
-  expect(store.report()).toEqual({ requests: 3, failures: 2, oldestRequestMs: 61_000 })
+  expect(meter.report()).toEqual({ requests: 3, failures: 2, oldestRequestMs: 61_000, trouble: 'denied' })
   hanging.resolve(undefined)
   expect(await reading).toBeUndefined()
-  expect(store.report()).toEqual({ requests: 3, failures: 2, oldestRequestMs: 0 })
+  expect(meter.report()).toEqual({ requests: 3, failures: 2, oldestRequestMs: 0 })
 })
