@@ -90,6 +90,7 @@ groups:
         expr: |
           count by (job) (count by (job, node) (
             increase(conclave_store_failures_total[10m]) > 0
+            or max_over_time(conclave_store_up[90s]) == 0
             or conclave_store_oldest_request_seconds > 60
             or (conclave_store_failures_total > 0 unless on (job, node) last_over_time(conclave_store_failures_total[1h] offset 10m))
           ))

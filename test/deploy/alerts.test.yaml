@@ -262,6 +262,20 @@ tests:
               summary: 'The store of shop fails or hangs on 1 of the nodes.'
               runbook_url: docs/guides/alerts.md#conclavestorefailing
 
+  - name: a node sees another store
+    interval: 1m
+    input_series:
+      - { series: 'conclave_store_up{job="shop", instance="a", node="n1"}', values: 1 0 0 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveStoreFailing }
+      - eval_time: 2m
+        alertname: ConclaveStoreFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop }
+            exp_annotations:
+              summary: 'The store of shop fails or hangs on 1 of the nodes.'
+              runbook_url: docs/guides/alerts.md#conclavestorefailing
+
   - name: a record is damaged
     interval: 1m
     input_series:

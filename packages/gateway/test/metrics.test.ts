@@ -37,6 +37,26 @@ test('metrics - a stand-in leads, and a dead leader does not', () => {
   )
 })
 
+test('metrics - the store is up or down for each node that has one, and has contents', () => {
+  const store = {
+    contents: { tasks: 5, outcomes: 6, objects: 2, bytes: 900 },
+    problems: [{ nodeId: 'b', refusesToLead: false, reason: 'why' }],
+  } as const
+  const requests = { store: { requests: 1, failures: 0, oldestRequestMs: 0 } }
+  const figures = { nodes: { a: requests, b: requests, c: {} } } as unknown as Figures
+  const text = formatMetrics(
+    clusterMetrics({ nodes: [], jobs: [], store } as unknown as ClusterView, figures),
+  )
+  expect(text.match(/^conclave_store_(up|tasks|outcomes|objects|bytes)\b.*/gm)).toEqual([
+    'conclave_store_up{node="a"} 1',
+    'conclave_store_up{node="b"} 0',
+    'conclave_store_tasks 5',
+    'conclave_store_outcomes 6',
+    'conclave_store_objects 2',
+    'conclave_store_bytes 900',
+  ])
+})
+
 test('metrics - the buckets of a histogram are cumulative', () => {
   const histogram = { bounds: [0.1, 1], counts: [2, 0, 3], sum: 30.1 }
   expect(

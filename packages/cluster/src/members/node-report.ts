@@ -84,12 +84,23 @@ export interface NodeReport {
   readonly omittedJobs?: number | undefined
   /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
   readonly sickWorkers: readonly string[]
+  /** Only from a leader that serves queues: what they keep in the cluster's store, without large values. */
+  readonly stored?:
+    | { readonly tasks: number; readonly outcomes: number; readonly objects: number; readonly bytes: number }
+    | undefined
 }
 
 /** The part of a report that depends on the node's role. @internal */
 export type RoleReport = Pick<
   NodeReport,
-  'role' | 'isStandIn' | 'worksWhileLeading' | 'fencingToken' | 'jobs' | 'omittedJobs' | 'sickWorkers'
+  | 'role'
+  | 'isStandIn'
+  | 'worksWhileLeading'
+  | 'fencingToken'
+  | 'jobs'
+  | 'omittedJobs'
+  | 'sickWorkers'
+  | 'stored'
 >
 
 /** An attempt at a task. */

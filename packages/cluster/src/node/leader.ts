@@ -12,6 +12,7 @@ import type { NodeReport } from '../members/node-report.ts'
 import { unreachableList } from '../members/unreachable-workers.ts'
 import type { TermStoreOptions } from '../objects/term-store.ts'
 import { reportedJobs } from '../observe/reported-jobs.ts'
+import { storeContentsOf } from '../queues/decide/store-contents.ts'
 import { QueueKeeper } from '../queues/keep/queue-keeper.ts'
 import { isKindId } from '../queues/ledger/catalogue.ts'
 import type { Duty, Term } from '../store/duty.ts'
@@ -162,13 +163,17 @@ export class Leader {
   }
 
   /** What the node's reports say about its term. */
-  report(): Pick<NodeReport, 'jobs' | 'omittedJobs' | 'sickWorkers'> {
+  report(): Pick<NodeReport, 'jobs' | 'omittedJobs' | 'sickWorkers' | 'stored'> {
     const { backlogs, sickWorkers } = this.#dispatcher.inspect()
     const jobs = backlogs.flatMap(({ backlogId, queue, ...progress }) =>
       queue === undefined ? [{ jobId: backlogId, ...progress }] : [],
     )
     const ready = this.#dispatcher.inspect('ready').backlogs.map(({ backlogId }) => backlogId)
-    return { ...reportedJobs(jobs, new Set(ready)), sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))] }
+    return {
+      ...reportedJobs(jobs, new Set(ready)),
+      sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
+      stored: this.queues && storeContentsOf(this.queues.ledger),
+    }
   }
 
   #work(): FleetWork {

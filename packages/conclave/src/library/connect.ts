@@ -8,6 +8,7 @@ import { defaultDataFolder } from '../servers/default-data-folder.ts'
 import { defaultStoreOf } from '../servers/default-store.ts'
 import { EmbeddedEngine } from '../servers/embedded-engine.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
+import { openS3 } from './s3/open-s3.ts'
 
 const SCHEME = 'embedded:'
 const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtModule('library/cron') })
@@ -26,7 +27,7 @@ export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
 
 /** What this package adds to the options of a connection. */
 function storeOptionsOf(target: ConnectTarget): Pick<cluster.ClusterOptions, 'openS3' | 'storeFolder'> {
-  return { storeFolder: target instanceof EmbeddedEngine ? defaultStoreOf(target.folder) : undefined }
+  return { openS3, storeFolder: target instanceof EmbeddedEngine ? defaultStoreOf(target.folder) : undefined }
 }
 
 /** A ZooKeeper session. */

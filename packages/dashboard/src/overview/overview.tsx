@@ -11,6 +11,7 @@ import { Connecting, Sentence } from './no-cluster.tsx'
 import { NodeCard } from './node-card.tsx'
 import { Numbers } from './numbers.tsx'
 import { Stopwatch, useStopwatch } from './stopwatch.tsx'
+import { Store } from './store.tsx'
 import { Timeline } from './timeline.tsx'
 import { Troubles } from './troubles.tsx'
 
@@ -77,6 +78,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
         <FailoverSteps view={view} />
       </div>
       <Fleet view={view} />
+      <Store view={view} />
     </>
   )
 }

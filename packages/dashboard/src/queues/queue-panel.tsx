@@ -154,6 +154,8 @@ function Settings({ queue }: QueueProps): JSX.Element {
           'Concurrency per key': limit(keyConcurrency),
           'Rate per key': rate(keyRateLimit),
           Size: `${binaryBytes(queue.bytes)} of ${binaryBytes(maxBytes)}`,
+          'In the store':
+            queue.stored && `${count(queue.stored.tasks, 'task')}, ${binaryBytes(queue.stored.bytes)}`,
           'Outcomes stay': duration(retentionMs),
           'Inputs and logs of successes': queue.settings.keepDetails === true ? 'kept' : 'not kept',
           'Dead letters stay': deadLetterMs === 0 ? 'not at all' : duration(deadLetterMs),

@@ -78,6 +78,12 @@ export const QueueDetails = z
     name: z.string(),
     ...COUNTS,
     bytes: Count.describe('What counts towards `maxBytes`.'),
+    stored: z
+      .object({ tasks: Count, objects: Count, bytes: Count })
+      .optional()
+      .describe(
+        'Its tasks in the store, if any. They count towards `bytes` only if the queue has its own `maxBytes`.',
+      ),
     rememberedKeys: Count.optional().describe(
       'Dedup keys that have outlasted their tasks. They count towards `bytes`.',
     ),

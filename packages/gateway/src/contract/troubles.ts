@@ -17,6 +17,8 @@ export const TroubleKind = z.enum([
   'mixedCode',
   'version',
   'damage',
+  'storeUnavailable',
+  'storeForeign',
   'queuesUnserved',
   'queueFull',
   'queueStalled',

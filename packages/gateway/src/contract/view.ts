@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { StoreHealth } from './store.ts'
 import { Trouble } from './troubles.ts'
 
 const Count = z.int().min(0)
@@ -192,6 +193,7 @@ export const ClusterView = z
     troubles: z.array(Trouble).optional().describe('What needs attention, the most urgent first.'),
     nodes: z.array(Node),
     mixedCode: z.array(MixedCode).optional(),
+    store: StoreHealth.optional(),
     jobs: z.array(JobView),
     terms: z.array(Term).describe('The leaders of the last 10 minutes, the oldest first.'),
     events: z.array(TimelineEvent).describe('The events of the last 10 minutes, the oldest first.'),
@@ -217,7 +219,7 @@ export const Figures = z
         store: z
           .object({ requests: Count, failures: Count, oldestRequestMs: Count })
           .optional()
-          .describe("The node's use of the store of large values, if it has a store."),
+          .describe("The node's requests to the cluster's store and to its `valueStore`, if it has a store."),
       }),
     ),
     hosts: z.record(z.string(), z.object({ cpu: z.number().describe('A part of all cores.') })),

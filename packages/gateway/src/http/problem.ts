@@ -84,6 +84,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   SESSION_EXPIRED: 503,
   CLIENT_CLOSED: 503,
   NO_QUEUE_LEADER: 503,
+  STORE_UNAVAILABLE: 503,
   ADD_UNKNOWN: 503,
   // Many clients repeat a request after 429 or 503, which would add the first tasks twice.
   PARTLY_ADDED: 507,

@@ -19,7 +19,7 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
   return [
     gauge('conclave_troubles', 'Things that need attention.', troubles),
     ...nodeMetrics(view, figures),
-    ...storeMetrics(figures),
+    ...storeMetrics(view, figures),
     ...jobMetrics(view.jobs),
   ]
 }
@@ -51,13 +51,24 @@ function nodeMetrics({ nodes }: ClusterView, figures: Figures): readonly Metric[
   ]
 }
 
-function storeMetrics({ nodes }: Figures): readonly Metric[] {
+function storeMetrics({ store: health }: ClusterView, { nodes }: Figures): readonly Metric[] {
   const each = (read: (store: NonNullable<NodeFigures['store']>) => number): Sample[] =>
     Object.entries(nodes).flatMap(([node, { store }]): Sample[] => (store ? [[{ node }, read(store)]] : []))
+  const failing = new Set(health?.problems.map(({ nodeId }) => nodeId))
+  const up = Object.entries(nodes).flatMap(([node, { store }]): Sample[] =>
+    store ? [[{ node }, failing.has(node) ? 0 : 1]] : [],
+  )
+  const stored = (name: 'tasks' | 'outcomes' | 'objects' | 'bytes'): Sample[] =>
+    health?.contents === undefined ? [] : [[{}, health.contents[name]]]
   return [
+    gauge('conclave_store_up', '0 while the store is slow or down for a node, or keeps it from leading.', up),
+    gauge('conclave_store_tasks', 'Tasks and dead letters in the store.', stored('tasks')),
+    gauge('conclave_store_outcomes', 'Outcomes in the store.', stored('outcomes')),
+    gauge('conclave_store_objects', 'Objects with tasks or outcomes.', stored('objects')),
+    gauge('conclave_store_bytes', 'The size of the objects with tasks or outcomes.', stored('bytes')),
     counter(
       'conclave_store_requests_total',
-      'Requests to the store of large values.',
+      'Requests to the store.',
       each(({ requests }) => requests),
     ),
     counter(

@@ -1,4 +1,10 @@
-import { findMixedCode, type ClusterStatus, type JobInfo, type NodeReport } from '@conclave/cluster'
+import {
+  findMixedCode,
+  storeHealthOf,
+  type ClusterStatus,
+  type JobInfo,
+  type NodeReport,
+} from '@conclave/cluster'
 import type { NodeTasks } from '../contract/recent-tasks.ts'
 import type {
   ClusterView,
@@ -193,6 +199,9 @@ export class ClusterModel {
     this.#terms = this.#terms.slice(Math.max(0, first)).slice(-MAX_EVENTS)
     const line = this.#status?.candidates ?? []
     const places = new Map(line.map((id, i) => [id, i + 1]))
+    const reports = [...this.#nodes.values()].flatMap(node =>
+      node.diedAtMs === undefined ? node.report : [],
+    )
     return {
       cluster: this.#status?.cluster ?? '',
       atMs: nowMs,
@@ -205,9 +214,8 @@ export class ClusterModel {
             isSick: this.#sickWorkers.has(node.id),
           }),
         ),
-      mixedCode: findMixedCode(
-        [...this.#nodes.values()].flatMap(node => (node.diedAtMs === undefined ? node.report : [])),
-      ),
+      mixedCode: findMixedCode(reports),
+      store: storeHealthOf(reports),
       jobs: this.#jobs.views(nowMs, this.#isLed),
       terms: this.#terms,
       events: this.#events,
@@ -255,7 +263,8 @@ export class ClusterModel {
       const { host, hostCpu, busySlots, queuedTasks, endedTasks, failedTasks, cpu, memoryBytes } = node.report
       const { tasksPerSecond } = node
       const load = { busySlots, queuedTasks, endedTasks, failedTasks, tasksPerSecond, cpu, memoryBytes }
-      nodes[node.id] = node.report.store === undefined ? load : { ...load, store: node.report.store }
+      nodes[node.id] =
+        node.report.store === undefined ? load : { ...load, store: requestsOf(node.report.store) }
       hosts[host] = { cpu: hostCpu }
     }
     const runTimes = this.#runTimes.slice(-MAX_RUN_TIMES).toSorted((a, b) => a - b)
@@ -269,6 +278,13 @@ export class ClusterModel {
       queuedTasks: this.#jobs.pendingTasks + this.#sum(({ report }) => report.queuedTasks),
     }
   }
+}
+
+type StoreRequests = NonNullable<Figures['nodes'][string]['store']>
+
+/** The view has the texts of the report, because they change rarely. */
+function requestsOf({ requests, failures, oldestRequestMs }: StoreRequests): StoreRequests {
+  return { requests, failures, oldestRequestMs }
 }
 
 /** Whether the node does the leader's work. */

@@ -3,6 +3,7 @@ import type { Facts, Finder } from './facts.ts'
 import { NODE_FINDERS, noLeader } from './node-troubles.ts'
 import { deadLetters, queueFull, queueStalled, queuesUnserved } from './queue-troubles.ts'
 import { outage, serverDown } from './server-troubles.ts'
+import { STORE_FINDERS } from './store-troubles.ts'
 import { deadlock, jobStalled, tasksFailed } from './work-troubles.ts'
 
 /** The most urgent first. A new kind of trouble needs a finder here, and a name in `TroubleKind`. */
@@ -10,6 +11,7 @@ const FINDERS: readonly Finder[] = [
   noLeader,
   serverDown,
   deadlock,
+  ...STORE_FINDERS,
   ...NODE_FINDERS,
   queuesUnserved,
   queueFull,

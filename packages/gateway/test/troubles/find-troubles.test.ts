@@ -37,6 +37,19 @@ test.each<[string, Partial<Facts>, string[]]>([
     },
     ['p is full, or almost full', 'No node can run some tasks of q', '3 dead letters in p and q'],
   ],
+  [
+    'a store in trouble',
+    {
+      store: {
+        problems: [
+          { nodeId: 'a', refusesToLead: false, reason: 'why' },
+          { nodeId: 'b', refusesToLead: false, reason: 'why' },
+          { nodeId: 'c', refusesToLead: true, reason: 'why' },
+        ],
+      },
+    },
+    ['The store is slow or down for a and b', 'The store keeps c from leading'],
+  ],
   ['a leader without queues', { queues: 'unserved' }, ['The leader does not answer for the queues']],
   ['no leader explains silent queues', { queues: 'unserved', nodes: [node('b')] }, ['No node leads']],
   [

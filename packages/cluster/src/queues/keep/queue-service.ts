@@ -197,6 +197,10 @@ export class QueueService {
     this.flushSoon()
   }
 
+  get ledger(): Ledger {
+    return this.#options.ledger
+  }
+
   /** Writes the manifest and these pages again from memory. Resolves when they and the log so far are gone from the servers. */
   rewrite(pages: ReadonlySet<number>): Promise<void> {
     releasePages(this.#options.ledger, pages)

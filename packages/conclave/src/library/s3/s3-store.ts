@@ -1,3 +1,4 @@
+import type { ObjectStore } from '@conclave/cluster'
 import { ClosedError, messageOf, orAborted, UsageError } from '@conclave/core'
 import { explainFailure, type Permission } from './explain-failure.ts'
 import type { BucketClient, KeyPage } from './s3-client.ts'
@@ -9,7 +10,7 @@ const MAX_DELETED_KEYS = 1_000
 const IDLE_TIMEOUT_MS = 20_000
 
 /** A prefix in a bucket of S3, or of a compatible server. It loads and connects nothing before its first request. */
-export class S3Store {
+export class S3Store implements ObjectStore {
   readonly #location: S3Location
   readonly #idleTimeoutMs: number
   /** Ends the requests in flight. */

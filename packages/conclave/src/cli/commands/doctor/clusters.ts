@@ -1,16 +1,18 @@
 import type { ZooKeeper } from '@conclave/client'
 import {
   clusterNames,
-  connectCluster,
   findDamage,
+  storeHealthOf,
   type ClusterOptions,
   type Damage,
   type WorkerInfo,
 } from '@conclave/cluster'
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
+import { connectCluster } from '../../../library/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
+import { askStore, storeFindings } from './store-findings.ts'
 
 /** Even a busy node accepts a link within this time. */
 const PATIENCE_MS = 5_000
@@ -18,7 +20,7 @@ const PATIENCE_MS = 5_000
 const OPEN_THE_PORT =
   'Start the node with another --host or --advertised-host, or open the port in the firewall.'
 
-/** Finds damaged records, and the nodes that their leaders or this machine cannot reach. */
+/** Finds damaged records, failing stores, and the nodes that their leaders or this machine cannot reach. */
 export async function examineClusters(
   zk: ZooKeeper,
   connection: Omit<ClusterOptions, 'cluster'> & { readonly signal: AbortSignal },
@@ -40,8 +42,12 @@ export async function examineClusters(
     findings.push(
       ...live.status.workers.flatMap(worker => workerFindings(name, worker)),
       ...silenceFindings(live),
+      ...storeFindings(name, storeHealthOf(live.reports)),
     )
     findings.push(...(await findDamage(zk, name, signal)).map(damage => damageFinding(name, damage)))
+    await attempt(`the store of cluster ${name}`, async () => {
+      findings.push(...(await askStore(cluster, name, signal)))
+    })
   }
   await attempt('nodes of clusters', async () => {
     for (const name of await clusterNames(zk)) await attempt(`nodes of cluster ${name}`, () => examine(name))

@@ -18,6 +18,7 @@ export interface Finding {
     | 'sequence'
     | 'acl'
     | 'damage'
+    | 'store'
   /** A server, or the path of a znode. */
   readonly where: string
   readonly problem: string

@@ -11,7 +11,7 @@ import { existingQueue, fromLeader } from '../../connecting/live-queues.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
 import { describeLoad, stallsOf } from '../../terminal/describe-queue.ts'
 import { print } from '../../terminal/line-writer.ts'
-import { duration, say, toJson } from '../../terminal/output.ts'
+import { count, duration, say, toJson } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
@@ -73,7 +73,7 @@ export function showCommand(): Command {
 }
 
 function describe(queue: QueueStats): Shown {
-  const { name, bytes, settings, tasks, rememberedKeys, waitingForRoom } = queue
+  const { name, bytes, settings, tasks, stored, rememberedKeys, waitingForRoom } = queue
   const totals = (['added', 'succeeded', 'failed', 'cancelled', 'retried'] as const).map(
     total => `${queue[total].toLocaleString('en')} ${total}`,
   )
@@ -83,6 +83,7 @@ function describe(queue: QueueStats): Shown {
     ...stallsOf(queue).map((reason): Field => ['it waits', paint(reason, 'warning')]),
     ['totals', totals.join(', ')],
     ['size', `${sizeOf(bytes)} of ${sizeOf(settings.maxBytes)}`],
+    ['in the store', stored && `${count(stored.tasks, 'task')}, ${sizeOf(stored.bytes)}`],
     ['dedup keys', rememberedKeys ? `${rememberedKeys.toLocaleString('en')} of ended tasks` : undefined],
     ['waiting for room', waitingForRoom ? waitingForRoom.toLocaleString('en') : undefined],
     ...settingsOf(settings),

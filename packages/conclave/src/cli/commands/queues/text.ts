@@ -39,9 +39,8 @@ export function briefValue(value: unknown, maxChars?: number, bytes?: number): s
 }
 
 export function sizeOf(bytes: number): string {
-  const [unit, name] =
-    bytes >= 2 ** 20 ? [2 ** 20, 'MiB'] : bytes >= 2 ** 10 ? [2 ** 10, 'KiB'] : [1, 'bytes']
-  return `${Number((bytes / unit).toFixed(1))} ${name}`
+  const power = [3, 2, 1].find(each => bytes >= 1_024 ** each) ?? 0
+  return `${Number((bytes / 1_024 ** power).toFixed(1))} ${['bytes', 'KiB', 'MiB', 'GiB'][power]}`
 }
 
 /** Like `duration`, but it shows milliseconds below a second. */

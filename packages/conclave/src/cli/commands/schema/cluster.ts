@@ -146,6 +146,7 @@ export const Status = z.object({
     .array(contract.QueueDetails)
     .nullable()
     .describe('`null` if there are queues, but no leader answers for them.'),
+  store: contract.StoreHealth.optional(),
   damage: DamagedRecords.optional().describe('`conclave doctor` reads all records, and may find more.'),
   versionProblems: z
     .array(z.string())

@@ -6,6 +6,7 @@ import type {
   NodeReport,
   QueueStats,
   ServedQueue,
+  StoreHealth,
 } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
 import { Command } from 'commander'
@@ -23,6 +24,7 @@ import {
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { describeQueues } from './describe-queues.ts'
+import { describeStore } from './describe-store.ts'
 import { describeReleases, releasesOf, type Release } from './releases.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { joinShown, paint, shown, type Shown } from '../../terminal/shown.ts'
@@ -42,6 +44,7 @@ interface LiveStatus extends ClusterStatus {
   readonly releases: readonly Release[]
   /** `null` if the cluster has queues, but no leader answers for them. */
   readonly queues: readonly QueueStats[] | null
+  readonly store: StoreHealth | undefined
 }
 
 /** `conclave status`: what a cluster is doing. */
@@ -74,7 +77,7 @@ async function status(options: StatusOptions, command: Command): Promise<void> {
 
 async function statusOf(live: LiveNodes, queues: LiveStatus['queues']): Promise<LiveStatus> {
   const { status: stored, reports, inOffice } = live
-  const { findMixedCode } = await import('@conclave/cluster')
+  const { findMixedCode, storeHealthOf } = await import('@conclave/cluster')
   const { leader } = stored
   const { codeVersion, healthProblem } = reports.find(({ nodeId }) => nodeId === leader?.nodeId) ?? {}
   return {
@@ -85,6 +88,7 @@ async function statusOf(live: LiveNodes, queues: LiveStatus['queues']): Promise<
     mixedCode: findMixedCode(reports),
     releases: releasesOf(reports),
     queues,
+    store: storeHealthOf(reports),
   }
 }
 
@@ -129,6 +133,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
       ...(job.stalled === undefined ? [] : [shown`    ${paint(`it waits: ${job.stalled}`, 'warning')}`]),
     ]),
     ...describeQueues(status.queues),
+    ...describeStore(status.store),
     ...describeDamage(status.damage ?? []),
     ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
   ]

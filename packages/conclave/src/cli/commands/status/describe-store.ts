@@ -1,0 +1,24 @@
+import type { StoreHealth, StoreProblem } from '@conclave/cluster'
+import { count } from '../../terminal/output.ts'
+import { paint, shown, type Shown } from '../../terminal/shown.ts'
+import { sizeOf } from '../queues/text.ts'
+
+/** Says nothing about a healthy store in which the queues keep nothing. */
+export function describeStore(store: StoreHealth | undefined): readonly (Shown | string)[] {
+  const { location = 'the valueStore of the nodes', contents, problems = [] } = store ?? {}
+  if (problems.length === 0 && (contents?.objects ?? 0) === 0) return []
+  return [
+    `store    ${location}`,
+    ...(contents === undefined ? [] : [`  ${describeContents(contents)}`]),
+    ...problems.map(problem => shown`  ${paint(describeProblem(problem), 'bad')}`),
+  ]
+}
+
+function describeProblem({ nodeId, reason, refusesToLead }: StoreProblem): string {
+  if (refusesToLead) return `node ${nodeId} refuses to lead: ${reason}`
+  return `it is slow or down for node ${nodeId}: ${reason}`
+}
+
+function describeContents({ tasks, outcomes, objects, bytes }: NonNullable<StoreHealth['contents']>): string {
+  return `${count(tasks, 'task')} and ${count(outcomes, 'outcome')} in ${count(objects, 'object')}, ${sizeOf(bytes)}`
+}
