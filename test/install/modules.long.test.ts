@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { S3Server } from '../../bench/support/s3-server.ts'
 import { TOPICS } from '../architecture/entry-points.ts'
 import { root } from '../docs/examples.ts'
 import { program } from '../support/programs.ts'
@@ -212,3 +213,28 @@ test(
     expect(await runWith('DENO_NO_UPDATE_CHECK=1', ...deno)).toEqual(['locked', refusal, refusal, refusal])
   },
 )
+
+test('install - the library for S3 loads only with such a store', { tags: ['seaweedfs'] }, async () => {
+  await using s3 = await S3Server.start()
+  await using server = await EmbeddedServerProcess.start()
+  project.write({
+    's3.js': `import { createRequire } from 'node:module'
+      import { connectCluster } from 'conclave'
+      const isLoaded = () => Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('@aws-sdk'))
+      const cluster = await connectCluster({ connect: process.argv[2] })
+      const queue = cluster.queue('texts')
+      await queue.work({ twice: text => text + text }, { valuesFolder: 'values' })
+      console.log(await (await queue.add('twice', 'a')).result(), isLoaded())
+      await cluster.store.set(process.argv[3])
+      console.log((await (await queue.add('twice', 'a'.repeat(300_000))).result()).length, isLoaded())
+      await cluster.close()`,
+  })
+  const output = await project.run([process.execPath, 's3.js', server.connectString, s3.url('a')])
+  expect(output).toEqual(['aa false', '600000 true'])
+  // The producer has written the input, and the thread of the worker's node has written the result.
+  const sizes = (await s3.objects('a')).flatMap(({ name, bytes }) => (name.includes('/values/') ? bytes : []))
+  expect(sizes).toContain(600_002)
+  const command = [join(project.folder, 'node_modules/.bin/conclave'), 'store', 'set', s3.url('b')]
+  await project.run([...command, '--connect', server.connectString])
+  expect(await s3.objects('b')).not.toEqual([])
+})

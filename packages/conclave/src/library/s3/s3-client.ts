@@ -138,12 +138,13 @@ export function configOf(
 }
 
 function withoutVersionWarning<T>(create: () => T): T {
-  if (process.env[NO_VERSION_WARNING] !== undefined) return create()
+  const earlier = process.env[NO_VERSION_WARNING]
   process.env[NO_VERSION_WARNING] = 'true'
   try {
     return create()
   } finally {
-    delete process.env[NO_VERSION_WARNING]
+    if (earlier === undefined) delete process.env[NO_VERSION_WARNING]
+    else process.env[NO_VERSION_WARNING] = earlier
   }
 }
 
