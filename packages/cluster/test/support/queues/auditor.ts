@@ -2,18 +2,26 @@ import { isDeepStrictEqual } from 'node:util'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { decodeJobRecord } from '../../../src/jobs/job-record.ts'
+import { decodeObject } from '../../../src/objects/object-frame.ts'
+import type { Found } from '../../../src/objects/term-objects.ts'
+import { StoredOutcomes } from '../../../src/queues/keep/archive/stored-outcomes.ts'
+import { VolumeReader } from '../../../src/queues/keep/archive/volume-reader.ts'
 import { OutcomeArchive } from '../../../src/queues/keep/outcome-archive.ts'
 import { QueueStore } from '../../../src/queues/keep/queue-store.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import { decodeRecords } from '../../../src/queues/ledger/records.ts'
 import { decodeLines } from '../../../src/queues/model/stored-lines.ts'
+import { MISSING } from '../../../src/store/damage.ts'
 import type { Term } from '../../../src/store/duty.ts'
 import type { ClusterLayout } from '../../../src/store/layout.ts'
+import type { MemoryStore } from '../memory-store.ts'
 import type { History } from './history.ts'
 
 /** Reads each commit as soon as it exists. Its own ledger is never folded, so it shows what a fold must preserve. */
 export class Auditor {
   readonly ledger = new Ledger()
+  /** Where outcomes may be. The auditor reads it without faults. */
+  store: MemoryStore | undefined
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #history: History
@@ -55,6 +63,7 @@ export class Auditor {
     const load = async () => {
       const { ledger } = await store.load()
       const archive = new OutcomeArchive(store, term, ledger.outcomePages)
+      archive.stored = this.#storedOutcomes(ledger)
       return { ledger, packed: await archive.find(this.#ended) }
     }
     if ((await this.#zk.exists(this.#layout.queues.root)) === null) return undefined
@@ -85,6 +94,24 @@ export class Auditor {
     }
     this.#history.count('reloads')
     return ledger
+  }
+
+  readonly readObject = async (name: string): Promise<Found> => {
+    const [, frame] = [...(this.store?.objects ?? [])].find(([key]) => key.endsWith(`/${name}`)) ?? []
+    const data = frame && (await decodeObject(name, frame))
+    return data === undefined ? { problem: MISSING } : { data }
+  }
+
+  #storedOutcomes(ledger: Ledger): StoredOutcomes {
+    const reader = new VolumeReader({ read: this.readObject }, () => {})
+    const { clock } = this.#zk.platform
+    return new StoredOutcomes({
+      ledger,
+      reader,
+      objects: { trouble: undefined },
+      clock,
+      now: () => ledger.atMs,
+    })
   }
 
   async #followJobs(watch: Awaited<ReturnType<ZooKeeper['watch']>>): Promise<void> {
