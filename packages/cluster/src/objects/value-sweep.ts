@@ -65,7 +65,8 @@ export class ValueSweep {
   async #list(): Promise<void> {
     const { term, store } = this.#parts
     const writtenAt = (await term.zk.exists(term.layout.storedValues))?.mzxid ?? 0n
-    if (writtenAt === this.#listedAt) return
+    // An upload that ends after the store has begun to close does not touch the znode.
+    if (writtenAt === this.#listedAt && this.#setting.isClosing !== true) return
     const names = await store.request(LIST_MS, this.#signal, limit =>
       listAll(store.open(this.#setting), VALUES, limit),
     )

@@ -220,6 +220,26 @@ test('store - a closing store returns its values, and is gone after the last pag
   expect(await scene.control.get()).toEqual({ state: 'none', movingFrom: [] })
 })
 
+test('store - an upload that ends late does not keep a closing store open', async () => {
+  await using scene = await StoreScene.start(MEMORY_URL)
+  const { zk, coordination, memory } = scene
+  const term = await scene.lead({ values: { unusedOwners: async () => [], takeBack: expect.unreachable } })
+  const name = await scene.passing(term.write(PAGE))
+  memory.delayMs = ({ type }) => (type === 'put' ? 2_000 : 0)
+  const values = new StoredValues(zk, coordination.layout, scene.connect())
+  const keeping = values.keep(
+    'removed',
+    () => [PAGE],
+    async () => ({ hash: '', bytes: 0, places: [] }),
+  )
+  await scene.until(() => memory.requests.at(-1)!.names[0]!.startsWith('values/'), 'the upload')
+  await scene.passing(scene.control.off())
+  await scene.passing(keeping)
+  term.remove([name])
+  await scene.advance(SWEEP_MS + 1_000)
+  expect([memory.values(), (await scene.control.get()).state]).toEqual([[], 'none'])
+})
+
 test('store - the leader deletes the values of removed jobs and ended tasks', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
   const { zk, coordination, memory } = scene
