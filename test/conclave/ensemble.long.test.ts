@@ -3,8 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownIdentity } from '@conclave/core'
+import { raiseFencingTokens } from '@conclave/recipes'
 import { freePort, killAtExit, TemporaryFolder, TestProcess } from '@conclave/testing'
-import { EmbeddedEngine, ZooKeeper } from 'conclave'
+import { EmbeddedEngine, Lock, ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
@@ -82,6 +83,13 @@ test(
     })
     await zk.create('/kept', 'before', { mode: 'ephemeral' })
     const { sessionId } = zk.session
+    await raiseFencingTokens(zk)
+    const nextToken = async (): Promise<bigint> => {
+      await using lease = await new Lock(zk, '/lock').acquire()
+      return lease.fencingToken
+    }
+    const raised = await nextToken()
+    expect(raised).toBeGreaterThan(2n ** 53n)
     const args = ['ensemble', 'adopt', data, '--port', String(await freePort())]
     const adopt = new TestProcess(process.execPath, [program, ...args])
     expect(await adopt.ended, adopt.stderr).toMatchObject({ code: 0 })
@@ -93,6 +101,9 @@ test(
     expect((await other.exists('/kept'))?.ephemeralOwner).toBe(sessionId)
     await zk.setData('/kept', 'after')
     expect(zk.endpoint?.port).toBeGreaterThan(0)
+    await using lease = await new Lock(other, '/other-lock').acquire()
+    expect(lease.fencingToken).toBeGreaterThan(raised)
+    expect(await nextToken()).toBeGreaterThan(lease.fencingToken)
 
     // Nobody can continue with the old data by mistake.
     const start = new TestProcess(process.execPath, [program, 'server', 'start', '--data-dir', data])

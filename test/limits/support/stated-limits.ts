@@ -174,6 +174,29 @@ export const LARGE_LIMITS: Cases = {
     expect(await all((await cluster.submit('echo', ['待'])).results())).toMatchObject([{ value: '待' }])
   },
 
+  async '1 GiB of jobs'(scene) {
+    const { cluster } = scene
+    // Half of the allowance is inputs, and half is results.
+    const count = 4 * 510
+    const job = await cluster.submit(
+      'echo',
+      times(count, () => valueOf(256 * KIB - 100)),
+    )
+    let results = 0
+    for await (const _ of job.results()) results++
+    expect(results).toBe(count)
+    await scene.replaceNode()
+    // The allowance is no limit. Only the budget holds further jobs back.
+    const next = (options: object) =>
+      cluster.submit(
+        'ignore',
+        times(32, () => valueOf(256 * KIB - 1)),
+        options,
+      )
+    await expect(next({ signal: AbortSignal.timeout(5_000) })).rejects.toMatchObject({ name: 'TimeoutError' })
+    expect(await all((await next({ budgetBytes: 2_048 * MIB })).results())).toHaveLength(32)
+  },
+
   async 'an inbox of 10,000 batches'(scene) {
     const queue = scene.cluster.queue('q', PATIENT)
     for (let count = 0; count < 10_000; count++) await queue.add('ignore', '待', LATER)
