@@ -7,6 +7,7 @@ import { decodeRows } from './failed-attempts.ts'
 import type { LoadedJob } from './job-backlog.ts'
 import { attemptsPageOf, type ClusterLayout } from '../store/layout.ts'
 import { applyCheckpoint, decodeCheckpoint, TaskEndCode } from './checkpoint.ts'
+import { hasLostAttempts } from './lost-attempts.ts'
 import { JobInputs } from './job-inputs.ts'
 import { CorruptJobError, type JobRecord } from './job-record.ts'
 import { CorruptSegmentError, decodeBegun, linesBytesOf, peekResult, splitLines } from '../store/segment.ts'
@@ -31,7 +32,7 @@ export async function loadJob(
 ): Promise<LoadedJob & { readonly inputs: JobInputs }> {
   const { zk, layout, clock } = source
   const { task, taskCount } = record
-  const [starts, ends, pages, begun, inputs] = await Promise.all([
+  const [starts, ends, { pages, isIncomplete }, begun, inputs] = await Promise.all([
     startsOf(zk, layout, jobId),
     readEnds(zk, layout, jobId, record),
     readPages(source, jobId),
@@ -39,6 +40,7 @@ export async function loadJob(
     zk.getData(layout.inputs(jobId)),
   ])
   if (taskCount > 0 && starts.length === 0) throw new CorruptJobError(layout.job(jobId), 'it has no inputs')
+  if (isIncomplete) throw new CorruptJobError(layout.job(jobId), 'a list of its failed attempts is missing')
   // A restore has created the znode anew, and has noted its first time.
   const createdAtMs = parseJson(inputs.data)
   const retriedAt = record.retriedFrom === undefined ? undefined : stat.mzxid
@@ -58,16 +60,21 @@ export async function loadJob(
   }
 }
 
-async function readPages({ zk, layout, clock }: JobStore, jobId: string): Promise<LoadedJob['pages']> {
-  const { children } = await zk.getChildren(layout.job(jobId))
+async function readPages(
+  source: JobStore,
+  jobId: string,
+): Promise<Pick<LoadedJob, 'pages'> & { readonly isIncomplete: boolean }> {
+  const { zk, layout, clock } = source
+  const { children, stat: jobStat } = await zk.getChildren(layout.job(jobId))
   const numbers = children.flatMap(name => attemptsPageOf(name) ?? [])
-  return Promise.all(
+  const pages = await Promise.all(
     numbers.map(async number => {
       const path = layout.attempts(jobId, number)
       const { data, stat } = await zk.getData(path)
       return { number, rows: decodeRows(data, path), writtenAtMs: clock.localTimeOf(stat.mtime) }
     }),
   )
+  return { pages, isIncomplete: await hasLostAttempts(source, jobId, jobStat) }
 }
 
 /** Returns the index of the first task in each input segment. */

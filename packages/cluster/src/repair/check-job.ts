@@ -3,6 +3,7 @@ import { NewerFormatError } from '@conclave/core'
 import { decodeCheckpoint } from '../jobs/checkpoint.ts'
 import { decodeRows } from '../jobs/failed-attempts.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
+import { hasLostAttempts } from '../jobs/lost-attempts.ts'
 import { CHANGED, FORBIDDEN, MISSING, type Damage } from '../store/damage.ts'
 import { attemptsPageOf, type ClusterLayout } from '../store/layout.ts'
 import { decodeBegun, parseResult, splitLines } from '../store/segment.ts'
@@ -39,6 +40,10 @@ export async function checkJob(zk: ZooKeeper, layout: ClusterLayout, jobId: stri
       succeeded += lines.filter(line => parseResult(line, path).end === 'succeeded').length
     }
     if (succeeded < (record.end?.succeeded ?? 0)) await read(layout.resultSegment(jobId, number))
+    const { stat } = await zk.getData(root)
+    // A removal changes the record before it deletes anything.
+    if (stat.mzxid === before?.mzxid && (await hasLostAttempts({ zk, layout }, jobId, stat)))
+      return [jobDamage(jobId, root, 'has lost a list of its failed attempts', record)]
     return failedJobDamage(root, record)
   } catch (error) {
     if (error instanceof NewerFormatError) return []
