@@ -69,8 +69,7 @@ const KINDS: Record<string, Kind> = {
   'begun tasks of a job': { paths: /^jobs\/\w+\/begun$/, containing: 'workerId', ...both('doctor') },
   'failed attempts of a job': {
     paths: /^jobs\/waiting\/attempts-0$/,
-    changed: 'everywhere',
-    missing: 'harmless',
+    ...LOST,
     namedAs: /jobs\/waiting/,
   },
   'folder of inputs': { paths: /^jobs\/\w+\/inputs$/, missing: 'doctor' },
@@ -86,8 +85,10 @@ const KINDS: Record<string, Kind> = {
   'token of the leader': { paths: /^leader-token$/, ...DERIVED },
   'usage of the jobs': { paths: /^usage$/, ...DERIVED },
   'plan of the fleet': { paths: /^plan$/, ...DERIVED },
-  secret: { paths: /^secret$/, ...DERIVED },
-  'name of the folder of values': { paths: /^values$/, ...DERIVED },
+  secret: { paths: /^secret$/, changed: 'everywhere', missing: 'harmless' },
+  'seal of the secret': { paths: /^roster\/secret$/, ...DERIVED },
+  'name of the folder of values': { paths: /^values$/, changed: 'everywhere', missing: 'harmless' },
+  'copy of that name': { paths: /^identity$/, ...DERIVED },
   election: { paths: /^election$/, ...DERIVED },
   'audit lines that wait for a leader': { paths: /^audit(\/.+)?$/, missing: 'harmless' },
   'list of processes': { paths: /^(workers|agents|unreachable)$/, missing: 'harmless' },
@@ -131,6 +132,7 @@ beforeAll(async () => {
     'roster/schedules/yearly',
     'roster/fleet',
     'roster/queues',
+    'roster/secret',
     'plan',
   ])
     await eventually(() => zk.exists(`${ROOT}/${path}`), { what: path })

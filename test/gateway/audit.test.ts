@@ -184,3 +184,25 @@ test('audit - a leader of the command line prints who has run a command', async 
   await eventually(() => leader.stderr.includes('Audit: '))
   expect(leader.stderr).toContain(`Z ${ME} nodes.scale default [min 3, max 3]\n`)
 })
+
+test('audit - conclave zk leaves a line for each change, without its data', async () => {
+  await using scene = await TaskCluster.start()
+  await scene.cluster.scale(1)
+  const zk = async (...args: string[]): Promise<unknown> =>
+    (await new TestProcess(process.execPath, [program, 'zk', ...args, '--connect', scene.connect]).ended).code
+  // This line waits for a leader, because the znode is in the cluster.
+  expect(await zk('create', '/conclave/default/note', 'confidential')).toBe(0)
+  await scene.join(NODE)
+  await eventually(() => linesOf(scene.logs).length === 2)
+  expect(await zk('create', '/app', 'confidential')).toBe(0)
+  expect(await zk('get', '/app')).toBe(0)
+  expect(await zk('set', '/none', 'confidential')).not.toBe(0)
+  expect(await zk('deleteall', '/app')).toBe(0)
+  await expectLines(scene, [
+    `${ME} nodes.scale default`,
+    `${ME} zk.create /conclave/default/note`,
+    `${ME} zk.create /app`,
+    `${ME} zk.deleteall /app`,
+  ])
+  expect(inspect(scene.logs)).not.toContain('confidential')
+})

@@ -107,7 +107,11 @@ export class EmbeddedServer {
       onConnection: connection => this.#accept(connection),
       facts: () => this.#core?.facts,
       actions: {
-        takeSnapshot: () => this.#writableCore().snapshots.takeExact(),
+        takeSnapshot: () => {
+          const core = this.#writableCore()
+          core.pipeline.holdStores()
+          return core.snapshots.takeExact()
+        },
         restore: snapshot => this.#restore(snapshot),
       },
     })

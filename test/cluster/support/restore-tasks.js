@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync } from 'node:fs'
 // oxlint-disable-next-line no-restricted-imports -- a task polls for the file that lets it end
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -5,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 export const echo = input => input
 export const repeat = count => 'x'.repeat(count)
 export const lengthOf = text => text.length
+export const digestOf = text => createHash('sha1').update(text).digest('hex')
 export const ownId = (_, { taskId }) => taskId
 
 /** Notes its start, and runs until `gate` exists. */

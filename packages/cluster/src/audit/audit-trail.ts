@@ -1,7 +1,7 @@
 // All audit lines of a cluster end up in the log of its leader. The leader applies the commands of queues itself, and logs them then.
 // Other changes are writes of clients, which leave their lines in `AuditTrail` for the leader's `AuditDuty`.
 
-import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NodeExistsError, NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
 import { currentActor, logAudit, messageOf, silentLogger, type Logger } from '@conclave/core'
 import type { ClusterLayout } from '../store/layout.ts'
 import { encodeRecord } from '../store/record-format.ts'
@@ -15,8 +15,11 @@ export class AuditTrail {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #logger: Logger
+  readonly #acl: readonly Acl[] | undefined
 
-  constructor(zk: ZooKeeper, layout: ClusterLayout, logger: Logger = silentLogger) {
+  /** `acl` is for a client whose default access list is not that of the cluster. */
+  constructor(zk: ZooKeeper, layout: ClusterLayout, logger: Logger = silentLogger, acl?: readonly Acl[]) {
+    this.#acl = acl
     this.#zk = zk
     this.#path = layout.audit
     this.#logger = logger
@@ -39,14 +42,15 @@ export class AuditTrail {
   }
 
   async #append(data: Uint8Array): Promise<string> {
+    const acl = this.#acl
     const create = async (): Promise<string> =>
-      (await this.#zk.create(`${this.#path}/`, data, { mode: 'persistentSequential' })).path
+      (await this.#zk.create(`${this.#path}/`, data, { mode: 'persistentSequential', acl })).path
     try {
       return await create()
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error
     }
-    await this.#zk.create(this.#path).catch((error: unknown) => {
+    await this.#zk.create(this.#path, null, { acl }).catch((error: unknown) => {
       if (!(error instanceof NodeExistsError)) throw error
     })
     return create()

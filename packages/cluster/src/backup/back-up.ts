@@ -1,20 +1,22 @@
 /**
- * A backup reads a cluster while it works. An ephemeral znode keeps the nodes from removing large values and the jobs of flows
- * meanwhile. The queues fix the moment of the backup, and schedules and jobs are saved as of that moment. The file contains no
- * secret, no access list, and nothing about nodes or hosts.
+ * A backup reads a cluster while it works. An ephemeral znode keeps the nodes from removing large values, objects of the store
+ * and the jobs of flows meanwhile. The queues fix the moment of the backup, and schedules and jobs are saved as of that moment. The
+ * file contains no secret, no access list, and nothing about nodes or hosts.
  */
 import { NodeExistsError, OPEN_ACL } from '@conclave/client'
 import { checkOptions, ConclaveError, uuid } from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
 import { checkAccess } from '../store/access.ts'
 import { readCounter } from '../store/counter.ts'
+import { readClusterId } from '../store/cluster-id.ts'
 import { decodeLastRestore, restoringError } from '../store/restoring.ts'
-import type { ValueSource } from '../values/value-client.ts'
+import type { StoreSource } from '../objects/store-control.ts'
 import { ValueFiles } from '../values/value-files.ts'
 import { backupFailed, type BackupInfo } from './backup-records.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { localFolderOf, saveValues } from './large-values.ts'
 import { saveJobs } from './save-jobs.ts'
+import { ObjectSaver } from './save-objects.ts'
 import { QueueSaver, type Cut } from './save-queues.ts'
 import { readSchedules, schedulesAt } from './save-schedules.ts'
 import { ZnodeCopier } from './znode-copier.ts'
@@ -32,7 +34,7 @@ export interface BackupOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export async function backUp(source: ValueSource, file: string, options: BackupOptions): Promise<BackupInfo> {
+export async function backUp(source: StoreSource, file: string, options: BackupOptions): Promise<BackupInfo> {
   checkOptions('backup', options, { valuesFolder: true, allowMissingValues: true, signal: true })
   const { zk, layout } = source
   const { signal } = options
@@ -51,15 +53,20 @@ export async function backUp(source: ValueSource, file: string, options: BackupO
       throw backupFailed('the cluster was restored or removed during the backup')
     if (pinNow === undefined) throw backupFailed('the session of the backup has expired')
   }
+  // The store may be turned off during the backup, and then still has the objects.
+  const earlierSetting = await source.store.read(signal)
   const cut = await saveQueuesAndSchedules(copier, pin.path).catch(async (error: unknown) => {
     if (signal?.aborted !== true) await assertUndisturbed()
     throw error
   })
   await saveJobs(copier, cut)
-  const clusterId = (await copier.read(layout.values))?.data ?? undefined
+  const setting = [await source.store.read(signal), earlierSetting].find(each => each?.place !== undefined)
+  const objects = setting && new ObjectSaver(source, setting, signal)
+  const lostObjects = await objects?.savePages(writer)
+  const clusterId = await copier.ask(() => readClusterId(source))
   const folder = clusterId && (await localFolderOf(source, clusterId, options.valuesFolder))
   const local = folder === undefined ? undefined : new ValueFiles(zk.platform.disk, folder)
-  const { missingHosts, damagedValues } = await saveValues({ ...source, local, signal }, writer)
+  const { missingHosts, damagedValues } = await saveValues({ ...source, local, signal }, writer, objects)
   if (missingHosts.length > 0 && options.allowMissingValues !== true)
     throw new ConclaveError(
       `no node on ${missingHosts.join(' or ')} lists its large values: it cannot be reached, or runs an older release`,
@@ -78,6 +85,7 @@ export async function backUp(source: ValueSource, file: string, options: BackupO
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),
     missingHosts,
     damagedValues,
+    lostObjects,
   })
 }
 

@@ -19,6 +19,7 @@ import {
   LENGTHS_BYTES,
   MAGIC,
   type BackupInfo,
+  type Extent,
   type Moment,
   type RecordHead,
   type ZnodeHead,
@@ -27,13 +28,8 @@ import {
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
 const ZNODE_PATH = /^(?:queues|jobs|schedules)\//
+const OBJECT_NAME = /^pages\/\w[\w.-]*$/
 const VALUE_NAME = /^(?:queues\/)?[^/]+\.[0-9a-f]{64}$/
-
-/** Where data are in the file. */
-export interface Extent {
-  readonly position: number
-  readonly bytes: number
-}
 
 export type SavedZnode = ZnodeHead & Extent
 
@@ -52,6 +48,8 @@ export class BackupReader implements AsyncDisposable {
   readonly znodes: Map<string, SavedZnode> = new Map()
   /** The chunks of each large value, by its name. */
   readonly values: Map<string, readonly Extent[]> = new Map()
+  /** The pages of the store, by their names. */
+  readonly objects: Map<string, Extent> = new Map()
   readonly #path: string
   readonly #file: DiskFile
   #moment!: Moment
@@ -93,6 +91,7 @@ export class BackupReader implements AsyncDisposable {
     return backupInfoOf(this.#moment, {
       paths: [...this.znodes.keys()],
       largeValues: this.values.size,
+      objects: this.objects.size,
       bytes: this.#bytes,
     })
   }
@@ -139,6 +138,7 @@ export class BackupReader implements AsyncDisposable {
       else if (head.type === 'znode') this.znodes.set(head.path, { ...head, ...extent })
       else if (head.type === 'drop') this.znodes.delete(head.path)
       else if (head.type === 'value') this.values.set(head.name, chunks.splice(0))
+      else if (head.type === 'object') this.objects.set(head.name, extent)
       else if (head.type === 'end') this.#moment = head
       else if (head.isFirst) chunks = [extent]
       else chunks.push(extent)
@@ -167,7 +167,7 @@ export class BackupReader implements AsyncDisposable {
   }
 }
 
-/** No path may leave the data of the cluster, and no name the folder of the values. */
+/** No path may leave the data of the cluster, and no name the folder of the values or the store. */
 function isHead(head: Record<string, unknown>): head is Record<string, unknown> & RecordHead {
   const { type, path, czxid, ctime, name, cluster, takenAtMs, nextNumber, missingHosts } = head
   const isPath = typeof path === 'string' && ZNODE_PATH.test(path) && pathProblem(`/${path}`) === undefined
@@ -178,6 +178,8 @@ function isHead(head: Record<string, unknown>): head is Record<string, unknown> 
       return isPath
     case 'value':
       return typeof name === 'string' && VALUE_NAME.test(name)
+    case 'object':
+      return typeof name === 'string' && OBJECT_NAME.test(name)
     case 'end':
       return (
         typeof cluster === 'string' &&

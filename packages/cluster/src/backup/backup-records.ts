@@ -20,6 +20,12 @@ export interface ZnodeHead {
   readonly isNull?: true | undefined
 }
 
+/** Where data are in the file. */
+export interface Extent {
+  readonly position: number
+  readonly bytes: number
+}
+
 /** The moment that a backup shows. */
 export interface Moment {
   readonly cluster: string
@@ -34,6 +40,7 @@ export interface Moment {
   /** The hosts whose large values are missing. */
   readonly missingHosts: readonly string[]
   readonly damagedValues: number
+  readonly lostObjects?: number | undefined
 }
 
 export type RecordHead =
@@ -42,6 +49,8 @@ export type RecordHead =
   /** A part of a large value. `value` names the chunks since the last one with `isFirst`. */
   | { readonly type: 'chunk'; readonly isFirst: boolean }
   | { readonly type: 'value'; readonly name: string }
+  /** A page in the cluster's store. */
+  | { readonly type: 'object'; readonly name: string }
   | (Moment & { readonly type: 'end'; readonly format: number })
 
 /** What a backup contains. */
@@ -56,24 +65,34 @@ export interface BackupInfo {
   readonly jobs: number
   readonly schedules: number
   readonly largeValues: number
+  /** How many objects of the store have tasks or outcomes. A restore of these needs a cluster with a store. */
+  readonly objects: number
   /** Whether `auth` or `sasl` protected the cluster. */
   readonly isProtected: boolean
   /** The hosts whose large values are missing, because of `allowMissingValues`. */
   readonly missingHosts: readonly string[]
   /** How many large values are left out, because each of their copies is damaged. */
   readonly damagedValues: number
+  /** How many objects that the queues need were missing or damaged in the store. `conclave doctor` names them. */
+  readonly lostObjects: number
 }
 
 export function backupInfoOf(
-  { cluster, takenAtMs, isProtected, missingHosts, damagedValues }: Moment,
+  { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0 }: Moment,
   {
     paths,
     largeValues,
+    objects,
     bytes,
-  }: { readonly paths: readonly string[] } & Pick<BackupInfo, 'largeValues' | 'bytes'>,
+  }: { readonly paths: readonly string[] } & Pick<BackupInfo, 'largeValues' | 'objects' | 'bytes'>,
 ): BackupInfo {
   const count = (pattern: RegExp): number => paths.filter(path => pattern.test(path)).length
-  const counts = { jobs: count(/^jobs\/[^/]+$/), schedules: count(/^schedules\/[^/]+$/), largeValues }
+  const counts = {
+    jobs: count(/^jobs\/[^/]+$/),
+    schedules: count(/^schedules\/[^/]+$/),
+    largeValues,
+    objects,
+  }
   return {
     cluster,
     takenAtMs,
@@ -83,6 +102,7 @@ export function backupInfoOf(
     isProtected,
     missingHosts,
     damagedValues,
+    lostObjects,
   }
 }
 

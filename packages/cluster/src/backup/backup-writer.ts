@@ -9,12 +9,17 @@ import {
   LENGTHS_BYTES,
   MAGIC,
   type BackupInfo,
+  type Extent,
   type Moment,
   type RecordHead,
 } from './backup-records.ts'
 
 const FLUSH_BYTES = 1024 * 1024
 const DIGEST_BYTES = 32
+
+export interface WrittenZnode extends Extent {
+  readonly stat: Stat
+}
 
 /** Appends records to a private file, which gets its name only when it is complete. Call one method at a time. */
 export class BackupWriter implements AsyncDisposable {
@@ -23,11 +28,12 @@ export class BackupWriter implements AsyncDisposable {
   readonly #unfinished: string
   readonly #file: DiskFile
   readonly #hash = createHash('sha256')
-  readonly #paths = new Set<string>()
+  readonly #znodes = new Map<string, WrittenZnode>()
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #position = 0
   #largeValues = 0
+  #objects = 0
   #isClosed = false
 
   private constructor(disk: Disk, path: string, unfinished: string, file: DiskFile) {
@@ -53,14 +59,33 @@ export class BackupWriter implements AsyncDisposable {
   }
 
   /** Replaces an earlier copy of the znode. */
-  addZnode(path: string, data: Uint8Array | null, { czxid, ctime }: Stat): Promise<void> {
-    this.#paths.add(path)
+  async addZnode(path: string, data: Uint8Array | null, stat: Stat): Promise<void> {
+    const { czxid, ctime } = stat
     const isNull = data === null || undefined
-    return this.#add({ type: 'znode', path, czxid: String(czxid), ctime, isNull }, data ?? undefined)
+    await this.#add({ type: 'znode', path, czxid: String(czxid), ctime, isNull }, data ?? undefined)
+    const bytes = data?.length ?? 0
+    this.#znodes.set(path, { position: this.#position + this.#pendingBytes - bytes, bytes, stat })
+  }
+
+  /** Returns the znodes so far, by their paths. `read` has their data until the next call of another method. */
+  async znodes(): Promise<ReadonlyMap<string, WrittenZnode>> {
+    await this.#flush()
+    return this.#znodes
+  }
+
+  async read({ position, bytes }: Extent): Promise<Buffer> {
+    const data = Buffer.alloc(bytes)
+    await this.#explained(async () => void (await this.#file.read(data, position)))
+    return data
+  }
+
+  addObject(name: string, data: Uint8Array): Promise<void> {
+    this.#objects++
+    return this.#add({ type: 'object', name }, data)
   }
 
   async dropZnode(path: string): Promise<void> {
-    if (this.#paths.delete(path)) await this.#add({ type: 'drop', path })
+    if (this.#znodes.delete(path)) await this.#add({ type: 'drop', path })
   }
 
   /** Returns `false`, and adds no value, unless the chunks have this SHA-256. */
@@ -90,7 +115,8 @@ export class BackupWriter implements AsyncDisposable {
       await this.#disk.syncFolder(dirname(this.#path))
     })
     return backupInfoOf(moment, {
-      paths: [...this.#paths],
+      paths: [...this.#znodes.keys()],
+      objects: this.#objects,
       largeValues: this.#largeValues,
       bytes: this.#position,
     })

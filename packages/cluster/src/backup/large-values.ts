@@ -12,6 +12,7 @@ import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import type { BackupReader } from './backup-reader.ts'
 import type { Moment } from './backup-records.ts'
 import type { BackupWriter } from './backup-writer.ts'
+import type { ObjectSaver } from './save-objects.ts'
 
 export interface ValueTransfer extends ValueSource {
   /** The values of this host, which need no running node. */
@@ -33,12 +34,13 @@ const ROUNDS = 3
 const ROUND_MS = 1_000
 
 /**
- * Saves all large values of this host and of the running nodes. The records of the queues are opaque here, so this includes values
- * that nothing needs any more.
+ * Saves all large values of this host, of the store and of the running nodes. The records of the queues are opaque here, so this
+ * includes values that nothing needs any more.
  */
 export async function saveValues(
   transfer: ValueTransfer,
   writer: BackupWriter,
+  objects: ObjectSaver | undefined,
 ): Promise<Pick<Moment, 'missingHosts' | 'damagedValues'>> {
   const { zk, layout, local, signal } = transfer
   const [saved, damaged] = [new Set<string>(), new Set<string>()]
@@ -58,6 +60,8 @@ export async function saveValues(
   }
   const localNames = (await local?.names()) ?? []
   if (local !== undefined) await save(localNames, local)
+  for await (const [name, value] of objects?.values(each => saved.has(each)) ?? [])
+    await save([name], { chunks: () => piecesOf(value) })
   const [seen, covered, asked] = [new Set<string>(), new Set<string>(), new Set<string>()]
   const missingHosts = (): string[] => [...seen].filter(host => !covered.has(host))
   for (let round = 0; round === 0 || (round < ROUNDS && missingHosts().length > 0); round++) {
@@ -102,7 +106,7 @@ async function saveFromNode(
   }
 }
 
-async function* piecesOf(value: Buffer): AsyncGenerator<Uint8Array> {
+async function* piecesOf(value: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < value.length; at += CHUNK_BYTES) yield value.subarray(at, at + CHUNK_BYTES)
 }
 

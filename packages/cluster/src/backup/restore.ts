@@ -1,17 +1,18 @@
 import { NoAuthError, OPEN_ACL, type TransactionOp } from '@conclave/client'
 import { checkOptions, ConclaveError } from '@conclave/core'
 import { fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
-import { readOrCreate } from '../secret/secret.ts'
 import { ensureCluster } from '../store/access.ts'
 import { numberAt, reserveNumbers } from '../store/counter.ts'
+import { settleIdentity } from '../store/cluster-id.ts'
 import { untilAnswered } from '../store/until-answered.ts'
-import type { ValueSource } from '../values/value-client.ts'
+import type { StoreSource } from '../objects/store-control.ts'
 import { ValueFiles } from '../values/value-files.ts'
-import { CLUSTER_ID_BYTES, clusterFolderOf, usableFolder } from '../values/values-folder.ts'
+import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import { BackupReader } from './backup-reader.ts'
 import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
+import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
 import { listPaths } from './znode-copier.ts'
 
@@ -31,6 +32,8 @@ export interface RestoreOptions {
 export interface RestoreInfo extends BackupInfo {
   /** Present if no node ran, so the large values are in this folder. Start a node on this host. */
   readonly localFolder?: string | undefined
+  /** Present if the objects that the cluster had before are still in this part of the store, as for a held store. */
+  readonly keptStore?: string | undefined
   /** Whether the saved cluster was protected, and everybody can use the restored one. */
   readonly hasLostProtection: boolean
   /**
@@ -41,7 +44,7 @@ export interface RestoreInfo extends BackupInfo {
 }
 
 export async function restore(
-  source: ValueSource,
+  source: StoreSource,
   file: string,
   options: RestoreOptions,
 ): Promise<RestoreInfo> {
@@ -52,9 +55,15 @@ export async function restore(
   const ask = <T>(action: () => Promise<T>): Promise<T> => untilAnswered(zk, action, signal)
   await using backup = await BackupReader.open(disk, file, signal)
   const folder = await usableFolder(disk, options.valuesFolder)
+  // A refusal must not even create the cluster. `ensureCluster` explains a root that may not be read.
+  if ((await ask(() => zk.exists(layout.root)).catch(() => undefined)) === null)
+    await storeForRestore(source, backup, signal)
   // What an interrupted restore has left is nobody's data.
   const mayReplace = (await ask(() => ensureCluster(zk, layout))).isRestoring || options.force === true
   if (!mayReplace) await ask(() => refuseData(source))
+  const url = await storeForRestore(source, backup, signal)
+  await using objects = url === undefined ? undefined : await RestoredObjects.prepare(source, url, signal)
+  await objects?.write(backup)
   const rewrite = new ClusterRewrite(zk, layout, signal)
   const serverTimeMs = await rewrite.begin()
   if (!mayReplace) {
@@ -69,23 +78,21 @@ export async function restore(
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
   const lockTokens = await ask(() => keepLockTokensRising(source, backup.moment, signal))
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
+  await objects?.adopt()
+  if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
   await restoreZnodes(backup, rewrite, { root: layout.root, existing })
   if (options.paused === true && backup.info.hasQueues) {
     await rewrite.remove([layout.queues.pauseAll])
     await rewrite.write([{ op: 'create', path: layout.queues.pauseAll }])
   }
-  const localFolder = clusterFolderOf(
-    folder,
-    await ask(() => readOrCreate(zk, layout.values, CLUSTER_ID_BYTES)),
-  )
-  const localValues = await restoreValues(
-    { ...source, local: new ValueFiles(disk, localFolder), signal },
-    backup,
-  )
+  const localFolder = clusterFolderOf(folder, (await ask(() => settleIdentity(source))).id)
+  const transfer = { ...source, local: new ValueFiles(disk, localFolder), signal }
+  const localValues = objects === undefined ? await restoreValues(transfer, backup) : 0
   await rewrite.end()
   return {
     ...backup.info,
     localFolder: localValues === 0 ? undefined : localFolder,
+    keptStore: await objects?.removeReplaced(),
     hasLostProtection: backup.moment.isProtected && zk.acl === OPEN_ACL,
     ...(lockTokens !== undefined && { lockTokens }),
   }
@@ -93,7 +100,7 @@ export async function restore(
 
 /** On the servers of the backup, the tokens stay plain zxids, which programs with other clients can compute. */
 async function keepLockTokensRising(
-  { zk, layout }: ValueSource,
+  { zk, layout }: StoreSource,
   { takenAtMs, lockToken = '0' }: Moment,
   signal: AbortSignal | undefined,
 ): Promise<RestoreInfo['lockTokens']> {
@@ -111,7 +118,7 @@ async function keepLockTokensRising(
   }
 }
 
-async function refuseData({ zk, layout }: ValueSource): Promise<void> {
+async function refuseData({ zk, layout }: StoreSource): Promise<void> {
   const { head, log, inbox } = layout.queues
   const [, jobs, schedules, ...queues] = await Promise.all([
     zk.sync(layout.root),
@@ -129,7 +136,7 @@ async function refuseData({ zk, layout }: ValueSource): Promise<void> {
 
 /** Leaves empty folders, and returns their paths. The secret, the fleet and the nodes stay. */
 async function clearCluster(
-  { zk, layout }: ValueSource,
+  { zk, layout }: StoreSource,
   rewrite: ClusterRewrite,
   { hasQueues, signal }: { readonly hasQueues: boolean; readonly signal: AbortSignal | undefined },
 ): Promise<ReadonlySet<string>> {

@@ -23,7 +23,8 @@ import type { ClusterStore } from '../objects/cluster-store.ts'
 import type { StoreGuard } from '../objects/store-guard.ts'
 import { Scheduler } from '../schedules/scheduler.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
-import { clusterKeys, readOrCreate } from '../secret/secret.ts'
+import { clusterKeys } from '../secret/secret.ts'
+import { settleIdentity } from '../store/cluster-id.ts'
 import { DeposedError } from '../store/apply-fenced.ts'
 import { takeTokens, type TermTokens } from '../store/term-tokens.ts'
 import { ensureCluster } from '../store/access.ts'
@@ -266,7 +267,7 @@ export class Campaign {
     const { layout } = options
     try {
       await ensureCluster(zk, layout)
-      await Promise.all([clusterKeys(zk, layout), readOrCreate(zk, layout.values, clusterId)])
+      await Promise.all([clusterKeys(zk, layout), settleIdentity({ zk, layout }, clusterId)])
     } catch (error) {
       this.#logger.log('warn', 'the znodes of the cluster cannot be checked', { reason: messageOf(error) })
     }

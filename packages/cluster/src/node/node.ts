@@ -33,9 +33,10 @@ import { partitionerOf } from '../partitions/node-partitions.ts'
 import { PartitionShare } from '../partitions/partition-share.ts'
 import type { NodeRole } from '../members/node-report.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
-import { readOrCreate } from '../secret/secret.ts'
+import { settleIdentity } from '../store/cluster-id.ts'
 import { NodeValues } from '../values/node-values.ts'
-import { CLUSTER_ID_BYTES, usableFolder } from '../values/values-folder.ts'
+import { inheritValues } from '../values/inherit-values.ts'
+import { usableFolder } from '../values/values-folder.ts'
 import { Worker } from './worker.ts'
 import { closeOnSignal } from './close-on-signal.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
@@ -208,9 +209,9 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       store,
       canLead,
     }))
-    const [links, clusterId, rootWatch] = await Promise.all([
+    const [links, identity, rootWatch] = await Promise.all([
       network.open(),
-      readOrCreate(zk, layout.values, CLUSTER_ID_BYTES),
+      settleIdentity({ zk, layout }),
       watchClusterRoot(zk, layout, {
         onNewer: error => this.#fail(error),
         onExcluded: error => this.#failAfterDrain(error),
@@ -222,6 +223,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       storeGuard.start(),
     ])
     this.#rootWatch = rootWatch
+    const clusterId = identity.id
+    await inheritValues({ disk: platform.disk, logger: this.#logger, folder }, identity)
     const context = { connect, session, platform, logger: this.#logger, zk }
     const line = new CandidateLine(zk, layout)
     this.#deathWatch = new DeathWatch({

@@ -14,6 +14,7 @@ import { untilAnswered } from '../store/until-answered.ts'
 import { CheckedStore, layered } from './checked-store.ts'
 import { FolderStore } from './folder-store.ts'
 import type { ObjectStore, OpenS3 } from './object-store.ts'
+import { spareOp } from './spare-setting.ts'
 import { StoreMeter } from './store-meter.ts'
 import {
   decodeSetting,
@@ -29,6 +30,8 @@ import { below, isS3, openBucket } from './store-url.ts'
 export const REQUEST_MS = 30_000
 /** The limit of a list, which takes one request of S3 for each 1,000 objects. */
 export const LIST_MS = 600_000
+/** A list may take minutes, so a command's short request first shows whether the store answers at all. */
+export const ANSWER_MS = 10_000
 
 const ID_BYTES = 8
 
@@ -102,8 +105,9 @@ export class ClusterStore {
         znode === undefined
           ? { op: 'create', path, data }
           : { op: 'setData', path, data, expectedVersion: znode.version }
+      const ops = [op, await spareOp(this.#options, data)]
       try {
-        await zk.multi(fence === undefined ? [op] : [fence, op])
+        await zk.multi(fence === undefined ? ops : [fence, ...ops])
         return true
       } catch (error) {
         if (fence !== undefined && error instanceof MultiError && error.index === 0)

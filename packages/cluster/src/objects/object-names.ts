@@ -2,6 +2,16 @@
 export const MARKER = 'identity'
 export const PAGES = 'pages'
 export const VALUES = 'values'
+/** The folder for the copies that a repair keeps. */
+export const SET_ASIDE = 'set-aside'
+/** An object with the times from which the objects of a held store may be deleted. */
+export const HELD = 'held'
+
+/** Returns the name of the page or the large value at this file or URL. */
+export function objectAt(location: string): string | undefined {
+  const [, folder, name] = /(?:^|[/\\])(pages|values)[/\\]([\w.-]+)(?:\?[^?]*)?$/.exec(location) ?? []
+  return name === undefined ? undefined : `${folder}/${name}`
+}
 
 export function pageObjectOf(firstTicket: number, number: number): string {
   return `${PAGES}/${firstTicket}-${number}`

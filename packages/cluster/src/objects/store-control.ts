@@ -1,19 +1,20 @@
 import { checkOptions, codeOf, messageOf, orAborted, UsageError, type Logger } from '@conclave/core'
+import { DEFAULT_STORE_HOLD_MS } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { ensureWholeCluster } from '../store/access.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
 import { listAll } from './checked-store.ts'
-import { LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
+import { ANSWER_MS, LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
 import { PAGES, VALUES } from './object-names.ts'
 import type { OpenS3 } from './object-store.ts'
 import { settingAt, settingOfCopy } from './setting-changes.ts'
 import { storeUnusable } from './store-errors.ts'
+import { holdStore } from './store-hold.ts'
 import { NO_STORE, type StorePlace } from './store-setting.ts'
 import { checkedStoreUrl } from './store-url.ts'
 
-/** A list may take minutes, so a short request first shows whether the store answers at all. */
-const ANSWER_MS = 10_000
+const MAX_HOLD_MS = 36_525 * 86_400_000
 
 /** The store of a cluster, as this process sees it. */
 export interface StoreInfo {
@@ -50,6 +51,14 @@ export interface StoreControl {
   set(url: string, options?: StoreChangeOptions): Promise<void>
   /** Lets the objects return to the servers and the nodes, as far as they fit. It does not wait for that. */
   off(options?: StoreChangeOptions): Promise<void>
+  /**
+   * Keeps the present objects, and those of the next hour, for a snapshot of the servers. Resolves to the end of the hold, in
+   * milliseconds since the epoch. `forMs` defaults to 7 days, and 0 ends all holds. Throws `UsageError` without a store.
+   */
+  hold(options?: {
+    readonly forMs?: number | undefined
+    readonly signal?: AbortSignal | undefined
+  }): Promise<number>
 }
 
 export interface StoreSource extends ValueSource {
@@ -93,6 +102,17 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
         if (setting !== undefined) await checkNodes(source, setting.place!, signal)
         return setting
       })
+    },
+    async hold(options = {}) {
+      checkOptions('store.hold', options, { forMs: true, signal: true })
+      const { forMs = DEFAULT_STORE_HOLD_MS, signal } = options
+      if (typeof forMs !== 'number' || !(forMs >= 0 && forMs <= MAX_HOLD_MS))
+        throw new UsageError('a hold must last between 0 and 100 years')
+      if ((await store.read(signal))?.place === undefined)
+        throw new UsageError(`cluster '${layout.cluster}' has no store`)
+      const untilMs = await untilAnswered(zk, () => holdStore(source, forMs), signal)
+      await new AuditTrail(zk, layout, logger).record('store.hold', layout.cluster, { forMs })
+      return untilMs
     },
     off: (options = {}) =>
       change('store.off', {}, options, async present => {

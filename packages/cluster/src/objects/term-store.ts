@@ -9,9 +9,12 @@ import { awaitBackups } from '../store/restoring.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import { listAll } from './checked-store.ts'
 import { LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
+import { HoldKeeper } from './hold-keeper.ts'
 import { decodeObject, encodeObject } from './object-frame.ts'
 import { pageObjectOf, PAGES, termOfObject } from './object-names.ts'
 import { Retries, SLOW_MS } from './retries.ts'
+import { healSetting } from './spare-setting.ts'
+import { createStoreHold } from './store-hold.ts'
 import type { PresentSetting } from './store-setting.ts'
 import { StoreUpkeep } from './store-upkeep.ts'
 import { below } from './store-url.ts'
@@ -40,6 +43,7 @@ export class TermStore implements TermObjects, Duty {
   readonly #unnamed: string[] = []
   /** Resolves after the first look at the setting. */
   readonly #started = deferred()
+  readonly #holds: HoldKeeper | undefined
   #setting: PresentSetting | undefined
   #upkeep: StoreUpkeep | undefined
   /** Aborts when the setting changes. */
@@ -59,6 +63,9 @@ export class TermStore implements TermObjects, Duty {
     this.#onEmpty = onEmpty
     this.#options = options
     this.#retries = new Retries(options.platform, () => this.#tell())
+    this.#holds =
+      options.store &&
+      new HoldKeeper(options, options.store, names => this.remove(names), this.#closing.signal)
     setMaxListeners(0, this.#closing.signal)
   }
 
@@ -88,15 +95,17 @@ export class TermStore implements TermObjects, Duty {
     if (!this.#isFollowing) {
       this.#isFollowing = true
       const read = (watch: Watcher): Promise<PresentSetting | undefined> =>
-        store.read(this.#closing.signal, watch).catch((error: unknown) => {
+        this.#readSetting(store, watch).catch((error: unknown) => {
           // A damaged setting stops only what needs the store.
           this.#started.resolve()
           throw error
         })
       this.#follow(layout.store, async watch => {
         const setting = await this.#retries.run(() => read(watch), this.#closing.signal)
-        if (setting?.place !== undefined && !this.#isFollowingNodes)
+        if (setting?.place !== undefined && !this.#isFollowingNodes) {
           await this.#followNodes(new CandidateLine(zk, layout))
+          this.#followHold()
+        }
         this.#apply(store, setting)
       })
     }
@@ -150,6 +159,7 @@ export class TermStore implements TermObjects, Duty {
   sweep(named: ReadonlySet<string>): void {
     const { store, firstTicket } = this.#options
     if (store === undefined) return
+    this.#holds!.markUsed(named)
     this.#run(async () => {
       const { signal } = this.#closing
       const list = async (): Promise<readonly string[]> => {
@@ -166,8 +176,9 @@ export class TermStore implements TermObjects, Duty {
     return place === undefined ? name : below(this.#options.store!.locationOf(place), name)
   }
 
-  /** All deletes of the leader pass through here. The decision to delete must come before the call. */
-  async #delete(names: readonly string[], signal: AbortSignal): Promise<void> {
+  /** All deletes of the leader pass through here. The decision to delete must come before the call. Returns the held objects. */
+  async #delete(names: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
+    const held = new Set(names)
     const { zk, layout, lease, store } = this.#options
     for (let at = 0; at < names.length; at += DELETES_PER_REQUEST) {
       const some = names.slice(at, at + DELETES_PER_REQUEST)
@@ -176,9 +187,30 @@ export class TermStore implements TermObjects, Duty {
         const setting = await this.#untilSetting(isSettled, signal)
         await applyFenced(zk, lease.check, [])
         await awaitBackups(zk, layout, signal)
-        await store!.request(REQUEST_MS, signal, limit => store!.open(setting).delete(some, limit))
+        const due = await this.#holds!.screen(some, setting, signal)
+        if (due.length > 0)
+          await store!.request(REQUEST_MS, signal, limit => store!.open(setting).delete(due, limit))
+        for (const name of due) held.delete(name)
       }, signal)
     }
+    return held
+  }
+
+  async #readSetting(store: ClusterStore, watch: Watcher): Promise<PresentSetting | undefined> {
+    const { zk, logger } = this.#options
+    const path = await untilAnswered(zk, () => healSetting(this.#options), this.#closing.signal)
+    if (path !== undefined) logger.log('warn', 'a damaged setting of the store is written again', { path })
+    return store.read(this.#closing.signal, watch)
+  }
+
+  #followHold(): void {
+    const { zk, layout } = this.#options
+    this.#follow(layout.storeHold, async watch => {
+      const look = (): Promise<unknown> =>
+        createStoreHold(this.#options).then(() => zk.exists(layout.storeHold, { watch }))
+      await this.#retries.run(() => untilAnswered(zk, look, this.#closing.signal), this.#closing.signal)
+      this.#holds!.review()
+    })
   }
 
   /** Repeats a request until it has an answer from the store that the cluster has at that time. */
@@ -227,12 +259,15 @@ export class TermStore implements TermObjects, Duty {
     const upkeep = (this.#upkeep = new StoreUpkeep(parts, setting, signal))
     this.#run(() => upkeep.run(), signal)
     if (values !== undefined && isSettled(setting)) {
-      const remove = async (names: readonly string[], limit: AbortSignal): Promise<void> => {
-        await this.#delete(names, limit)
+      const remove = async (names: readonly string[], limit: AbortSignal): Promise<ReadonlySet<string>> => {
+        const held = await this.#delete(names, limit)
         this.#finishClosing()
+        return held
       }
-      this.#run(() => new ValueSweep({ ...parts, values, remove }, setting!, signal).run(), signal)
+      const markUsed = (names: readonly string[]): void => this.#holds!.markUsed(names)
+      this.#run(() => new ValueSweep({ ...parts, values, remove, markUsed }, setting!, signal).run(), signal)
     }
+    this.#holds!.review()
     this.#finishClosing()
     this.#tell()
     this.#started.resolve()

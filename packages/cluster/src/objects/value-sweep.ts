@@ -25,7 +25,10 @@ export interface ValueSweepParts {
   readonly term: Term
   readonly store: ClusterStore
   readonly values: SweptValues
-  readonly remove: (names: readonly string[], signal: AbortSignal) => Promise<void>
+  /** Resolves to those objects that stay, because the store is held. */
+  readonly remove: (names: readonly string[], signal: AbortSignal) => Promise<ReadonlySet<string>>
+  /** See `HeldObjects`. */
+  readonly markUsed: (names: readonly string[]) => void
 }
 
 /**
@@ -92,6 +95,8 @@ export class ValueSweep {
       const ended = queued.length === 0 ? [] : await values.unusedOwners(queued).catch(() => [])
       const jobs = await Promise.all(jobIds.map(id => zk.exists(layout.job(id))))
       const unused = [...ended, ...jobIds.filter((_, i) => jobs[i] === null)]
+      const used = some.filter(owner => !unused.includes(owner))
+      this.#parts.markUsed(used.flatMap(owner => this.#objects.get(owner)!))
       if (unused.length > 0 && (await mayRemove())) await this.#remove(unused)
     }
   }
@@ -116,7 +121,10 @@ export class ValueSweep {
     const { term, remove } = this.#parts
     const names = owners.flatMap(owner => this.#objects.get(owner) ?? [])
     const limits = { timeoutMs: DECISION_MS, signal: this.#signal }
-    await limited(term.platform.clock, 'deleting large values', limits, limit => remove(names, limit))
-    for (const owner of owners) this.#objects.delete(owner)
+    const held = await limited(term.platform.clock, 'deleting large values', limits, limit =>
+      remove(names, limit),
+    )
+    for (const owner of owners)
+      if (!this.#objects.get(owner)?.some(name => held.has(name))) this.#objects.delete(owner)
   }
 }

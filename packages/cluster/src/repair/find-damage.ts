@@ -1,5 +1,7 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { NewerFormatError } from '@conclave/core'
+import { settingDamage } from '../objects/spare-setting.ts'
+import type { Ledger } from '../queues/ledger/ledger.ts'
 import { decodeNote, parseNoteName } from '../queues/keep/changed-queues.ts'
 import { loadLedger, PAGES_AHEAD, problemOf } from '../queues/keep/ledger-loader.ts'
 import { LOST } from '../queues/model/lost.ts'
@@ -8,15 +10,24 @@ import { RecordReader } from '../queues/keep/record-reader.ts'
 import { readOutcomes } from '../queues/ledger/outcome.ts'
 import { decodeFrame, parseInboxName } from '../queues/model/inbox-frame.ts'
 import { decodeDamage, MISSING, type Damage } from '../store/damage.ts'
+import { identityDamage } from '../store/cluster-id.ts'
 import { ClusterLayout } from '../store/layout.ts'
+import { secretDamage } from '../store/secret-seal.ts'
 import { ServerCopies } from '../values/server-copies.ts'
 import { checkJob } from './check-job.ts'
+import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
 import { isLost, lossOf, readRoster } from '../store/roster.ts'
 
 /** Reads all records of a cluster while it works, and returns those that are damaged or missing. @internal */
-export async function findDamage(zk: ZooKeeper, cluster: string, signal?: AbortSignal): Promise<Damage[]> {
+export async function findDamage(
+  zk: ZooKeeper,
+  cluster: string,
+  signal?: AbortSignal,
+  options: DamageOptions = {},
+): Promise<Damage[]> {
   const layout = new ClusterLayout(cluster)
+  await using store = await StoreCheck.open({ zk, layout }, options, signal)
   const reader = new RecordReader(zk, layout.queues, signal)
   const namesIn = async (path: string): Promise<string[]> =>
     [...((await reader.list(path))?.children ?? [])].sort()
@@ -30,7 +41,7 @@ export async function findDamage(zk: ZooKeeper, cluster: string, signal?: AbortS
   }
   const found = await check(layout.damage, (_, data) => decodeDamage(data))
   const published = new Set(found.map(({ path }) => path))
-  found.push(...(await checkQueues(reader)).filter(({ path }) => !published.has(path)))
+  found.push(...(await checkQueues(reader, store)).filter(({ path }) => !published.has(path)))
   for (const jobId of await namesIn(layout.jobs)) {
     signal?.throwIfAborted()
     found.push(...(await checkJob(zk, layout, jobId)))
@@ -38,12 +49,14 @@ export async function findDamage(zk: ZooKeeper, cluster: string, signal?: AbortS
   for (const name of await namesIn(layout.schedules))
     found.push(...(await check(layout.schedule(name), scheduleDamage)))
   found.push(...(await new ServerCopies({ zk, layout }).findDamage(signal)))
+  found.push(...(await store.values()), ...(await settingDamage({ zk, layout })))
   for (const path of await readRoster({ zk, layout }))
     if (await isLost({ zk, layout }, path)) found.push(lossOf(layout, path))
-  return [...found, ...(await check(layout.fleet, fleetDamage))]
+  found.push(...(await check(layout.fleet, fleetDamage)))
+  return [...found, ...(await secretDamage({ zk, layout })), ...(await identityDamage({ zk, layout }))]
 }
 
-async function checkQueues(reader: RecordReader): Promise<Damage[]> {
+async function checkQueues(reader: RecordReader, store: StoreCheck): Promise<Damage[]> {
   const { root, head, inbox } = reader.layout
   if ((await reader.list(root)) === undefined) return []
   const versionOfHead = async (): Promise<bigint | undefined> =>
@@ -62,8 +75,10 @@ async function checkQueues(reader: RecordReader): Promise<Damage[]> {
         found.push({ path, problem, lost })
     }
   }
+  let loaded: Ledger | undefined
   try {
     const { ledger, damage, pageNames } = await loadLedger(reader, {})
+    loaded = ledger
     found.push(...damage.map(({ path, problem, lost }) => ({ path, problem, lost })))
     const pages = ledger.outcomePages.map(({ number }) => reader.layout.page(number))
     await check(pages, LOST.outcomes, (data, path) => readOutcomes(data, path))
@@ -84,10 +99,15 @@ async function checkQueues(reader: RecordReader): Promise<Damage[]> {
   } catch (error) {
     if (!(error instanceof NewerFormatError)) throw error
   }
-  if ((await versionOfHead()) === before) return found
+  const isSame = (await versionOfHead()) === before
+  const objects =
+    (loaded && (await store.pages(loaded, async () => (await loadLedger(reader, {})).ledger))) ?? []
+  if (isSame) return [...found, ...objects]
   // A fold has deleted records meanwhile, and has replaced the head and the log.
-  return found.filter(
-    ({ path, problem, lost }) =>
-      problem !== MISSING && lost !== LOST.nothing && path !== head && !path.startsWith(reader.layout.log),
-  )
+  return found
+    .filter(
+      ({ path, problem, lost }) =>
+        problem !== MISSING && lost !== LOST.nothing && path !== head && !path.startsWith(reader.layout.log),
+    )
+    .concat(objects)
 }

@@ -2,16 +2,24 @@ import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
+import { objectAt, termOfObject } from '../objects/object-names.ts'
+import { healSetting } from '../objects/spare-setting.ts'
 import { LOST } from '../queues/model/lost.ts'
 import { decodeRepair, type RepairRequest } from '../queues/keep/queue-repair.ts'
-import { keepCopy, type Damage } from '../store/damage.ts'
+import { isZnodeOf, keepCopy, type Damage } from '../store/damage.ts'
+import { writeClusterId } from '../store/cluster-id.ts'
 import { ClusterLayout } from '../store/layout.ts'
+import { replaceSecret } from '../store/secret-seal.ts'
 import { findDamage } from './find-damage.ts'
+import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { removeEntry } from '../store/roster.ts'
 
 /** The leader may have to load full queues twice. */
 const ANSWER_TIMEOUT_MS = 120_000
 const NOTHING = 'nothing, because the leader has written it again from its memory'
+const BACK = 'nothing, because the object is back'
+/** A request must fit into a znode. */
+const PATHS_PER_REQUEST = 1_000
 const UNHEALED: readonly string[] = [LOST.outcomes, LOST.inbox, LOST.nothing]
 
 function repairFailed(reason: string): ConclaveError {
@@ -27,14 +35,23 @@ function repairFailed(reason: string): ConclaveError {
  *
  * @internal
  */
-export async function repairCluster(zk: ZooKeeper, cluster: string, signal?: AbortSignal): Promise<Damage[]> {
+export async function repairCluster(
+  zk: ZooKeeper,
+  cluster: string,
+  signal?: AbortSignal,
+  options: DamageOptions = {},
+): Promise<Damage[]> {
   const layout = new ClusterLayout(cluster)
-  const found = await findDamage(zk, cluster, signal)
+  const found = await findDamage(zk, cluster, signal, options)
+  await using store = await StoreCheck.open({ zk, layout }, options, signal)
   const isBelow = (folder: string) => (damage: Damage) => damage.path.startsWith(`${folder}/`)
-  const ofQueues = found.filter(isBelow(layout.queues.root))
+  const ofQueues = found.filter(damage => isBelow(layout.queues.root)(damage) || isPage(layout, damage))
   if (ofQueues.length > 0 && ((await zk.exists(layout.election))?.numChildren ?? 0) === 0)
     throw repairFailed("no node runs; 'conclave join' starts one")
-  for (const { path } of found) await keepCopy({ zk, layout }, path, signal)
+  // The nodes accept the keys of a damaged secret, so a copy would spread them.
+  for (const { path } of found)
+    if (path !== layout.secret)
+      await (isZnodeOf(layout, path) ? keepCopy({ zk, layout }, path, signal) : store.setAside(path))
 
   const frames = ofQueues.filter(isBelow(layout.queues.inbox))
   const others = found.filter(damage => !ofQueues.includes(damage))
@@ -43,18 +60,29 @@ export async function repairCluster(zk: ZooKeeper, cluster: string, signal?: Abo
       if (!(error instanceof NoNodeError)) throw error
     })
   for (const { path } of frames) await remove(path)
-  const repaired = ofQueues.length === 0 ? [] : await repairQueues(zk, layout, ofQueues, signal)
-  for (const damage of others) {
+  const repaired: Damage[] = []
+  for (let at = 0; at < ofQueues.length; at += PATHS_PER_REQUEST)
+    repaired.push(...(await repairQueues(zk, layout, ofQueues.slice(at, at + PATHS_PER_REQUEST), signal)))
+  const setAside = async (damage: Damage): Promise<void> => {
+    if (!isZnodeOf(layout, damage.path)) return
+    if (damage.path === layout.store) return void (await healSetting({ zk, layout }))
+    if (damage.path === layout.secret) return replaceSecret({ zk, layout })
+    if (damage.path === layout.values) return writeClusterId({ zk, layout })
     const jobId = damage.path.slice(layout.jobs.length + 1).split('/')[0]!
     const path = isBelow(layout.jobs)(damage) ? layout.job(jobId) : damage.path
     await removeEntry({ zk, layout }, path)
     // A producer may have created the folder again.
     if (path !== layout.queues.root) await remove(path)
   }
+  for (const damage of others) await setAside(damage)
   if (found.length > 0)
     await new AuditTrail(zk, layout).record('cluster.repair', cluster, { records: found.length })
   if (((await zk.exists(layout.roster))?.dataLength ?? 0) > 0) await zk.setData(layout.roster, null)
   return [...repaired, ...others]
+}
+
+function isPage(layout: ClusterLayout, { path }: Damage): boolean {
+  return !isZnodeOf(layout, path) && termOfObject(objectAt(path) ?? '') !== undefined
 }
 
 async function repairQueues(
@@ -71,14 +99,18 @@ async function repairQueues(
   }
   try {
     const options = { signal, timeoutMs: ANSWER_TIMEOUT_MS }
-    const givenUp = await limited(zk.platform.clock, 'the repair', options, ended =>
+    const { givenUp = [], intact = [] } = await limited(zk.platform.clock, 'the repair', options, ended =>
       answerAt(zk, layout.repair, ended),
     )
     // A leader that serves the queues has in its memory what it has loaded. That holds for neither outcomes nor the inbox.
     const isHealed = ({ path, lost }: Damage): boolean =>
       !UNHEALED.includes(lost) && !givenUp.some(each => each.path === path)
     const unknown = givenUp.filter(({ path }) => !request.paths.includes(path))
-    return [...found.map(damage => (isHealed(damage) ? { ...damage, lost: NOTHING } : damage)), ...unknown]
+    const lostWith = (damage: Damage): string => {
+      if (isPage(layout, damage)) return intact.includes(damage.path) ? BACK : damage.lost
+      return isHealed(damage) ? NOTHING : damage.lost
+    }
+    return [...found.map(damage => ({ ...damage, lost: lostWith(damage) })), ...unknown]
   } catch (error) {
     throw error instanceof TimeoutError
       ? repairFailed('the leader does not answer; it may be too old')
@@ -88,12 +120,12 @@ async function repairQueues(
   }
 }
 
-async function answerAt(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<readonly Damage[]> {
+async function answerAt(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<RepairRequest> {
   for (;;) {
     const changed = deferred()
     const { data } = await zk.getData(path, { watch: () => changed.resolve(), signal })
-    const givenUp = decodeRepair(data)?.givenUp
-    if (givenUp !== undefined) return givenUp
+    const answer = decodeRepair(data)
+    if (answer?.givenUp !== undefined) return answer
     await orAborted(changed.promise, signal)
   }
 }

@@ -2,8 +2,10 @@ import { Backoff, formatEndpoint, KeyRing, sleep, type Endpoint, type Network } 
 import { SharedValue } from '@conclave/recipes'
 import { ClusterNodes } from '../members/cluster-nodes.ts'
 import { probe } from '../link/probe.ts'
+import { KEY_BYTES, sealSecret } from '../store/secret-seal.ts'
+import { untilAnswered } from '../store/until-answered.ts'
 import type { ClusterNetworkOptions } from './cluster-network.ts'
-import { decodeKeys, KEY_BYTES } from './secret.ts'
+import { decodeKeys } from './secret.ts'
 
 /**
  * How long to wait for a node to accept the new key. That normally takes milliseconds, but the node may be unreachable
@@ -24,6 +26,7 @@ export async function rotateSecret(source: ClusterNetworkOptions, signal?: Abort
   const keysOf = (data: Buffer | null): readonly Uint8Array[] =>
     data === null ? [] : decodeKeys(layout.secret, data)
   let oldKey: Uint8Array | undefined
+  await untilAnswered(zk, () => sealSecret(source, newKey), signal)
   await secret.update(
     data => {
       oldKey = keysOf(data)[0]

@@ -1,8 +1,7 @@
 import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import type { ClusterLayout } from '../store/layout.ts'
-
-export const KEY_BYTES = 32
+import { KEY_BYTES } from '../store/secret-seal.ts'
 
 /** While the secret changes, the znode contains the new key and the previous one. */
 const MAX_KEYS = 2
@@ -19,17 +18,13 @@ export async function clusterKeys(zk: ZooKeeper, { secret }: ClusterLayout): Pro
 export function decodeKeys(path: string, data: Uint8Array): readonly Uint8Array[] {
   const count = data.length / KEY_BYTES
   if (!Number.isInteger(count) || count < 1 || count > MAX_KEYS) {
-    throw new UsageError(`${path} does not contain a secret; stop the cluster and remove it`)
+    throw new UsageError(`${path} does not contain a secret; 'conclave repair' replaces it`)
   }
   return Array.from({ length: count }, (_, i) => data.subarray(i * KEY_BYTES, (i + 1) * KEY_BYTES))
 }
 
-/** Returns the data of a znode. If the znode does not exist, creates it with these bytes, or with this number of random bytes. */
-export async function readOrCreate(
-  zk: ZooKeeper,
-  path: string,
-  bytes: Uint8Array | number,
-): Promise<Uint8Array> {
+/** Returns the data of a znode. If the znode does not exist, creates it with this number of random bytes. */
+async function readOrCreate(zk: ZooKeeper, path: string, bytes: number): Promise<Uint8Array> {
   for (;;) {
     try {
       return (await zk.getData(path)).data ?? new Uint8Array()
@@ -37,7 +32,7 @@ export async function readOrCreate(
       if (!(error instanceof NoNodeError)) throw error
     }
     try {
-      await zk.create(path, typeof bytes === 'number' ? zk.platform.random.bytes(bytes) : bytes)
+      await zk.create(path, zk.platform.random.bytes(bytes))
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error
     }

@@ -5,7 +5,7 @@ import { untilAnswered } from './until-answered.ts'
 
 /** A stored record of a cluster that is damaged or missing. */
 export interface Damage {
-  /** The path of its znode. */
+  /** The path of its znode, or the file or the URL of an object in the store. */
   readonly path: string
   /** What is wrong with it, such as `is missing`. */
   readonly problem: string
@@ -31,12 +31,17 @@ function isDamage(value: unknown): value is Damage {
   return isRecord(value) && ['path', 'problem', 'lost'].every(name => typeof value[name] === 'string')
 }
 
-/** Copies a damaged znode into the folder `set-aside`, unless it is gone or may not be read. */
+export function isZnodeOf({ root }: ClusterLayout, path: string): boolean {
+  return path.startsWith(`${root}/`)
+}
+
+/** Copies a damaged znode into the folder `set-aside`, unless it is gone, may not be read, or is an object of the store. */
 export async function keepCopy(
   { zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
+  if (!isZnodeOf(layout, path)) return
   const copy = async (): Promise<void> => {
     const { data, stat } = await zk.getData(path)
     const name = path.slice(layout.root.length + 1).replaceAll('/', '-')

@@ -1,5 +1,5 @@
 import { UsageError } from '@conclave/core'
-import { pathProblem } from '@conclave/protocol'
+import { pathProblem, STORE_HOLD_NAME } from '@conclave/protocol'
 
 const SEGMENT_DIGITS = 10
 
@@ -32,6 +32,9 @@ export const WORKERS_SERVICE = 'workers'
  *                        /values              names the folder of large values on each host
  *                        /store               where the cluster's store is
  *                        /store/values        each writer of a large value to the store touches it
+ *                        /store-spare         a second copy of `store`
+ *                        /store-hold          until when snapshots of the servers need the objects of the store
+ *                        /identity            a copy of `values`, with the birth of the root
  *                        /counter             the next number for ids, tickets and fencing tokens
  *                        /leader-token        the fencing token of the elected leader
  *                        /audit/<n>           an audit line that no leader has logged yet
@@ -67,6 +70,9 @@ export class ClusterLayout {
   readonly values: string
   readonly store: string
   readonly storedValues: string
+  readonly storeSpare: string
+  readonly storeHold: string
+  readonly identity: string
   readonly counter: string
   readonly leaderToken: string
   readonly audit: string
@@ -101,6 +107,9 @@ export class ClusterLayout {
     this.values = `${this.root}/values`
     this.store = `${this.root}/store`
     this.storedValues = `${this.store}/values`
+    this.storeSpare = `${this.root}/store-spare`
+    this.storeHold = `${this.root}/${STORE_HOLD_NAME}`
+    this.identity = `${this.root}/identity`
     this.counter = `${this.root}/counter`
     this.leaderToken = `${this.root}/leader-token`
     this.audit = `${this.root}/audit`

@@ -1,9 +1,11 @@
 import { ANY_VERSION, MultiError, type TransactionOp, type Watcher } from '@conclave/client'
 import { codeOf, messageOf, type Timer } from '@conclave/core'
-import { MAX_LISTED } from './damage.ts'
+import { MAX_LISTED, type Damage } from './damage.ts'
 import type { Duty, Term } from './duty.ts'
 import { untilAnswered } from './until-answered.ts'
-import { isLost, lossOf, readRoster, removeEntry, singlesOf } from './roster.ts'
+import { identityDamage } from './cluster-id.ts'
+import { sealSecret, secretDamage } from './secret-seal.ts'
+import { isConfirmed, isLost, lossOf, readRoster, removeEntry, singlesOf } from './roster.ts'
 
 /** The entries of all jobs from this period share one write, so that short jobs cost nothing. */
 const GATHER_MS = 100
@@ -13,9 +15,12 @@ const ENTRIES_PER_WRITE = 100
 export class RosterKeeper implements Duty {
   readonly #term: Term
   readonly #onSettings: Watcher = () => this.#enqueue(() => this.#enterSettings())
+  readonly #onSealed: Watcher = () => this.#enqueue(() => this.#checkSealed())
   /** The paths that have entries, and those of them whose records are missing. */
   readonly #entered = new Set<string>()
   #lost: readonly string[] = []
+  /** The damage to the secret, and to the name of the folder of values. */
+  #changed: readonly Damage[] = []
   /** The changes since the last write: the version of each record that exists, and the records that may be gone. */
   readonly #present = new Map<string, number>()
   readonly #gone = new Set<string>()
@@ -45,6 +50,7 @@ export class RosterKeeper implements Duty {
       )
       await this.#enterSettings()
     })
+    this.#enqueue(() => this.#checkSealed())
   }
 
   close(): void {
@@ -52,6 +58,7 @@ export class RosterKeeper implements Duty {
     this.#timer?.cancel()
     const { zk, layout } = this.#term
     for (const path of [layout.schedules, ...singlesOf(layout)]) zk.forgetWatcher(path, this.#onSettings)
+    for (const path of [layout.secret, layout.values]) zk.forgetWatcher(path, this.#onSealed)
   }
 
   /** A job is submitted or over, and its record has this version. */
@@ -121,6 +128,31 @@ export class RosterKeeper implements Duty {
       this.#lost.some(path => found.has(path)),
     )
     await this.#enter([...found].filter(path => !entered.has(path)).map(path => [path, ANY_VERSION]))
+    if (found.has(layout.queues.root)) await this.#confirmQueues()
+  }
+
+  async #confirmQueues(): Promise<void> {
+    const { zk, layout, lease } = this.#term
+    const path = layout.entryOf(layout.queues.root)
+    const entry = await zk.exists(path)
+    if (entry === null || isConfirmed(entry)) return
+    await zk.multi([
+      lease.check,
+      { op: 'delete', path },
+      { op: 'create', path },
+      { op: 'setData', path, data: null },
+    ])
+  }
+
+  async #checkSealed(): Promise<void> {
+    const { zk, layout, logger } = this.#term
+    await Promise.all([layout.secret, layout.values].map(path => zk.exists(path, { watch: this.#onSealed })))
+    await sealSecret(this.#term)
+    const before = this.#changed
+    this.#changed = [...(await secretDamage(this.#term)), ...(await identityDamage(this.#term))]
+    for (const damage of this.#changed.filter(({ path }) => !before.some(each => each.path === path)))
+      logger.log('error', "a record is damaged; 'conclave repair' replaces it", { ...damage })
+    if (before.length + this.#changed.length > 0) await this.#check([], true)
   }
 
   /** Logs and publishes which of these records are lost. `isOutdated`: the published list may name a record that is back. */
@@ -138,7 +170,7 @@ export class RosterKeeper implements Duty {
     for (const path of found.filter(each => !this.#lost.includes(each)))
       logger.log('error', "a record is missing; 'conclave repair' forgets it", { ...lossOf(layout, path) })
     this.#lost = [...new Set([...(await onlyLost(this.#lost)), ...found])]
-    const losses = this.#lost.slice(0, MAX_LISTED).map(path => lossOf(layout, path))
+    const losses = [...this.#changed, ...this.#lost.slice(0, MAX_LISTED).map(path => lossOf(layout, path))]
     const data = losses.length === 0 ? null : JSON.stringify(losses)
     await zk.multi([lease.check, { op: 'setData', path: layout.roster, data }])
   }

@@ -2,7 +2,7 @@
 // each an empty znode in the roster, and whoever removes one removes that entry first. An entry without its record shows a loss.
 
 import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import { baseName, parentPath } from '@conclave/protocol'
+import { baseName, parentPath, type Stat } from '@conclave/protocol'
 import { LOST_SETTINGS, MISSING, type Damage } from './damage.ts'
 import type { ClusterLayout } from './layout.ts'
 
@@ -34,7 +34,12 @@ export async function isLost({ zk, layout }: Source, path: string): Promise<bool
   const [record, entry] = await Promise.all([zk.exists(path), zk.exists(layout.entryOf(path))])
   if (entry === null) return false
   // Any use of a queue creates their folder again.
-  return record === null || (path === layout.queues.root && record.czxid > entry.czxid)
+  return record === null || (path === layout.queues.root && isConfirmed(entry) && record.czxid > entry.czxid)
+}
+
+/** An import creates znodes in any order. So the age of an entry counts only after a leader has written it twice. */
+export function isConfirmed(entry: Stat): boolean {
+  return entry.version > 0
 }
 
 export function lossOf(layout: ClusterLayout, path: string): Damage {

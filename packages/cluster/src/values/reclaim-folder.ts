@@ -1,9 +1,10 @@
 import type { Logger } from '@conclave/core'
-import { readOrCreate } from '../secret/secret.ts'
+import { settleIdentity, writeClusterId } from '../store/cluster-id.ts'
 import { awaitRestore } from '../store/restoring.ts'
 import { untilAnswered } from '../store/until-answered.ts'
+import { copyValues } from './inherit-values.ts'
 import type { ValueSource } from './value-client.ts'
-import { splitName, ValueFiles } from './value-files.ts'
+import { ValueFiles } from './value-files.ts'
 import { clusterFolderOf } from './values-folder.ts'
 
 export interface ReclaimOptions extends ValueSource {
@@ -22,12 +23,11 @@ export async function reclaimFolder(
   own: ValueFiles,
   signal: AbortSignal,
 ): Promise<void> {
-  const { zk, layout, folder, clusterId } = options
+  const { zk, folder, clusterId } = options
   await awaitRestore(options, signal)
-  const present = await untilAnswered(zk, () => readOrCreate(zk, layout.values, clusterId), signal)
+  const { id: present } = await untilAnswered(zk, () => settleIdentity(options, clusterId), signal)
   if (Buffer.compare(present, clusterId) === 0) return
   const restored = new ValueFiles(zk.platform.disk, clusterFolderOf(folder, present))
-  const names = await restored.names()
-  for (const { jobId, hash } of names.map(splitName)) await own.write(jobId, restored.chunks(jobId, hash))
-  if (names.length > 0) await untilAnswered(zk, () => zk.setData(layout.values, clusterId), signal)
+  if ((await copyValues(restored, own)) > 0)
+    await untilAnswered(zk, () => writeClusterId(options, clusterId), signal)
 }

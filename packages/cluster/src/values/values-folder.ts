@@ -6,9 +6,6 @@ import { messageOf, UsageError, type Disk } from '@conclave/core'
 const ON_DISK = '/var/tmp'
 const PROBE = 'conclave-write-probe-'
 
-/** As random as a UUID. */
-export const CLUSTER_ID_BYTES = 16
-
 /** Each cluster has a folder of its own in the folder of a host. Other users of the host cannot guess its name. */
 export function clusterFolderOf(folder: string, clusterId: Uint8Array): string {
   return join(folder, `conclave-values-${Buffer.from(clusterId).toString('hex')}`)

@@ -270,8 +270,9 @@ test('store - a store that is down is not set, and a lost store can be abandoned
   expect(await scene.passing(reading)).toEqual({ problem: MISSING })
 })
 
-test('store - a damaged setting is trouble, and does not stop the term', async () => {
+test('store - a setting that is damaged with its spare is trouble, and does not stop the term', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
+  await scene.zk.delete(scene.coordination.layout.storeSpare)
   await scene.zk.setData(scene.coordination.layout.store, '{')
   const term = await scene.lead()
   expect([term.isOpen, term.trouble]).toEqual([

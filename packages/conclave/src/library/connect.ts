@@ -26,7 +26,9 @@ export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
 }
 
 /** What this package adds to the options of a connection. */
-function storeOptionsOf(target: ConnectTarget): Pick<cluster.ClusterOptions, 'openS3' | 'storeFolder'> {
+export function storeOptionsOf(
+  target: ConnectTarget,
+): Pick<cluster.ClusterOptions, 'openS3' | 'storeFolder'> {
   return { openS3, storeFolder: target instanceof EmbeddedEngine ? defaultStoreOf(target.folder) : undefined }
 }
 

@@ -91,6 +91,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--eureka': '-1',
   '--existing': 'merge',
   '--file': 'none.json',
+  '--for': '0',
   '--from': 'none.csv',
   '--health-port': '65536',
   '--hosts': 'zk1,zk2',

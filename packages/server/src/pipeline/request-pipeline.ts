@@ -29,6 +29,7 @@ import type { GroupCommit } from './group-commit.ts'
 import { ReplyStage } from './reply-stage.ts'
 import { inSteps, RunQueue } from './run-queue.ts'
 import { SessionStage, type SessionOptions } from './session-stage.ts'
+import { storeHolds } from './store-holds.ts'
 import { SessionlessConnections } from './sessionless.ts'
 import { TransactionStage } from './transaction-stage.ts'
 
@@ -197,6 +198,13 @@ export class RequestPipeline implements ConnectionOwner {
   /** Deletes at most `max` container and TTL znodes that are no longer used. */
   removeUnused(max: number): void {
     if (this.#isWritable) this.runQueue.start(inSteps(this.#removingUnused(max)))
+    this.#endTurn()
+  }
+
+  /** Call this before a snapshot that leaves the server. */
+  holdStores(): void {
+    for (const txn of storeHolds(this.#state.tree, this.#clock.wallMs()))
+      this.#transactions.execute(0n, 0, txn)
     this.#endTurn()
   }
 

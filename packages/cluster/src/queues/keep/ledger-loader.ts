@@ -2,6 +2,7 @@ import { NoAuthError } from '@conclave/client'
 import { ConclaveError, InvariantError, isCount, parseJson } from '@conclave/core'
 import { hasChecksum } from '../../store/checksum.ts'
 import { CHANGED, FORBIDDEN, MISSING } from '../../store/damage.ts'
+import type { TaskId } from '../../tasks/task-id.ts'
 import type { LogPosition } from '../decide/commit-log.ts'
 import { checkPage } from '../ledger/check-page.ts'
 import { restoreManifest, type Manifest } from '../ledger/fold.ts'
@@ -203,7 +204,12 @@ class LedgerLoader {
     const all = countOf(taskCount - ledger.tasks.count)
     const unnamed = damaged.length === 1 ? all : `some of the ${all} in damaged pages`
     for (const { path, problem, tasks } of damaged)
-      this.#lose({ path, problem, lost: tasks || unnamed, stops: [] })
+      this.#lose({
+        path,
+        problem,
+        lost: tasks || unnamed + (ledger.usesStore ? ', or whole shelves in their place' : ''),
+        stops: [],
+      })
   }
 
   /** Resolves to the number of commits. */
@@ -262,13 +268,12 @@ class LedgerLoader {
   }
 
   #withDroppedTasks(): QueueDamage[] {
-    const ids = this.#salvage?.droppedIds ?? []
+    const { droppedIds = [], unshelvedIds = [] } = this.#salvage ?? {}
+    const also = (ids: readonly TaskId[], origin: string): string =>
+      ids.length === 0 ? '' : `; also ${describeIds(ids)} ${origin}`
+    const more = also(droppedIds, 'from later adds') + also(unshelvedIds, 'from shelves')
     const cause = this.#damage.find(({ stops }) => stops.length > 0)
-    return this.#damage.map(damage =>
-      damage === cause && ids.length > 0
-        ? { ...damage, lost: `${damage.lost}; also ${describeIds(ids)} from later adds` }
-        : damage,
-    )
+    return this.#damage.map(damage => (damage === cause ? { ...damage, lost: damage.lost + more } : damage))
   }
 }
 

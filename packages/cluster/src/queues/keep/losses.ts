@@ -8,6 +8,8 @@ import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { isGoneIn } from '../ledger/page.ts'
 import type { LogRecord } from '../ledger/records.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import type { Details } from '../ledger/task-table.ts'
 import { LOST } from '../model/lost.ts'
 
 const MAX_NAMED_IDS = 50
@@ -32,6 +34,8 @@ export class Salvage {
   readonly #firstTicket: number
   /** The numbers of the kinds that the log has added again, and those under which the ledger still has them. */
   readonly #sameKinds = new Map<number, number>()
+  readonly #returnedIds = new Set<TaskId>()
+  readonly #endedIds = new Set<TaskId>()
   #isAtGap = false
   #hasNewTickets = false
 
@@ -61,6 +65,7 @@ export class Salvage {
   apply(record: LogRecord, text: string): void {
     const ledger = this.#ledger
     const { nextTicket } = ledger
+    if (record[0] === 'end') this.#endedIds.add(record[1])
     // A lost record may have removed the kind, or its last task. Two kinds with one id would share a backlog.
     const same = record[0] === 'kind' ? ledger.catalogue.findKind(kindIdOf(record[2])) : undefined
     if (record[0] === 'kind' && same !== undefined) return void this.#sameKinds.set(record[1], same.number)
@@ -69,12 +74,34 @@ export class Salvage {
         withKind(record, number => this.#sameKinds.get(number) ?? number),
         text,
       )
+      if (record[0] === 'shelve') this.#dropOverlapping(ledger.shelves.at(ledger.tasks.rowOf(record[1]))!)
     } catch {
       if (record[0] === 'add' || (record[0] === 'return' && ledger.find(record[1]) === NONE))
         this.droppedIds.push(record[1])
       if (TAKE_TICKETS.includes(record[0])) ledger.nextTicket = (nextTicket + 1) as Ticket
     }
     if (ledger.nextTicket < nextTicket) ledger.nextTicket = nextTicket
+  }
+
+  /** A task on two shelves would return twice. The older shelf had returned in a lost commit, so its object is deleted. */
+  #dropOverlapping(shelf: Shelf): void {
+    const ledger = this.#ledger
+    const ids = new Set(shelf.ids())
+    const near = new Set<Shelf>()
+    shelf.visitRanges(print => {
+      for (const row of ledger.shelves.indexes.ranges.all(print)) near.add(ledger.shelves.at(row)!)
+    })
+    for (const older of near) {
+      if (older === shelf || ![...older.ids()].some(id => ids.has(id))) continue
+      for (const id of older.ids()) this.#returnedIds.add(id)
+      ledger.apply(['unshelve', ledger.tasks.ids[older.row]!], '')
+    }
+    for (const id of ids) this.#returnedIds.delete(id)
+  }
+
+  /** The tasks that such a shelf had, and of which no later record tells. */
+  get unshelvedIds(): TaskId[] {
+    return [...this.#returnedIds].filter(id => !this.#endedIds.has(id))
   }
 
   /** No flow may stay parked for something that is lost. */
@@ -115,19 +142,25 @@ export function releasePages(ledger: Ledger, numbers: ReadonlySet<number>): void
 /** Names the tasks of a damaged page, if its first line is still JSON. That line may be wrong, too. */
 export function describePage(ledger: Ledger, goneRows: string, data: Buffer | null | undefined): string {
   const header = parseJson(data?.subarray(0, data.indexOf('\n')) ?? null)
-  const { ids: steps, kinds } = isRecord(header) ? header : {}
+  const { ids: steps, kinds, details } = isRecord(header) ? header : {}
   if (!Array.isArray(steps) || !steps.every(Number.isSafeInteger) || !Array.isArray(kinds)) return ''
   const isGone = isGoneIn(goneRows)
   const ids: TaskId[] = []
   const queues = new Set<string>()
-  let id = 0
+  let [id, shelved] = [0, 0]
   for (const [at, step] of (steps as number[]).entries()) {
     id += step
     if (isGone(at)) continue
-    ids.push(id as TaskId)
+    const shelf = Array.isArray(details) ? (details[at] as Details | null)?.shelf : undefined
+    if (shelf === undefined) ids.push(id as TaskId)
+    else shelved += Number(shelf.count) || 0
     queues.add(ledger.catalogue.kinds.get(kinds[at] as number)?.queue.name ?? '?')
   }
-  return `${describeIds(ids)} in ${someOf([...queues], MAX_NAMED_QUEUES)}`
+  const tasks = [
+    ids.length > 0 || shelved === 0 ? describeIds(ids) : [],
+    shelved > 0 ? `${countOf(shelved)} on shelves` : [],
+  ]
+  return `${tasks.flat().join(' and ')} in ${someOf([...queues], MAX_NAMED_QUEUES)}`
 }
 
 export function describeLostCommits(queues: readonly string[]): string {

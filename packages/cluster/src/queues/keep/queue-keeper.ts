@@ -1,9 +1,10 @@
 import type { Watcher } from '@conclave/client'
 import { codeOf, deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
+import { objectAt } from '../../objects/object-names.ts'
 import { TermStore, type TermStoreOptions } from '../../objects/term-store.ts'
 import { applyFenced } from '../../store/apply-fenced.ts'
-import type { Damage } from '../../store/damage.ts'
+import { isZnodeOf, type Damage } from '../../store/damage.ts'
 import type { Duty } from '../../store/duty.ts'
 import type { Begun } from '../../store/segment.ts'
 import { untilAnswered } from '../../store/until-answered.ts'
@@ -115,11 +116,12 @@ export class QueueKeeper implements Duty {
     })
     const writtenAtMs = platform.clock.nowMs()
     const store = new QueueStore(this.#options)
-    const [written, mustPause, loaded, inbox] = await Promise.all([
+    const [written, mustPause, loaded, inbox, hasOldDamage] = await Promise.all([
       store.read(log),
       store.read(layout.queues.pauseAll),
       store.load({ firstTicket: this.#options.firstTicket }),
       checkInbox(new RecordReader(zk, layout.queues, signal)),
+      this.#repair.hasDamagedZnode(),
       this.#repair.restoreFolders(false),
       this.#objects.start(),
     ])
@@ -139,7 +141,7 @@ export class QueueKeeper implements Duty {
       return this.#serve()
     }
     // A damaged record may name further objects.
-    if (loaded.damage.length === 0) void this.#sweep(loaded.ledger)
+    if (loaded.damage.length === 0 && !hasOldDamage) void this.#sweep(loaded.ledger)
     const offsetMs = written!.stat.mtime - writtenAtMs
     this.#service = new QueueService({
       term: this.#options,
@@ -148,6 +150,7 @@ export class QueueKeeper implements Duty {
       dispatch,
       ledger: loaded.ledger,
       onDamage: damage => this.#repair.report(damage),
+      onReleased: path => this.#repair.withdraw(path),
       position: { ...loaded.position, firstTicket: this.#options.firstTicket },
       offsetMs,
       inboxSerial: inbox.serial,
@@ -188,7 +191,25 @@ export class QueueKeeper implements Duty {
     await this.service?.rewrite(new Set())
   }
 
-  async #setAside(paths: readonly string[]): Promise<void> {
+  /** Resolves to the paths of the objects that are intact after all. */
+  async #setAside(paths: readonly string[]): Promise<ReadonlySet<string>> {
+    const [intact, lost] = [new Set<string>(), new Set<string>()]
+    const objects: string[] = []
+    for (const path of new Set(paths)) {
+      const name = isZnodeOf(this.#options.layout, path) ? undefined : objectAt(path)
+      if (name === undefined) continue
+      // The command may see the store at another path.
+      objects.push(this.#objects.describe(name))
+      if ('problem' in (await this.#objects.read(name))) lost.add(objects.at(-1)!)
+      else intact.add(path)
+    }
+    this.#service?.repairShelves(lost)
+    if (objects.length > 0) await this.#service?.dropOutcomes(objects)
+    await this.#rewrite(paths)
+    return intact
+  }
+
+  async #rewrite(paths: readonly string[]): Promise<void> {
     const { layout } = this.#options
     await this.#repair.restoreFolders(true)
     if (this.#service !== undefined) {

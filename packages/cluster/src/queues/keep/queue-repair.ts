@@ -1,7 +1,7 @@
 import { NoNodeError, type Watcher } from '@conclave/client'
 import { codeOf, isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../store/apply-fenced.ts'
-import { decodeDamage, keepCopy, MAX_LISTED, MISSING, type Damage } from '../../store/damage.ts'
+import { decodeDamage, isZnodeOf, keepCopy, MAX_LISTED, MISSING, type Damage } from '../../store/damage.ts'
 import type { Term } from '../../store/duty.ts'
 import { untilAnswered } from '../../store/until-answered.ts'
 import { LOST, stopsAllQueues } from '../model/lost.ts'
@@ -11,7 +11,12 @@ export interface RepairRequest {
   readonly paths: readonly string[]
   /** What the leader had to give up. It has written the other records again from its memory. */
   readonly givenUp?: readonly Damage[]
+  /** Those of the paths whose objects are back in the store. */
+  readonly intact?: readonly string[]
 }
+
+/** Resolves when the stored queues no longer need these records, to the paths of the objects that are intact after all. */
+type SetAside = (paths: readonly string[]) => Promise<ReadonlySet<string>>
 
 export function decodeRepair(data: Uint8Array | null): RepairRequest | undefined {
   const value = parseJson(data)
@@ -22,13 +27,13 @@ export function decodeRepair(data: Uint8Array | null): RepairRequest | undefined
 export class QueueRepair {
   readonly #term: Term
   readonly #signal: AbortSignal
-  readonly #setAside: (paths: readonly string[]) => Promise<void>
+  readonly #setAside: SetAside
   readonly #onChange: Watcher = () => this.#enqueue(() => this.#answer())
   readonly #known = new Map<string, Damage>()
   #work: Promise<void> = Promise.resolve()
 
-  /** `setAside` resolves when the stored queues no longer need these records. `signal` aborts when the term ends. */
-  constructor(term: Term, signal: AbortSignal, setAside: (paths: readonly string[]) => Promise<void>) {
+  /** `signal` aborts when the term ends. */
+  constructor(term: Term, signal: AbortSignal, setAside: SetAside) {
     this.#term = term
     this.#signal = signal
     this.#setAside = setAside
@@ -76,6 +81,17 @@ export class QueueRepair {
     if (this.#note(damage)) this.#enqueue(() => this.#publish())
   }
 
+  /** The leader has read an object after all, or no longer needs it. */
+  withdraw(path: string): void {
+    if (this.#known.delete(path)) this.#enqueue(() => this.#publish())
+  }
+
+  /** Whether an earlier load has reported a znode that no repair has set aside. */
+  async hasDamagedZnode(): Promise<boolean> {
+    const { layout } = this.#term
+    return decodeDamage((await this.#read(layout.damage)) ?? null).some(({ path }) => isZnodeOf(layout, path))
+  }
+
   #note({ path, problem, lost }: Damage): boolean {
     if (this.#known.has(path)) return false
     this.#known.set(path, { path, problem, lost })
@@ -84,9 +100,8 @@ export class QueueRepair {
       problem,
       lost,
     })
-    // The next fold deletes the record. An object of the store stays where it is.
-    if (path.startsWith(this.#term.layout.queues.root))
-      this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
+    // The next fold deletes the record.
+    this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
     return true
   }
 
@@ -106,13 +121,17 @@ export class QueueRepair {
     )
     const request = stat === null ? undefined : decodeRepair((await this.#read(layout.repair)) ?? null)
     if (request === undefined || request.givenUp !== undefined) return
-    const givenUp = [...this.#known.values()]
-    const paths = [...request.paths, ...givenUp.map(({ path }) => path)]
-    await this.#setAside(paths)
-    for (const { path } of givenUp) this.#known.delete(path)
+    const known = [...this.#known.values()]
+    const paths = [...request.paths, ...known.map(({ path }) => path)]
+    const intact = await this.#setAside(paths)
+    for (const { path } of known) this.#known.delete(path)
     logger.log('warn', 'damaged records of the queues are set aside', { records: new Set(paths).size })
     await this.#publish()
-    const data = JSON.stringify({ paths: [], givenUp: givenUp.slice(0, MAX_LISTED) } satisfies RepairRequest)
+    const data = JSON.stringify({
+      paths: [],
+      givenUp: known.filter(({ path }) => !intact.has(path)).slice(0, MAX_LISTED),
+      intact: request.paths.filter(path => intact.has(path)),
+    } satisfies RepairRequest)
     await applyFenced(zk, lease.check, [{ op: 'setData', path: layout.repair, data }]).catch(
       (error: unknown) => {
         // The command has not waited.

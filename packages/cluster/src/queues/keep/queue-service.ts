@@ -60,6 +60,8 @@ export interface QueueServiceOptions {
   readonly inboxSerial?: number | undefined
   readonly foldLimits?: FoldLimits | undefined
   readonly onDamage?: (damage: Damage) => void
+  /** See `ShelfMoverOptions`. */
+  readonly onReleased?: (path: string) => void
   /** Aborts when the term ends. */
   readonly signal: AbortSignal
 }
@@ -102,7 +104,12 @@ export class QueueService {
     this.#archive = new OutcomeArchive(store, term, ledger.outcomePages, options.onDamage)
     const { objects, onDamage } = options
     const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
-    this.#mover = new ShelfMover({ ...moving, objects, onFailure: term.onFailure })
+    this.#mover = new ShelfMover({
+      ...moving,
+      objects,
+      onReleased: options.onReleased,
+      onFailure: term.onFailure,
+    })
     const foldSoon = (): void => (machine.foldSoon(), onChange())
     const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
     this.#archivist = new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
@@ -214,10 +221,10 @@ export class QueueService {
     await this.#archivist.giveUp(new Set(paths))
   }
 
-  /** Gives up the tasks of the shelves that are damaged at these paths. Resolves when that is durable. */
-  dropShelves(paths: readonly string[]): Promise<void> {
-    this.#mover.drop(new Set(paths))
-    return this.#durable()
+  /** Gives up the tasks of the shelves whose objects are lost at these paths, and reads the other damaged shelves again. */
+  repairShelves(lost: ReadonlySet<string>): void {
+    this.#mover.repair(lost)
+    this.flushSoon()
   }
 
   /** Moves the clock of the queues forward. Only tests do that. */

@@ -7,14 +7,19 @@ import { partsOf } from './split-records.ts'
 export type Znode = Awaited<ReturnType<ZooKeeper['getData']>>
 export type Listing = Awaited<ReturnType<ZooKeeper['getChildren']>>
 
+/** The servers, or a backup. Each method throws like that of a client. */
+export type Znodes = Pick<ZooKeeper, 'getData' | 'getChildren' | 'exists'>
+
 /** Reads the records of the queues. Each read is repeated until a server answers. */
 export class RecordReader {
   readonly layout: QueueLayout
   readonly #zk: ZooKeeper
+  readonly #znodes: Znodes
   /** Each read in flight listens to it. */
   readonly #signal: AbortSignal
 
-  constructor(zk: ZooKeeper, layout: QueueLayout, signal: AbortSignal | undefined) {
+  constructor(zk: ZooKeeper, layout: QueueLayout, signal: AbortSignal | undefined, znodes: Znodes = zk) {
+    this.#znodes = znodes
     this.#zk = zk
     this.layout = layout
     this.#signal = AbortSignal.any(signal === undefined ? [] : [signal])
@@ -23,11 +28,11 @@ export class RecordReader {
 
   /** Resolves to `undefined` if the znode is gone, or one of its parts. */
   async read(path: string): Promise<Znode | undefined> {
-    const znode = await this.#ask(() => this.#zk.getData(path))
+    const znode = await this.#ask(() => this.#znodes.getData(path))
     const names = znode && partsOf(znode.data, path)
     if (names === undefined) return znode
     const read = await Promise.all(
-      names.map(name => this.#ask(() => this.#zk.getData(this.layout.page(name)))),
+      names.map(name => this.#ask(() => this.#znodes.getData(this.layout.page(name)))),
     )
     const parts = read.flatMap(part => part?.data ?? [])
     return parts.length < names.length ? undefined : { ...znode!, data: Buffer.concat(parts) }
@@ -48,11 +53,11 @@ export class RecordReader {
 
   /** Resolves to `undefined` if the znode is gone. */
   list(path: string): Promise<Listing | undefined> {
-    return this.#ask(() => this.#zk.getChildren(path))
+    return this.#ask(() => this.#znodes.getChildren(path))
   }
 
   async czxidOf(path: string): Promise<bigint | undefined> {
-    return (await this.#ask(() => this.#zk.exists(path)))?.czxid
+    return (await this.#ask(() => this.#znodes.exists(path)))?.czxid
   }
 
   async #ask<T>(read: () => Promise<T>): Promise<T | undefined> {

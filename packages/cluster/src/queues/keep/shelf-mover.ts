@@ -18,6 +18,8 @@ export interface ShelfMoverOptions {
   /** Performs the machine's further effects. */
   readonly flush: () => void
   readonly onDamage: ((damage: Damage) => void) | undefined
+  /** Gets the `Damage.path` of each object that the ledger no longer names. */
+  readonly onReleased?: ((path: string) => void) | undefined
   readonly onFailure: (error: unknown) => void
   readonly signal: AbortSignal
 }
@@ -46,6 +48,7 @@ export class ShelfMover {
       case 'readObject':
         return this.#then(objects.read(effect.name), effect.done)
       case 'removeObjects':
+        for (const name of effect.names) this.#options.onReleased?.(objects.describe(name))
         return objects.remove(effect.names)
       case 'shelfLost': {
         const { shelf, problem } = effect
@@ -58,12 +61,13 @@ export class ShelfMover {
     }
   }
 
-  /** Gives up the shelves with these paths of `Damage`, unless their objects have come back. */
-  drop(paths: ReadonlySet<string>): void {
+  /** Gives up the shelves with the paths in `lost`, and reads again those with a problem whose objects are back. */
+  repair(lost: ReadonlySet<string>): void {
     const { shelving, shelves, objects } = this.#options
-    for (const shelf of [...shelves.values()])
-      if (shelving.problemOf(shelf) !== undefined && paths.has(objects.describe(shelf.summary.object)))
-        shelving.drop(shelf)
+    for (const shelf of [...shelves.values()]) {
+      if (lost.has(objects.describe(shelf.summary.object))) shelving.drop(shelf)
+      else if (shelving.problemOf(shelf) !== undefined) shelving.onDue(shelf.row)
+    }
   }
 
   /** Runs the work after all earlier work. The end of each read and write takes such a turn, so no shelf comes or goes meanwhile. */

@@ -9,13 +9,19 @@ export function describeBackup({
   jobs,
   schedules,
   largeValues,
+  objects,
 }: BackupInfo): string {
   const parts = [hasQueues ? 'its queues' : 'no queues', count(jobs, 'job'), count(schedules, 'schedule')]
+  if (objects > 0) parts.splice(1, 0, `${count(objects, 'object')} of the store`)
   const time = new Date(takenAtMs).toISOString()
   return `cluster '${cluster}' as of ${time}, with ${parts.join(', ')} and ${count(largeValues, 'large value')}`
 }
 
-export function warnOfMissingValues({ missingHosts, damagedValues }: BackupInfo): void {
+export function warnOfMissingValues({ missingHosts, damagedValues, lostObjects }: BackupInfo): void {
+  if (lostObjects > 0)
+    warn(
+      `the store had lost or damaged ${count(lostObjects, 'object')} of this backup; 'conclave doctor' names the tasks`,
+    )
   if (damagedValues > 0)
     warn(`the backup lacks ${count(damagedValues, 'large value')} of which each copy was damaged`)
   if (missingHosts.length > 0)

@@ -1,4 +1,4 @@
-import { constants, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
+import { constants, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { isUnixSocket, nodeClock, sleep, UsageError } from '@conclave/core'
 import { claimStart, releaseStart, renewClaim } from '../embedded/claim.ts'
@@ -9,6 +9,7 @@ import { startServer } from '../embedded/start.ts'
 import { stopServer } from '../embedded/stop.ts'
 import { removeServers, writeServers } from './folder.ts'
 import { handOverSessions, settingsOfServer } from './hand-over.ts'
+import { linkTree } from './link-tree.ts'
 import type { EnsembleServer } from './zoo-cfg.ts'
 import type { Caller } from '../caller.ts'
 
@@ -17,6 +18,9 @@ export const OLD_DATA = 'before-ensemble'
 
 /** ZooKeeper's own folder in a data folder. */
 const VERSION_FOLDER = 'version-2'
+
+/** The store as it was when the server stopped. The old data need it, and the ensemble goes on with the original. */
+const STORE_COPY = 'store-before-ensemble'
 
 const POLL_MS = 50
 /** Others ignore a claim that is a minute old. */
@@ -56,6 +60,7 @@ export async function adopt(folder: string, create: CreateEnsemble, { signal, te
       running = await handOverSessions(folder, running, { settings: settings!, signal, tell })
       await stopServer(running, signal)
     }
+    if (existsSync(storeOf(folder))) linkTree(storeOf(folder), join(folder, STORE_COPY))
     const servers = await create({ port, copyTo: dataDir => copyData(sources, dataDir) })
     // Record the ensemble before retiring the old data. Clients that find neither would give up.
     writeServers(folder, servers)
@@ -89,15 +94,20 @@ function copyData(sources: readonly string[], dataDir: string): void {
   }
 }
 
+function storeOf(folder: string): string {
+  return serverFile(folder, 'store')
+}
+
 /** Moves the old data aside, so that no embedded server can continue with them. */
 function retire(folder: string): void {
-  const claim = serverFile(folder, 'starting')
+  const staying = [serverFile(folder, 'starting'), storeOf(folder)]
   const old = join(folder, OLD_DATA)
   mkdirSync(old, { mode: 0o700 })
   for (const name of readdirSync(folder)) {
     const isOfServer = name === VERSION_FOLDER || name.startsWith('conclave-server.')
-    if (isOfServer && join(folder, name) !== claim) renameSync(join(folder, name), join(old, name))
+    if (isOfServer && !staying.includes(join(folder, name))) renameSync(join(folder, name), join(old, name))
   }
+  if (existsSync(join(folder, STORE_COPY))) renameSync(join(folder, STORE_COPY), storeOf(old))
 }
 
 /** Restarts the server with its old settings. If it listened on a Unix socket, its clients restart it instead. */
@@ -108,6 +118,7 @@ async function restore(
 ): Promise<void> {
   removeServers(folder)
   const old = join(folder, OLD_DATA)
+  for (const copy of [join(folder, STORE_COPY), storeOf(old)]) rmSync(copy, { recursive: true, force: true })
   if (existsSync(old)) {
     for (const name of readdirSync(old)) renameSync(join(old, name), join(folder, name))
     rmdirSync(old)

@@ -8,7 +8,7 @@ import {
   type WorkerInfo,
 } from '@conclave/cluster'
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
-import { connectCluster } from '../../../library/connect.ts'
+import { connectCluster, storeOptionsOf } from '../../../library/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
@@ -16,6 +16,9 @@ import { askStore, storeFindings } from './store-findings.ts'
 
 /** Even a busy node accepts a link within this time. */
 const PATIENCE_MS = 5_000
+
+/** A store can have terabytes. */
+const MAX_OBJECT_READS = 1_000
 
 const OPEN_THE_PORT =
   'Start the node with another --host or --advertised-host, or open the port in the firewall.'
@@ -44,7 +47,9 @@ export async function examineClusters(
       ...silenceFindings(live),
       ...storeFindings(name, storeHealthOf(live.reports)),
     )
-    findings.push(...(await findDamage(zk, name, signal)).map(damage => damageFinding(name, damage)))
+    const onUnchecked = (what: string): void => void notChecked.push(what)
+    const options = { ...storeOptionsOf(connection.connect), maxReads: MAX_OBJECT_READS, onUnchecked }
+    findings.push(...(await findDamage(zk, name, signal, options)).map(damage => damageFinding(name, damage)))
     await attempt(`the store of cluster ${name}`, async () => {
       findings.push(...(await askStore(cluster, name, signal)))
     })

@@ -1,7 +1,8 @@
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { UsageError } from '@conclave/core'
 import { Command, Option } from 'commander'
+import { serverFile } from '../../../servers/embedded/folder.ts'
 import { adopt, OLD_DATA, type CreateEnsemble } from '../../../servers/ensemble/adopt.ts'
 import { folderOfServer } from '../../../servers/ensemble/folder.ts'
 import { DEFAULT_SIZE, LocalEnsemble } from '../../../servers/ensemble/local-ensemble.ts'
@@ -68,6 +69,11 @@ async function adoptFolder(name: string, { hosts, out, ...local }: AdoptOptions)
     await tellInstallation(hosts, out)
   }
   say(`Programs that use 'embedded:${name}' continue there. The old data are in ${join(folder, OLD_DATA)}.`)
+  const store = serverFile(folder, 'store')
+  if (existsSync(store))
+    say(
+      `Keep ${store}: it is the default store of the clusters, with their backlogs. Nodes on other hosts cannot lead until 'conclave store set URL' has moved it.`,
+    )
 }
 
 function onThisMachine(

@@ -3,7 +3,7 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { count, say, toJson } from '../../terminal/output.ts'
+import { count, say, toJson, warn } from '../../terminal/output.ts'
 import { paint, shown } from '../../terminal/shown.ts'
 
 interface RepairValues extends ClusterValues {
@@ -21,7 +21,7 @@ export function repairCommand(): Command {
     .addHelpText(
       'after',
       `
-The cluster keeps a copy of each damaged znode in its folder set-aside.
+The cluster keeps a copy of each damaged znode in its folder set-aside, and of each damaged object in that of its store.
 
 Example:
   $ conclave repair --connect zk1:2181,zk2:2181 --cluster words`,
@@ -32,8 +32,12 @@ Example:
 async function repair(options: RepairValues, command: Command): Promise<void> {
   const { cluster: name, dryRun = false, json = false } = options
   const { findDamage, repairCluster } = await import('@conclave/cluster')
+  const { resolveTarget, storeOptionsOf } = await import('../../../library/connect.ts')
   await withCluster(options, command, async ({ zk }, signal) => {
-    const damage = await (dryRun ? findDamage : repairCluster)(zk, name, signal)
+    const damage = await (dryRun ? findDamage : repairCluster)(zk, name, signal, {
+      ...storeOptionsOf(resolveTarget(options.connect)),
+      onUnchecked: what => warn(`not checked: ${what}`),
+    })
     const output = await LineWriter.open(undefined)
     if (json) await output.write(toJson(damage))
     else {

@@ -60,6 +60,10 @@ async function restore(file: string, options: RestoreValues, command: Command): 
   if (info.lockTokens === 'raised') say(TOKENS_RAISED)
   if (info.localFolder !== undefined)
     say(`The large values are in ${info.localFolder}. Start a node on this host, as this user.`)
+  if (info.keptStore !== undefined)
+    say(
+      `The earlier objects stay in ${info.keptStore}. Delete them once no snapshot of the servers needs them.`,
+    )
   if (paused === true && info.hasQueues)
     say("The queues are paused. Start each with 'conclave queues resume'.")
 }

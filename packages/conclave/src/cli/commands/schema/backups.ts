@@ -8,6 +8,8 @@ const Backup = z.object({
   jobs: z.number(),
   schedules: z.number(),
   largeValues: z.number(),
+  objects: z.number().describe('How many objects of the store have tasks or outcomes.'),
+  lostObjects: z.number().describe('How many objects were missing or damaged in the store.'),
   isProtected: z.boolean().describe('Whether auth or sasl protected the cluster.'),
   missingHosts: z.array(z.string()).describe('The hosts whose large values are missing.'),
   damagedValues: z.number().describe('How many large values are left out, because each copy is damaged.'),
@@ -15,6 +17,7 @@ const Backup = z.object({
 
 const Restore = Backup.extend({
   localFolder: z.string().optional().describe('Where the large values are, if no node ran.'),
+  keptStore: z.string().optional().describe('Where the earlier objects of the cluster are, if they stay.'),
   hasLostProtection: z.boolean().optional().describe('Absent with --check.'),
   lockTokens: z
     .enum(['raised', 'refused'])

@@ -1,5 +1,6 @@
 import { ConclaveError, forShell } from '@conclave/core'
 import { Command } from 'commander'
+import { auditChange } from '../../connecting/audit-change.ts'
 import { say } from '../../terminal/output.ts'
 import { addRegistryOptions, withRegistry, type RegistryValues } from './registry.ts'
 
@@ -25,11 +26,13 @@ async function maintain(
   options: MaintenanceOptions,
   command: Command,
 ): Promise<void> {
-  await withRegistry(options, command, async registry => {
+  await withRegistry(options, command, async (registry, zk) => {
     if (!(await registry.setMaintenance(service, id, options.end !== true))) {
       const message = `there is no instance '${id}' of ${service}: 'conclave services list ${forShell(service)}' shows all`
       throw new ConclaveError(message, { code: 'NO_INSTANCE' })
     }
+    const action = options.end ? 'maintenance.end' : 'maintenance.begin'
+    await auditChange(zk, action, options.path, { service, instance: id })
     say(options.end ? `Clients use ${id} again.` : `Clients avoid ${id} until you repeat this with --end.`)
   })
 }

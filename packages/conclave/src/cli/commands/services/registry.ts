@@ -1,3 +1,4 @@
+import type { ZooKeeper } from '@conclave/client'
 import { formatEndpoint } from '@conclave/core'
 import type { ServiceInstance, ServiceRegistry } from '@conclave/discovery'
 import { Option, type Command } from 'commander'
@@ -24,10 +25,10 @@ export function addRegistryOptions(command: Command): Command {
 export async function withRegistry(
   values: RegistryValues,
   command: Command,
-  use: (registry: ServiceRegistry) => Promise<void>,
+  use: (registry: ServiceRegistry, zk: ZooKeeper) => Promise<void>,
 ): Promise<void> {
   const { ServiceRegistry } = await import('@conclave/discovery')
-  await withRunningServers(values, command, zk => use(new ServiceRegistry(zk, values.path)))
+  await withRunningServers(values, command, zk => use(new ServiceRegistry(zk, values.path), zk))
 }
 
 /** Formats an instance as one human-readable line. */

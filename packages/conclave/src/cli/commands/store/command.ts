@@ -1,8 +1,9 @@
 import type { StoreInfo } from '@conclave/cluster'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { connectForCommand, withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
+import { longDuration, positive } from '../../input/quantities.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { count, say, toJson } from '../../terminal/output.ts'
@@ -10,6 +11,8 @@ import { shown } from '../../terminal/shown.ts'
 
 interface StoreValues extends ClusterValues {
   readonly abandon?: true
+  readonly for?: number
+  readonly end?: true
   readonly json?: true
 }
 
@@ -39,6 +42,17 @@ export function storeCommand(): Command {
         .option('--abandon', 'give up the objects at once, and lose their tasks')
         .action(off),
     )
+    .addCommand(
+      subcommand('hold')
+        .description('keep the present objects, so that a snapshot of the servers can be restored later')
+        .addOption(
+          new Option('--for <duration>', 'how long (default: 7d)').argParser(text =>
+            positive(longDuration(text)),
+          ),
+        )
+        .addOption(new Option('--end', 'end all holds').conflicts('for'))
+        .action(hold),
+    )
     .addHelpText(
       'after',
       '\nExamples:\n  $ conclave store set /mnt/shared/conclave --connect zk1:2181,zk2:2181\n  $ conclave store show --connect zk1:2181,zk2:2181',
@@ -66,6 +80,17 @@ async function off(options: StoreValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await cluster.store.off({ abandon: options.abandon, signal })
     for (const line of describe(options.cluster, await cluster.store.get({ signal }))) say(line)
+  })
+}
+
+async function hold(options: StoreValues, command: Command): Promise<void> {
+  await withCluster(options, command, async (cluster, signal) => {
+    const untilMs = await cluster.store.hold({ forMs: options.end === true ? 0 : options.for, signal })
+    if (options.end === true) say(`Cluster ${options.cluster} deletes the objects that it no longer needs.`)
+    else
+      say(
+        `Cluster ${options.cluster} keeps the present objects of its store until ${new Date(untilMs).toISOString()}.`,
+      )
   })
 }
 

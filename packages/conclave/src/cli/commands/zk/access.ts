@@ -29,6 +29,7 @@ export const accessOperations: readonly Operation[] = [
       ['-R', 'also of all descendants'],
     ],
     writes: true,
+    writesMany: true,
     async run({ zk, signal }, [path = '', text = ''], { s, v, R }) {
       const acl = parseAcl(text)
       if (R === true && v !== undefined) throw new UsageError('-R and -v exclude each other')

@@ -95,6 +95,7 @@ async function runOne(
   const answer = await run({
     zk,
     signal: ended,
+    isReadOnly: options.readOnly === true,
     onEvent: event => {
       out.push(describeEvent(event, format))
       hadEvent.abort()

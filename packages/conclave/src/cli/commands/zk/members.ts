@@ -51,6 +51,7 @@ export const memberOperations: readonly Operation[] = [
       ['--remove <ids>', "members to remove: '4,5'", checkIds],
     ],
     writes: true,
+    subject: () => '/zookeeper/config',
     async run({ zk, signal }, _args, { s, v, file, members, add, remove }) {
       const whole = [file, members].filter(value => value !== undefined).length
       const parts = [add, remove].filter(value => value !== undefined).length

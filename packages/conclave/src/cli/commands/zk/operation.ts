@@ -1,12 +1,15 @@
 import type { PersistentWatch, Watcher, ZooKeeper } from '@conclave/client'
-import { UsageError } from '@conclave/core'
+import { codeOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
+import { auditChange } from '../../connecting/audit-change.ts'
 
 /** The connection on which operations run. The shell keeps it; a single command closes it at its end. */
 export interface ZkSession {
   readonly zk: ZooKeeper
   /** Aborts at Ctrl-C. */
   readonly signal: AbortSignal
+  /** Whether `--read-only` forbids each write. */
+  readonly isReadOnly: boolean
   /** Prints the events of the watches that operations set. */
   readonly onEvent: Watcher
   /** Lets another program use the terminal until `use` resolves. */
@@ -40,6 +43,10 @@ export interface Operation<Options = object> {
   ])[]
   /** Whether the operation changes anything. `--read-only` refuses it. */
   readonly writes?: boolean
+  /** The path that the audit line of a write names. Default: the first argument. */
+  readonly subject?: (args: readonly string[]) => string
+  /** Whether it has many writes, so that a failure may leave some of them. */
+  readonly writesMany?: boolean
   run(session: ZkSession, args: readonly string[], options: Options): Promise<Answer>
 }
 
@@ -68,11 +75,30 @@ export function toCommand(definition: Operation, execute: Execute): Command {
   return command.action((...given: unknown[]) => {
     const values = given.slice(0, -2).filter(value => value !== undefined)
     return execute(
-      session => definition.run(session, values as string[], command.opts()),
+      session => runAudited(definition, session, values as string[], command.opts()),
       definition,
       command,
     )
   })
+}
+
+/** The line names the operation and its path. Data and access lists may be secret. */
+async function runAudited(
+  definition: Operation,
+  session: ZkSession,
+  args: readonly string[],
+  options: object,
+): Promise<Answer> {
+  const { name, writes, writesMany, subject = ([path = '/']) => path } = definition
+  if (writes !== true) return definition.run(session, args, options)
+  const audit = (details?: object): Promise<void> =>
+    auditChange(session.zk, `zk.${name}`, subject(args), details)
+  const answer = await definition.run(session, args, options).catch(async (error: unknown) => {
+    if (writesMany === true && session.zk.state === 'connected') await audit({ error: codeOf(error) })
+    throw error
+  })
+  await audit()
+  return answer
 }
 
 /** `zkCli` writes long options with one dash: `reconfig -add server.5=...`. */

@@ -150,6 +150,7 @@ export class Shell {
     const answer = await run({
       zk: this.#zk,
       signal: this.#running!.signal,
+      isReadOnly: this.#options.readOnly,
       onEvent: this.#onEvent,
       lendTerminal: use => this.#lendTerminal(use),
       connect: this.#options.connect,

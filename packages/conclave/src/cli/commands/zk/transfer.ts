@@ -2,10 +2,12 @@ import { createReadStream, existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { exportTree, importTree, NoNodeError, type ImportOptions, type ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf, UsageError } from '@conclave/core'
+import { TOKEN_OFFSET_PATH } from '@conclave/protocol'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { count, say, warn } from '../../terminal/output.ts'
 import { TOKENS_RAISED, TOKENS_REFUSED } from '../../terminal/describe-backup.ts'
 import { checkPath } from '../../input/znode-path.ts'
+import { holdStores } from './hold-stores.ts'
 import { operation, type Operation } from './operation.ts'
 
 /** The number of znodes whose data are compared at the same time. */
@@ -29,11 +31,13 @@ export const transferOperations: readonly Operation[] = [
     description: 'write a znode and its descendants as lines of JSON, without ephemeral znodes',
     args: '[path]',
     options: [['-o, --output <file>', 'write to a file', checkOutput]],
-    async run({ zk, signal }, [path = '/'], { output }) {
+    async run(session, [path = '/'], { output }) {
+      const { zk, signal } = session
       if ((await zk.exists(checkPath(path), { signal })) === null) {
         throw new NoNodeError({ operation: 'export', path })
       }
       const out = await LineWriter.open(output)
+      await holdStores(session, path)
       await out.begin()
       let written = 0
       for await (const line of exportTree(zk, path, { signal })) {
@@ -50,6 +54,8 @@ export const transferOperations: readonly Operation[] = [
     args: '<file> [path]',
     options: [['--existing <what>', "'fail' (default), 'keep' or 'replace' existing znodes", parseExisting]],
     writes: true,
+    writesMany: true,
+    subject: ([, path = '/']) => path,
     async run({ zk, signal }, [file = '', path = '/'], { existing }) {
       const options = { existing, createParents: true, signal }
       const { hasZnodesFrom } = await import('@conclave/recipes')
@@ -66,6 +72,7 @@ export const transferOperations: readonly Operation[] = [
     description: 'put the fencing tokens of locks and elections above all earlier ones, after a loss of data',
     args: '[above]',
     writes: true,
+    subject: () => TOKEN_OFFSET_PATH,
     async run({ zk, signal }, [above = '0']) {
       if (!/^\d{1,19}$/.test(above) || BigInt(above) >= MAX_RAISED_TOKEN)
         throw new UsageError(`'${above}' is not a fencing token: a whole number below ${MAX_RAISED_TOKEN}`)

@@ -137,6 +137,7 @@ export const znodeOperations: readonly Operation[] = [
       ['-b <size>', 'changes nothing here: scripts for zkCli set the size of its batches', wholeNumber(1)],
     ],
     writes: true,
+    writesMany: true,
     async run({ zk, signal }, [path = '']) {
       await zk.deleteRecursive(checkPath(path), { signal })
       return { value: { path }, text: '' }

@@ -1,0 +1,136 @@
+import { abortAfter, ConclaveError, forShell, messageOf } from '@conclave/core'
+import { REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
+import { CommandObjects } from '../objects/command-objects.ts'
+import { HELD, MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-names.ts'
+import { isStoreNotFound, storeUnusable } from '../objects/store-errors.ts'
+import { readStoreHold } from '../objects/store-hold.ts'
+import type { StorePlace } from '../objects/store-setting.ts'
+import type { StoreSource } from '../objects/store-control.ts'
+import { splitName } from '../values/value-files.ts'
+import type { BackupReader } from './backup-reader.ts'
+
+const PAGES_IN_FLIGHT = 8
+/** S3 deletes this many objects in one request. */
+const DELETES_PER_REQUEST = 1_000
+
+/** Returns the URL of the store that gets the objects and large values of a backup, if any. It changes nothing. */
+export async function storeForRestore(
+  { store, layout }: StoreSource,
+  { objects, values }: BackupReader,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  if (objects.size + values.size === 0) return undefined
+  const setting = await store.read(signal)
+  const place = setting?.isClosing === true ? undefined : setting?.place
+  const url = setting === undefined ? store.defaultUrl : place && store.urlOf(place)
+  const command = `conclave store set URL --cluster ${forShell(layout.cluster)}`
+  if (url === undefined && objects.size > 0) {
+    const message = `the backup has tasks or outcomes from a store, and cluster '${layout.cluster}' has none: run '${command}' first`
+    throw new ConclaveError(message, { code: 'STORE_REQUIRED' })
+  }
+  if (place === undefined) return url
+  // The nodes may see another folder of this name than this host does.
+  await store
+    .request(REQUEST_MS, signal, async limit => store.at(place).check(limit))
+    .catch((error: unknown) => {
+      signal?.throwIfAborted()
+      if (!isStoreNotFound(error)) throw storeUnusable(url!, error)
+      const message = `${messageOf(error)}: restore where the nodes run, or replace a lost store with '${command} --abandon'`
+      throw new ConclaveError(message, { code: 'STORE_NOT_FOUND', cause: error })
+    })
+  return url
+}
+
+/**
+ * The objects of a backup in a new place of a store. No leader knows that place before `adopt`, so neither a sweep nor a late
+ * delete of a deposed leader can reach them.
+ */
+export class RestoredObjects implements AsyncDisposable {
+  readonly #source: StoreSource
+  readonly #store: ClusterStore
+  readonly #place: StorePlace
+  readonly #signal: AbortSignal | undefined
+  #replaced: StorePlace | undefined
+  #isAdopted = false
+
+  private constructor(source: StoreSource, place: StorePlace, signal: AbortSignal | undefined) {
+    this.#source = source
+    this.#store = source.store
+    this.#place = place
+    this.#signal = signal
+  }
+
+  /** Throws `STORE_UNUSABLE`. */
+  static async prepare(
+    source: StoreSource,
+    url: string,
+    signal: AbortSignal | undefined,
+  ): Promise<RestoredObjects> {
+    const place = await source.store.prepare(url, signal).catch((error: unknown) => {
+      signal?.throwIfAborted()
+      throw storeUnusable(url, error)
+    })
+    return new RestoredObjects(source, place, signal)
+  }
+
+  /** Throws `STORE_UNUSABLE`. The cluster goes on meanwhile. */
+  async write(backup: BackupReader): Promise<void> {
+    const objects = this.#objectsAt(this.#place, this.#signal)
+    const pages = backup.objects.entries()
+    let hasFailed = false
+    const writePages = async (): Promise<void> => {
+      for (const [name, extent] of pages) if (!hasFailed) await objects.put(name, await backup.read(extent))
+    }
+    // No write may follow the cleanup after a failure.
+    const writers = Array.from({ length: PAGES_IN_FLIGHT }, writePages)
+    await Promise.allSettled(writers.map(writer => writer.catch(() => (hasFailed = true))))
+    await Promise.all(writers)
+    for (const [name, extents] of backup.values) {
+      const { jobId, hash } = splitName(name)
+      const chunks = await Promise.all(extents.map(extent => backup.read(extent)))
+      await objects.put(valueObjectOf(jobId, hash), Buffer.concat(chunks))
+    }
+  }
+
+  /** Makes the place the cluster's store. No leader may work. */
+  async adopt(): Promise<void> {
+    // The write may succeed although its reply gets lost.
+    this.#isAdopted = true
+    await this.#store.change(present => {
+      if (present?.isCopied === false && present.place?.id !== this.#place.id) this.#replaced = present.place
+      return { place: this.#place, earlier: [] }
+    }, this.#signal)
+  }
+
+  /** Deletes the objects that the cluster had before. Resolves to their location if they stay, as for a snapshot that needs them. */
+  async removeReplaced(): Promise<string | undefined> {
+    const replaced = this.#replaced
+    if (replaced === undefined) return undefined
+    try {
+      if ((await readStoreHold(this.#source)) === undefined) {
+        await this.#clear(replaced, this.#signal)
+        return undefined
+      }
+    } catch {
+      // The restore is complete.
+    }
+    return this.#store.locationOf(replaced)
+  }
+
+  /** Removes the objects of a restore that has failed, if the store answers. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#isAdopted) return
+    await this.#clear(this.#place, abortAfter(this.#source.zk.platform.clock, REQUEST_MS)).catch(() => {})
+  }
+
+  async #clear(place: StorePlace, signal: AbortSignal | undefined): Promise<void> {
+    const objects = this.#objectsAt(place, signal)
+    const names = [...(await objects.list(PAGES)), ...(await objects.list(VALUES)), HELD, MARKER]
+    for (let at = 0; at < names.length; at += DELETES_PER_REQUEST)
+      await objects.delete(names.slice(at, at + DELETES_PER_REQUEST))
+  }
+
+  #objectsAt(place: StorePlace, signal: AbortSignal | undefined): CommandObjects {
+    return new CommandObjects(this.#store, { place, earlier: [] }, signal)
+  }
+}

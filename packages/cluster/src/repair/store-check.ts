@@ -1,0 +1,141 @@
+import type { ZooKeeper } from '@conclave/client'
+import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
+import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store.ts'
+import { CommandObjects } from '../objects/command-objects.ts'
+import { objectAt, PAGES, SET_ASIDE, valueOfObject, VALUES } from '../objects/object-names.ts'
+import { namedObjects } from '../queues/keep/named-objects.ts'
+import { describeShelf } from '../queues/keep/shelf-mover.ts'
+import type { Ledger } from '../queues/ledger/ledger.ts'
+import { LOST } from '../queues/model/lost.ts'
+import { MISSING, type Damage } from '../store/damage.ts'
+import type { ClusterLayout } from '../store/layout.ts'
+
+const PAGES_IN_FLIGHT = 8
+
+interface Source {
+  readonly zk: ZooKeeper
+  readonly layout: ClusterLayout
+}
+
+/** How a command checks the store. */
+export interface DamageOptions extends Pick<ClusterStoreOptions, 'openS3' | 'storeFolder'> {
+  /** Beyond this number of pages, and of large values, the check only lists the objects. Default: no limit. */
+  readonly maxReads?: number | undefined
+  /** Gets what the check has left out, and why. Without it, a store that does not answer is an error. */
+  readonly onUnchecked?: ((what: string) => void) | undefined
+}
+
+/** Finds the damaged objects in the store of a cluster. It finds none if the cluster has no store. */
+export class StoreCheck implements AsyncDisposable {
+  readonly #source: Source
+  readonly #options: DamageOptions
+  readonly #store: ClusterStore
+  #objects: CommandObjects | undefined
+  #isCopied = false
+
+  private constructor(source: Source, options: DamageOptions) {
+    this.#source = source
+    this.#options = options
+    this.#store = new ClusterStore({ ...options, ...source, platform: source.zk.platform })
+  }
+
+  static async open(
+    source: Source,
+    options: DamageOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<StoreCheck> {
+    const check = new StoreCheck(source, options)
+    const setting = await check.#store.read(signal).catch((error: unknown) => {
+      // `settingDamage` reports a damaged setting.
+      if (codeOf(error) === 'STORE_UNUSABLE' || error instanceof NewerFormatError) return undefined
+      throw error
+    })
+    if (setting?.place !== undefined) check.#objects = new CommandObjects(check.#store, setting, signal)
+    check.#isCopied = setting?.isCopied === true
+    return check
+  }
+
+  /** Checks the objects that the queues name. `loadAgain` tells the lost ones from those that the leader has removed meanwhile. */
+  pages(ledger: Ledger, loadAgain: () => Promise<Ledger>): Promise<Damage[]> {
+    return this.#attempt(async objects => {
+      const names = [...(await namedObjects(ledger, name => objects.find(name))).names]
+      if (names.length === 0) return []
+      const listed = new Set(await objects.list(PAGES))
+      const present = names.filter(name => listed.has(name))
+      const problems = await this.#problemsOf(objects, present, PAGES_IN_FLIGHT)
+      for (const name of names) if (!listed.has(name)) problems.set(name, MISSING)
+      if (problems.size === 0) return []
+      const now = await loadAgain()
+      const shelves = new Map(Array.from(now.shelves.values(), shelf => [shelf.summary.object, shelf]))
+      const named = await namedObjects(now, name => objects.find(name))
+      const hasCopy = (name: string): boolean =>
+        named.isComplete && now.archive.volumes.some(({ contents }) => contents.includes(name))
+      return [...named.names].flatMap(name => {
+        const [problem, shelf] = [problems.get(name), shelves.get(name)]
+        if (problem === undefined) return []
+        const lost = shelf ? describeShelf(shelf) : hasCopy(name) ? LOST.nothing : LOST.outcomes
+        return { path: objects.describe(name), problem, lost }
+      })
+    })
+  }
+
+  /** Nothing lists the large values, so only a reader notices one that is missing. */
+  values(): Promise<Damage[]> {
+    const { zk, layout } = this.#source
+    return this.#attempt(async objects => {
+      if ((await zk.exists(layout.storedValues)) === null) return []
+      const names = (await objects.list(VALUES)).filter(name => valueOfObject(name) !== undefined)
+      return [...(await this.#problemsOf(objects, names, 1))].flatMap(([name, problem]) => {
+        const lost = `a large value of ${valueOfObject(name)!.owner}, unless a node has a copy`
+        return problem === MISSING ? [] : { path: objects.describe(name), problem, lost }
+      })
+    })
+  }
+
+  /** Keeps a copy of a damaged object. It also deletes a large value, so that a node can put its own copy there. */
+  async setAside(path: string): Promise<void> {
+    const name = objectAt(path)
+    // The place of a copy belongs to its original.
+    if (name === undefined || this.#isCopied) return
+    await this.#attempt(async objects => {
+      const { bytes, found } = await objects.read(name)
+      if (bytes === undefined || 'data' in found) return []
+      await objects.put(`${SET_ASIDE}/${name.replace('/', '-')}`, bytes)
+      if (valueOfObject(name) !== undefined) await objects.delete([name])
+      return []
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#store.close()
+  }
+
+  async #problemsOf(
+    objects: CommandObjects,
+    names: readonly string[],
+    inFlight: number,
+  ): Promise<Map<string, string>> {
+    const { maxReads = Infinity, onUnchecked } = this.#options
+    const problems = new Map<string, string>()
+    for await (const { name, found } of objects.readAll(names.slice(0, maxReads), inFlight))
+      if ('problem' in found) problems.set(name, found.problem)
+    if (names.length > maxReads)
+      onUnchecked?.(
+        `the content of ${names.length - maxReads} objects: 'conclave repair --dry-run' reads all`,
+      )
+    return problems
+  }
+
+  /** A store that is down must not keep anybody from repairing the znodes. */
+  async #attempt(use: (objects: CommandObjects) => Promise<Damage[]>): Promise<Damage[]> {
+    const { onUnchecked } = this.#options
+    try {
+      return this.#objects === undefined ? [] : await use(this.#objects)
+    } catch (error) {
+      if (codeOf(error) !== 'STORE_UNUSABLE' || onUnchecked === undefined) throw error
+      this.#objects = undefined
+      onUnchecked(`the objects of cluster ${this.#source.layout.cluster}: ${messageOf(error)}`)
+      return []
+    }
+  }
+}
