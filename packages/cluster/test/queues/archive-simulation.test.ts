@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { resultOwnerOf } from '../../src/values/queued-owner.ts'
 import {
   killArchivistAtStep,
   simulateArchive,
@@ -7,6 +8,7 @@ import {
 import { replaceNode } from '../support/queues/faults.ts'
 import type { QueueWorld } from '../support/queues/queue-world.ts'
 import { FOLD_AGE_MS, seeds, unfinished } from '../support/queues/scenarios.ts'
+import type { Order } from '../support/queues/simulated-producer.ts'
 
 test.for([40, 81])('archive - keeps all outcomes if the leader dies at step %d', async step => {
   expect(await killArchivistAtStep(step)).toBe(true)
@@ -17,10 +19,10 @@ test.for(seeds(1))('archive - keeps all outcomes while the store fails and answe
 )
 
 /** Returns the ids of tasks whose outcomes are in the store, under a leader that has read none of them. */
-async function storeOutcomes(world: QueueWorld): Promise<string[]> {
+async function storeOutcomes(world: QueueWorld, order: Order = {}): Promise<string[]> {
   const adds = []
   for (let round = 0; round < 4; round++) {
-    adds.push(world.producers[0]!.add())
+    adds.push(world.producers[0]!.add(order))
     await world.until(() => unfinished(world))
     await world.advance(2 * FOLD_AGE_MS)
   }
@@ -50,4 +52,32 @@ test('archive - a store that is down fails the calls that need it, and no others
   await world.advance(30_000)
   expect(await world.passing(task.info())).toMatchObject({ state: 'succeeded' })
   expect(world.leader).toBe(leader)
+})
+
+test('archive - a count that would read too much fails, and the term goes on', async () => {
+  await using world = await startArchiveWorld()
+  await storeOutcomes(world, { key: 'k' })
+  const [queue, { leader }] = [world.producers[0]!.queue(), world]
+  await expect(world.passing(queue.count({ state: 'succeeded', key: 'k' }))).rejects.toMatchObject({
+    code: 'USAGE',
+  })
+  expect(await world.passing(queue.count({ state: 'succeeded' }))).toBe(4)
+  expect(world.leader).toBe(leader)
+})
+
+test('archive - large values stay as long as their outcomes, and asking again needs no store', async () => {
+  await using world = await startArchiveWorld()
+  const { connection } = world.producers[0]!
+  await world.passing(world.producers[0]!.queue().configure({ retentionMs: 60_000 }))
+  const owners = (await storeOutcomes(world)).map(resultOwnerOf)
+  const unused = () => world.passing(connection.unusedOwners(owners))
+  world.store.fail = true
+  await expect(unused()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' })
+  world.store.fail = false
+  await world.advance(10_000)
+  expect(await unused()).toEqual([])
+  world.store.requests.length = 0
+  expect([await unused(), world.store.requests]).toEqual([[], []])
+  await world.advance(60_000)
+  expect(await unused()).toEqual(owners)
 })

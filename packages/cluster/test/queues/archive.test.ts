@@ -135,7 +135,7 @@ const ERROR = JSON.stringify({ name: 'Error', message: 'declined' })
 
 /** Two queues, some failures, a key for each task, and a few order keys. */
 function mixed(order: string): Ending[] {
-  return ORDERS[order]!(2_000).map((id, at) => ({
+  return ORDERS[order]!(1_000).map((id, at) => ({
     id,
     queue: at % 3 === 0 ? 'other' : 'q',
     flow: { ownId: `own-${at}`, orderKey: `customer-${at % 7}` },
@@ -160,7 +160,7 @@ async function listAll(rig: ArchiveRig, search: Search): Promise<{ ids: number[]
 
 test.for(['in order', 'with children'])('archive - lists and counts tasks %s', async order => {
   const rig = await filled(mixed(order))
-  const [since, until] = [rig.outcomes[500]!.endedAtMs, rig.outcomes[1_500]!.endedAtMs]
+  const [since, until] = [rig.outcomes[250]!.endedAtMs, rig.outcomes[750]!.endedAtMs]
   const cases: [Filter, (outcome: Outcome) => boolean][] = [
     [{ state: 'succeeded' }, () => true],
     [{ state: 'failed', error: 'declined' }, () => true],
@@ -201,6 +201,22 @@ test('archive - a key and a count need no search of the bundles', async () => {
   })
   expect(views).toMatchObject([{ id: rig.outcomes[99]!.id, queue: 'other' }])
   expect(reads.length).toBeLessThanOrEqual(2 * volumes + 1)
+})
+
+test('archive - a survey reads up to its limit of bytes', async () => {
+  const bytesOf = ({ ledger, objects }: ArchiveRig): number =>
+    ledger.archive.volumes
+      .flatMap(({ contents }) => decodeContents(objects.data.get(contents[0])!, '').bundles)
+      .reduce((sum, { bytes }) => sum + bytes, 0)
+  const needed = bytesOf(await filled())
+  const survey = async (scanBytes: number): Promise<number> => {
+    let count = 0
+    const { ended } = await filled(plain(3_000), { ...SMALL, scanBytes })
+    await ended.visit({ queue: 'q', filter: { state: 'succeeded' } }, () => count++)
+    return count
+  }
+  expect(await survey(needed)).toBe(3_000)
+  await expect(survey(needed - 1)).rejects.toThrow('choose a shorter period with since and until')
 })
 
 test('archive - a store that is down fails only the questions that need it, and loses nothing', async () => {

@@ -18,6 +18,8 @@ export interface ArchiveLimits {
   readonly blockRows: number
   /** Beyond this number, even full volumes merge. */
   readonly volumes: number
+  /** The leader does not learn that a caller has stopped waiting, so it refuses a count or a survey that would read more. */
+  readonly scanBytes: number
 }
 
 export const ARCHIVE_LIMITS: ArchiveLimits = {
@@ -26,6 +28,7 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
   bundleBytes: 512 * KIB,
   blockRows: 8_192,
   volumes: 64,
+  scanBytes: 256 * KIB * KIB,
 }
 
 /** The newest pages stay, up to this share of the limits, because most questions are about them. */

@@ -16,7 +16,13 @@ import { ClusterLayout } from '../../../src/store/layout.ts'
 import type { TaskId } from '../../../src/tasks/task-id.ts'
 
 export const HOUR_MS = 3_600_000
-export const SMALL: ArchiveLimits = { bytes: 8_000, pages: 8, bundleBytes: 3_000, blockRows: 64, volumes: 64 }
+export const SMALL: ArchiveLimits = {
+  ...ARCHIVE_LIMITS,
+  bytes: 8_000,
+  pages: 8,
+  bundleBytes: 3_000,
+  blockRows: 64,
+}
 
 const LAYOUT = new ClusterLayout('test')
 const START_MS = 1_700_000_000_000

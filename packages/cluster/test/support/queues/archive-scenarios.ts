@@ -1,5 +1,6 @@
 import { codeOf, messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
+import { ARCHIVE_LIMITS } from '../../../src/queues/archive/archive-machine.ts'
 import { namedObjects } from '../../../src/queues/keep/named-objects.ts'
 import { SHELF_LIMITS } from '../../../src/queues/shelf/shelf-limits.ts'
 import { replaceNode } from './faults.ts'
@@ -10,7 +11,7 @@ import { addSleeper, finish, FOLD_AGE_MS, unfinished } from './scenarios.ts'
 const BRIEF_MS = 15_000
 const ROUNDS = 4
 /** Every second page causes a move, and most moves cause a merge. */
-const ARCHIVE = { bytes: 1e6, pages: 1, bundleBytes: 400, blockRows: 4, volumes: 64 }
+const ARCHIVE = { ...ARCHIVE_LIMITS, pages: 1, bundleBytes: 400, blockRows: 4, scanBytes: 0 }
 
 /** A world whose outcomes move to its store at once. Those of the queue `brief` expire during a scenario. */
 export async function startArchiveWorld(seed = 1): Promise<QueueWorld> {

@@ -110,6 +110,7 @@ export class Auditor {
       reader,
       objects: { trouble: undefined },
       clock,
+      scanBytes: 0,
       now: () => ledger.atMs,
     })
   }

@@ -58,7 +58,8 @@ export class Archivist {
     this.#machine = new ArchiveMachine(ledger, limits)
     this.#reader = new VolumeReader(objects, damage => this.#onDamage(damage))
     this.#writer = new VolumeWriter(objects, this.#reader, limits)
-    archive.stored = new StoredOutcomes({ ledger, reader: this.#reader, objects, clock, now })
+    const { scanBytes } = limits
+    archive.stored = new StoredOutcomes({ ledger, reader: this.#reader, objects, clock, now, scanBytes })
     objects.onChange(() => this.advance())
     signal.addEventListener('abort', () => {
       this.#wakeTimer?.cancel()

@@ -23,6 +23,8 @@ export interface StoredOutcomesOptions {
   readonly reader: VolumeReader
   readonly objects: Pick<TermObjects, 'trouble'>
   readonly clock: Clock
+  /** See `ArchiveLimits`. */
+  readonly scanBytes: number
   /** The time of the queues. */
   readonly now: () => number
 }
@@ -36,9 +38,11 @@ export interface Located {
 
 /** Reads the outcomes in the store for questions. Each method throws `StoreUnavailableError`. */
 export class StoredOutcomes {
+  readonly scanBytes: number
   readonly #options: StoredOutcomesOptions
 
   constructor(options: StoredOutcomesOptions) {
+    this.scanBytes = options.scanBytes
     this.#options = options
   }
 

@@ -12,8 +12,6 @@ import type { StoredOutcomes } from './stored-outcomes.ts'
 
 /** Reading this many bundles costs no more than finding out which of them comes first. */
 const FEW_BUNDLES = 2
-/** The leader does not learn that a caller has stopped waiting, so it refuses a count or a survey that would read more. */
-const MAX_SCANNED_BYTES = 256 * 1024 * 1024
 
 /** An object that a list may need. Its outcomes are all behind `bound`. */
 type Lead = { readonly bound: Position; readonly volume: Volume } & (
@@ -54,9 +52,10 @@ export class StoredSearch {
         .map(bundle => ({ volume, bundle })),
     )
     const unknown = lists.flat()
-    if (unknown.reduce((sum, { bundle }) => sum + bundle.bytes, 0) > MAX_SCANNED_BYTES)
+    const { scanBytes } = this.#stored
+    if (unknown.reduce((sum, { bundle }) => sum + bundle.bytes, 0) > scanBytes)
       throw new UsageError(
-        `this needs more than ${MAX_SCANNED_BYTES / 2 ** 20} MiB of outcomes; choose a shorter period with since and until`,
+        `the answer needs more than ${scanBytes / 2 ** 20} MiB of outcomes from the store; choose a shorter period with since and until`,
       )
     await inParallel(unknown, async ({ volume, bundle }) =>
       gather(await this.#stored.outcomes(volume, bundle)),
