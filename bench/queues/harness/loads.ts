@@ -20,9 +20,11 @@ export interface Bulk {
   /** The number of order keys. Default: the tasks have none. */
   readonly keys?: number
   readonly delayMs?: number
+  /** Whether each input has 1 KB, and does not compress. */
+  readonly isPadded?: boolean
 }
 
-/** The commands of a producer's process. Only the rows that measure Conclave alone use the last three. */
+/** The commands of a producer's process. Only the rows that measure Conclave alone use `runWithNewKey` and the last three. */
 export class Loads {
   readonly #client: ConclaveClient
   #nextId = 0
@@ -76,9 +78,9 @@ export class Loads {
     return count
   }
 
-  async addInBulk({ task, count, keys, delayMs }: Bulk): Promise<void> {
+  async addInBulk({ task, count, keys, delayMs, isPadded = false }: Bulk): Promise<void> {
     const nextTask = (): NewTask => {
-      const input = this.#nextEvent()
+      const input = this.#nextEvent(isPadded ? this.#paddingAt(this.#nextId) : undefined)
       if (keys !== undefined) return { task, input, orderKey: `customer-${input.id % keys}` }
       return delayMs === undefined ? { task, input } : { task, input, delayMs }
     }
@@ -91,6 +93,13 @@ export class Loads {
       }
     }
     await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, send))
+  }
+
+  /** Returns the milliseconds from the add to the result. */
+  async runWithNewKey(task: string): Promise<number> {
+    const startMs = performance.now()
+    await this.#client.runWithKey(task, this.#nextEvent(), `new-${this.#nextId}`)
+    return performance.now() - startMs
   }
 
   async drained(): Promise<void> {
@@ -110,21 +119,25 @@ export class Loads {
   }
 
   #addTimed(folder: string, index: number): Promise<unknown> {
+    const padding = this.#paddingAt(index)
+    return this.#client.add('timed', { addedAtMs: machineMs(), folder, padding })
+  }
+
+  #paddingAt(index: number): string {
     // The first add of a process must not wait for megabytes of noise.
     const noise =
       index === 0
         ? randomBytes(PADDING_CHARS).toString('base64')
         : (this.#noise ??= randomBytes(NOISE_BYTES).toString('base64'))
     const at = (index * PADDING_CHARS) % (noise.length - PADDING_CHARS)
-    const padding = noise.slice(at, at + PADDING_CHARS)
-    return this.#client.add('timed', { addedAtMs: machineMs(), folder, padding })
+    return noise.slice(at, at + PADDING_CHARS)
   }
 
-  #nextEvent(): Event {
+  #nextEvent(url = 'https://example.com/customers/webhooks/invoices/paid'): Event {
     return {
       id: this.#nextId++,
       type: 'invoice.paid',
-      url: 'https://example.com/customers/webhooks/invoices/paid',
+      url,
     }
   }
 }

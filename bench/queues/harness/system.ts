@@ -59,6 +59,7 @@ export interface Counts {
 
 /** The additions for the rows that measure only Conclave. */
 export interface ConclaveClient extends Client {
+  runWithKey(task: string, input: Event, orderKey: string): Promise<unknown>
   pause(): Promise<unknown>
   resume(): Promise<unknown>
   stats(): Promise<Counts>

@@ -13,6 +13,7 @@ export async function connect(address: string): Promise<ConclaveClient> {
   return {
     add: (task, input) => queue.add(task, input),
     run: async (task, input) => (await queue.add(task, input)).result(),
+    runWithKey: async (task, input, orderKey) => (await queue.add(task, input, { orderKey })).result(),
     addMany: tasks => queue.addMany(tasks),
     drained: () => queue.drained(),
     pause: () => queue.pause(),
