@@ -17,6 +17,8 @@ export interface BenchClusterOptions {
   readonly threads?: number
   /** The URL of the module with the tasks. Default: `tasks.js` in this folder. */
   readonly tasks?: string
+  /** The URL of the cluster's store. Default none. */
+  readonly store?: string
   /** Options of Node.js for the nodes. */
   readonly execArgv?: readonly string[]
 }

@@ -16,8 +16,9 @@ if (isAlone) {
 if (process.execArgv.includes('--cpu-prof')) process.once('SIGTERM', () => process.exit())
 
 const options = JSON.parse(process.argv[3]?.startsWith('{') ? process.argv[3] : '{}') as BenchClusterOptions
-const { build = THIS_BUILD, slots = 1, threads, tasks = './tasks.js' } = options
-const { joinCluster } = await importFrom(build, 'cluster')
+const { build = THIS_BUILD, slots = 1, threads, tasks = './tasks.js', store } = options
+// Only the whole package knows S3.
+const { joinCluster } = store === undefined ? await importFrom(build, 'cluster') : await import('conclave')
 await joinCluster({
   // The figures are those of a leader that only leads. The leaders of the releases never work.
   ...(build === THIS_BUILD ? { workWhileLeading: false } : {}),
@@ -27,6 +28,7 @@ await joinCluster({
   slots,
   // The release refuses the option.
   ...(threads === undefined ? {} : { threads }),
+  ...(store === undefined ? {} : { store }),
   // The benchmark waits for the end of each dead node's session.
   sessionTimeoutMs: isAlone ? 4_000 : undefined,
 })

@@ -3,6 +3,7 @@
 //
 //     npm run bench -- queues --only many,one --systems embedded,bullmq
 //     npm run bench -- queues --only many --systems embedded --profile profiles
+//     npm run bench -- queues --only backlog --systems embedded --stores folder --backlog 1000000
 //     npm run bench -- queues --minutes 10
 
 import { Choice, readArguments } from '../arguments.ts'
@@ -16,15 +17,18 @@ import { awaited } from './rows/awaited.ts'
 import { measureBacklog } from './rows/backlog.ts'
 import { bulk } from './rows/bulk.ts'
 import { measureEndurance } from './rows/endurance.ts'
+import { measureOutcomes } from './rows/outcomes.ts'
 import { measureFirstAdd, measureIdle } from './rows/resting.ts'
 import { rabbitMq, redisStreams } from './systems/brokers.ts'
 import { bullMq } from './systems/bullmq.ts'
-import { conclaveWith, isConclave } from './systems/conclave.ts'
+import { conclaveWith, isConclave, type Conclave } from './systems/conclave.ts'
 import { graphileWorker } from './systems/graphile.ts'
 import { handlers, handlersOnEnsemble } from './systems/handlers.ts'
+import { startStores, STORES } from './systems/stores.ts'
 
+const TASKS = new URL('./tasks.js', import.meta.url)
 const SYSTEMS: Readonly<Record<string, System>> = {
-  ...conclaveWith(new URL('./tasks.js', import.meta.url)),
+  ...conclaveWith(TASKS),
   handlers,
   ensemble: handlersOnEnsemble,
   bullmq: bullMq('queues/peers/bullmq.mjs', 'always'),
@@ -44,19 +48,22 @@ const ADD_ROWS = [
   'first-add',
   'idle',
 ] as const
-const SHORT_ROWS = [...ADD_ROWS, 'many', 'processes', 'one', 'bulk', 'backlog'] as const
-const ROWS = [...SHORT_ROWS, 'endurance'] as const
+const SHORT_ROWS = [...ADD_ROWS, 'many', 'processes', 'one', 'bulk'] as const
+const BACKLOG_PARTS = ['tasks', 'keys', 'outcomes'] as const
+const ROWS = [...SHORT_ROWS, 'backlog', 'endurance'] as const
 const hasMinutes = process.argv.some(argument => argument.startsWith('--minutes'))
 const rowChoice = new Choice(ROWS, hasMinutes ? ['endurance'] : SHORT_ROWS)
 
-const { only, systems, seconds, turns, backlog, minutes, profile } = readArguments(
+const { only, systems, seconds, turns, backlog, parts, stores, minutes, profile } = readArguments(
   'npm run bench -- queues',
   {
     only: rowChoice,
     systems: new Choice(Object.keys(SYSTEMS)),
     ...TURN_OPTIONS,
-    /** The tasks of the row `backlog`. */
-    backlog: 1_000_000,
+    /** The tasks and the outcomes of the row `backlog`. Its part `keys` has three tenths as many. */
+    backlog: 10_000_000,
+    parts: new Choice(BACKLOG_PARTS),
+    stores: new Choice(STORES),
     /** The length of the row `endurance`, for each engine. */
     minutes: 10,
   },
@@ -86,7 +93,19 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
   bulk: settings => compare(bulk(seconds), queues, settings, pool),
   async backlog(settings) {
     await pool.clear()
-    for (const engine of engines) await measureBacklog(engine, settings, backlog)
+    const keyed = { count: Math.ceil(0.3 * backlog), keys: Math.ceil(backlog / 100) }
+    const measure = (engine: Conclave, part: (typeof BACKLOG_PARTS)[number]): Promise<void> =>
+      part === 'outcomes'
+        ? measureOutcomes(engine, settings, backlog)
+        : measureBacklog(engine, settings, part === 'keys' ? keyed : { count: backlog })
+    for (const kind of stores)
+      for (const part of parts)
+        for (const name of ['embedded', 'apache'] as const) {
+          if (!chosen.includes(SYSTEMS[name]!)) continue
+          // Each run frees its disk.
+          await using own = await startStores(kind)
+          await measure(conclaveWith(TASKS, own)[name], part)
+        }
   },
   async endurance(settings) {
     await pool.clear()

@@ -31,7 +31,9 @@ export async function measureBacklog(system: Conclave, settings: Settings, backl
   await using small = await Stage.start(system, { ...settings, profile: '' })
   await using stage = await Stage.start(system, settings)
   const { deployment, producer } = stage
-  console.log(`\n${format(count)} waiting tasks${keys ? ` with ${format(keys)} order keys` : ''}: ${system.name}`)
+  console.log(
+    `\n${format(count)} waiting tasks${keys ? ` with ${format(keys)} order keys` : ''}: ${system.name}`,
+  )
   printLine('Rate, and CPU time per task in µs', ['per second', ...CPU_COLUMNS])
   const phases: Phases = { smallAdds: [], smallDrains: [], adds: [], drains: [] }
   const short = { ...backlog, count: Math.min(SMALL_BACKLOG, count) }

@@ -3,6 +3,7 @@ import { ApacheZooKeeper, EmbeddedServerProcess, eventually, findZooKeeper } fro
 import { startBenchCluster } from '../../cluster/bench-cluster.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { SLOTS, WORKERS, type Deployment, type Pids, type System } from '../harness/system.ts'
+import type { Stores } from './stores.ts'
 
 export interface ConclaveDeployment extends Deployment {
   readonly server: { readonly endpoint: Endpoint; readonly dataDir: string }
@@ -15,22 +16,23 @@ export type Conclave = System<ConclaveDeployment>
 type Server = EmbeddedServerProcess | ApacheZooKeeper
 
 /** Returns Conclave on both engines. The nodes load the module `tasks`. */
-export function conclaveWith(tasks: URL): Record<'embedded' | 'apache', Conclave> {
+export function conclaveWith(tasks: URL, stores?: Stores): Record<'embedded' | 'apache', Conclave> {
+  const suffix = stores === undefined ? '' : `, ${stores.name}`
   return {
     embedded: {
-      name: 'Conclave, embedded server',
+      name: `Conclave, embedded server${suffix}`,
       kind: 'conclave',
       install() {},
-      start: async execArgv => deploy(await EmbeddedServerProcess.start(), tasks, execArgv),
+      start: async execArgv => deploy(await EmbeddedServerProcess.start(), tasks, execArgv, stores),
     },
     apache: {
-      name: 'Conclave, Apache ZooKeeper',
+      name: `Conclave, Apache ZooKeeper${suffix}`,
       kind: 'conclave',
       install() {
         if (findZooKeeper() === undefined) throw new Error('Apache ZooKeeper is not installed')
       },
       start: async execArgv =>
-        deploy(await ApacheZooKeeper.start({ javaOptions: JAVA_OPTIONS }), tasks, execArgv),
+        deploy(await ApacheZooKeeper.start({ javaOptions: JAVA_OPTIONS }), tasks, execArgv, stores),
     },
   }
 }
@@ -39,8 +41,19 @@ export function isConclave(system: System): system is Conclave {
   return system.kind === 'conclave'
 }
 
-async function deploy(server: Server, tasks: URL, execArgv: readonly string[]): Promise<ConclaveDeployment> {
-  const options = { tasks: tasks.href, slots: SLOTS, threads: 1, execArgv }
+async function deploy(
+  server: Server,
+  tasks: URL,
+  execArgv: readonly string[],
+  stores: Stores | undefined,
+): Promise<ConclaveDeployment> {
+  const options = {
+    tasks: tasks.href,
+    slots: SLOTS,
+    threads: 1,
+    execArgv,
+    ...(stores && { store: stores.newUrl() }),
+  }
   const bench = await startBenchCluster(server.connectString, options)
   const killed = new Set<number>()
   // After a kill, this waits for the node that the agent starts.
@@ -49,7 +62,11 @@ async function deploy(server: Server, tasks: URL, execArgv: readonly string[]): 
       async () => {
         const { leader, workers } = await bench.cluster.status()
         if (leader === null || workers.length !== WORKERS || killed.has(leader.pid)) return undefined
-        return { server: [server.pid], leader: [leader.pid], workers: workers.map(({ pid }) => pid) }
+        return {
+          server: [server.pid, ...(stores?.pids ?? [])],
+          leader: [leader.pid],
+          workers: workers.map(({ pid }) => pid),
+        }
       },
       { what: 'a leader with all its workers' },
     )

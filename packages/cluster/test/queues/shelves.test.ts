@@ -271,9 +271,9 @@ test.for(seeds(6, 5))('shelves - every task ends, and order keys keep their orde
     } else if (choice < 0.3) for (let count = 0; count < 5; count++) start()
     else if (choice < 0.55)
       for (let count = 0; count < 5; count++) end(random() < 0.1 ? 'failed' : 'succeeded')
-    else if (choice < 0.9)
-      world.requests.length > 0 && world.answer(between(random, 0, world.requests.length - 1))
-    else if (choice < 0.96) world.pass(choose(random, [100, 40_000]))
+    else if (choice < 0.9) {
+      if (world.requests.length > 0) world.answer(between(random, 0, world.requests.length - 1))
+    } else if (choice < 0.96) world.pass(choose(random, [100, 40_000]))
     else if (choice < 0.99) world.setStore({ isDown: random() < 0.3 })
     else {
       runs = []

@@ -151,7 +151,7 @@ export function unfinished({ history, auditor: { ledger }, nodes, leader }: Queu
   return slot >= 0 && `task ${ids[slot]} does not end`
 }
 
-function settingsOf(random: () => number): QueueChanges {
+export function settingsOf(random: () => number): QueueChanges {
   const maybe = <T>(value: T): T | null => (random() < 0.25 ? value : null)
   return {
     concurrency: maybe(between(random, 1, 3)),
@@ -164,7 +164,7 @@ function settingsOf(random: () => number): QueueChanges {
 }
 
 /** What the users do in one round. */
-function act(world: QueueWorld, random: () => number, isLarge: boolean): void {
+export function act(world: QueueWorld, random: () => number, isLarge: boolean): void {
   const producer = choose(random, world.producers)
   const { adds } = world.history
   for (let count = between(random, 0, 4); count > 0; count--) {

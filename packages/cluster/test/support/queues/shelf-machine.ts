@@ -1,3 +1,4 @@
+import { OUTCOME_WAIT_MS } from '../../../src/queues/decide/commit-log.ts'
 import type { QueueEffect } from '../../../src/queues/decide/effects.ts'
 import type { KindBacklog } from '../../../src/queues/decide/kind-backlog.ts'
 import { QueueMachine } from '../../../src/queues/decide/queue-machine.ts'
@@ -52,8 +53,9 @@ export class ShelfMachine {
     return this.ledger.tasks.bytes - this.ledger.shelves.rowBytes
   }
 
-  /** Loads what is durable, and waits until the workers have reported. */
+  /** Loads what is durable, and waits until the workers have reported. No outcome is lost. */
   takeOver(): void {
+    if (this.#frames > 0) this.pass(OUTCOME_WAIT_MS)
     const ledger = (this.ledger = new Ledger())
     const first = this.#fold?.generation ?? 0
     if (this.#fold !== undefined) {

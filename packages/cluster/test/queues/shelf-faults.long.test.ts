@@ -1,0 +1,37 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import { QueueState } from '../../src/queues/decide/queue-state.ts'
+import { ShelfWaits } from '../../src/queues/schedule/shelf-waits.ts'
+import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
+
+afterEach(() => void vi.restoreAllMocks())
+
+async function killAtEachStep(): Promise<number> {
+  let step = 1
+  while (await killShelverAtStep(step)) step++
+  return step
+}
+
+test('shelves - keep the guarantees if the leader dies at any write, or request to the store', async () => {
+  expect(await killAtEachStep()).toBeGreaterThan(50)
+})
+
+test('shelves - keep the guarantees under random faults', async () => {
+  let returned = 0
+  for (let seed = 100; seed < 125; seed++)
+    returned += (await simulateShelves(seed)).log.filter(({ record }) => record[0] === 'return').length
+  expect(returned).toBeGreaterThan(200)
+})
+
+test('simulation - finds a leader that deletes an object before its tasks are durable', async () => {
+  vi.spyOn(QueueState.prototype, 'whenDurable').mockImplementation(function (this: QueueState, effect) {
+    ;(effect.type === 'removeObjects' ? this.effects : (this.log.last?.effects ?? this.effects)).push(effect)
+  })
+  await expect(killAtEachStep()).rejects.toThrow(/no progress/)
+})
+
+test('simulation - finds an order key that overtakes its shelves', async () => {
+  vi.spyOn(ShelfWaits.prototype, 'holdsForOrder').mockReturnValue(false)
+  await expect(killShelverAtStep(0)).rejects.toThrow(
+    /has begun before the outcome|only the first task|no progress/,
+  )
+})
