@@ -1,10 +1,11 @@
 // Mixes faults on three hosts, which are network namespaces: `npm run test:chaos -- --minutes 15 --seed 7`. Holders of every
-// kind of lease, jobs, queues and flows run on an ensemble of Apache ZooKeeper, and a checker reads their journal (`test/faults`).
+// kind of lease, jobs, queues and flows run on Apache ZooKeeper and a store on S3, and a checker reads their journal (`test/faults`).
 // With `--agents`, the faults hit clusters of `conclave up` instead: half of the time on the embedded server, and half on an
 // ensemble. Every round prints its seed, which repeats the faults of this round.
 
 import { randomInt } from 'node:crypto'
 import { readNumbers, runTests } from './long-test.mjs'
+import { provide } from './programs.mjs'
 
 const hasAgents = process.argv.includes('--agents')
 process.argv = process.argv.filter(argument => argument !== '--agents')
@@ -13,6 +14,7 @@ if (process.getuid?.() !== 0) {
   console.error('Only root can create the network namespaces that act as hosts.')
   process.exit(2)
 }
+if (!hasAgents && !provide('seaweedfs')) process.exit(2)
 const env = { CONCLAVE_SECONDS: minutes * (hasAgents ? 30 : 60), CONCLAVE_SEED: seed }
 if (hasAgents) runTests('test/cluster/chaos.long.test.ts', 'three hosts', env)
 else runTests('test/faults/faults.long.test.ts', 'a mix from a seed', env)

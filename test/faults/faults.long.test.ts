@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { FAULTS } from './support/faults.ts'
 import { mixFaults } from './support/mix.ts'
-import { HAS_HANDLERS } from './support/site.ts'
+import { HAS_HANDLERS, HAS_STORES } from './support/site.ts'
 import { Trial } from './support/trial.ts'
 
-/** `npm run test:chaos` sets these. Without them, the mix has one round. */
+/** `npm run test:chaos` sets these. Without them, the mix has one round, and no store. */
 const { CONCLAVE_SECONDS: SECONDS, CONCLAVE_SEED: FIRST_SEED = '1' } = process.env
 
 /** Replacing all hosts starts each node a second time. */
@@ -41,7 +41,8 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
   })
 
   test('faults on hosts - a mix from a seed', { timeout: MIX_TIMEOUT_MS }, async () => {
-    await using trial = await Trial.start({ isVerbose: SECONDS !== undefined })
+    const isChaos = SECONDS !== undefined
+    await using trial = await Trial.start({ isVerbose: isChaos, hasStore: isChaos && HAS_STORES })
     trial.fillQueue()
     const endMs = performance.now() + Number(SECONDS ?? 0) * 1_000
     let seed = Number(FIRST_SEED)

@@ -8,14 +8,14 @@ export const CONCLAVE = [
   fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url)),
 ]
 
-/** Forwards a Unix socket, which all network namespaces share, to an address. */
+/** Forwards connections. One end is a Unix socket, which all network namespaces share. */
 const RELAY = `
 import { connect, createServer } from 'node:net'
-const [socket, host, port] = process.argv.slice(1)
+const [entrance, target] = JSON.parse(process.argv[1])
 createServer(client => {
-  const server = connect(Number(port), host)
+  const server = connect(target)
   for (const [from, to] of [[client, server], [server, client]]) from.on('error', () => to.destroy()).pipe(to)
-}).listen(socket, () => console.log('ready'))
+}).listen(entrance, () => console.log('ready'))
 `
 
 /** No host has this address, so the switch loses what is sent to it. */
@@ -64,8 +64,17 @@ export class Hosts implements Disposable {
   }
 
   /** Lets the test itself reach a server on a host through a Unix socket at the path `socket`. */
-  async reach(host: number, port: number, socket: string): Promise<TestProcess> {
-    const args = ['--input-type=module', '-e', RELAY, socket, addressOf(host), String(port)]
+  reach(host: number, port: number, socket: string): Promise<TestProcess> {
+    return this.#relay(host, { path: socket }, { host: addressOf(host), port })
+  }
+
+  /** Lets the hosts reach the test's server with this Unix socket at a port of one host. */
+  offer(host: number, port: number, socket: string): Promise<TestProcess> {
+    return this.#relay(host, { host: addressOf(host), port }, { path: socket })
+  }
+
+  async #relay(host: number, entrance: object, target: object): Promise<TestProcess> {
+    const args = ['--input-type=module', '-e', RELAY, JSON.stringify([entrance, target])]
     const relay = this.start(host, [process.execPath, ...args])
     await relay.line(line => line === 'ready' || undefined)
     return relay

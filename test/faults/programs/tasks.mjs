@@ -1,4 +1,4 @@
-import { randomBytes, randomUUID } from 'node:crypto'
+import { createHash, randomBytes, randomUUID } from 'node:crypto'
 import { appendFileSync } from 'node:fs'
 // oxlint-disable-next-line no-restricted-imports -- a task that waits, as a user would write it
 import { setTimeout as delay } from 'node:timers/promises'
@@ -40,6 +40,10 @@ export async function hoard(bytes, { step, sleep }) {
     await step(`record ${round}`, () => randomBytes(bytes / 2).toString('hex'))
     await sleep(`sleep ${round}`, 400)
   }
+}
+
+export function digest({ file, text }) {
+  appendFileSync(file, `${createHash('sha256').update(text).digest('hex')}\n`)
 }
 
 export function part({ journal, serial, name }, { taskId }) {

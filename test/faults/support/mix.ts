@@ -8,6 +8,8 @@ const MAX_DURATION_MS = 12_000
 const MAX_DELAY_MS = 5_000
 /** So many rounds have one restore among their faults. */
 const ROUNDS_PER_RESTORE = 3
+/** What happens to the store during the other faults of successive rounds. */
+const STORE_FAULTS = [undefined, 'kill', undefined, 'freeze'] as const
 
 /**
  * One round of faults. The seed determines their kinds and times. Most rounds have two faults, which can overlap. Hosts are
@@ -25,9 +27,11 @@ export async function mixFaults(trial: Trial, seed: number): Promise<void> {
     const host = await trial.targetOf(fault, below(2))
     plans.push({ name, fault, host, delayMs, durationMs: below(MAX_DURATION_MS) })
   }
+  const storeFault = trial.hasStore ? STORE_FAULTS[seed % STORE_FAULTS.length] : undefined
   await trial.gatherRightsOn(plans[0]!.host)
   await Promise.all([
     seed % ROUNDS_PER_RESTORE === 1 && trial.restore(),
+    storeFault && stopStore(trial, storeFault, MAX_DELAY_MS + below(MAX_DURATION_MS)),
     ...plans.map(async ({ name, fault, host, delayMs, durationMs }) => {
       await sleep(nodeClock, delayMs)
       const undo = fault.begin(trial.site, host)
@@ -37,4 +41,12 @@ export async function mixFaults(trial: Trial, seed: number): Promise<void> {
       trial.tell(`  end: ${name}`)
     }),
   ])
+}
+
+async function stopStore(trial: Trial, how: 'kill' | 'freeze', durationMs: number): Promise<void> {
+  const bringBack = await trial.site.stopStore(how)
+  trial.tell(`${how} the store`)
+  await sleep(nodeClock, durationMs)
+  await bringBack()
+  trial.tell(`  end: ${how} the store`)
 }

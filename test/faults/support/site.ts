@@ -4,6 +4,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { askServer } from '@conclave/client'
 import { nodePlatform } from '@conclave/core'
 import { eventually, TemporaryFolder, type TestProcess } from '@conclave/testing'
+import { S3Server } from '../../../bench/support/s3-server.ts'
 import { SERVER_PORT, startEnsembleServer } from '../../cluster/support/ensemble-server.ts'
 import { addressOf, Hosts } from '../../cluster/support/hosts.ts'
 import { Firewall } from './firewall.ts'
@@ -20,6 +21,8 @@ const WALL_HOST = 4
 export const HOLDER_KINDS = ['near', 'roaming'] as const
 export const NODE_PORTS = '7000-7002'
 const FIRST_NODE_PORT = 7000
+const STORE_PORT = 9000
+const STORE_PREFIX = 'chaos'
 /** The worker of this host has `lead: false`. */
 const PORTLESS_HOST = 1
 /** Shorter than `syncLimit`, so that a follower which is cut off outlives the sessions of its clients. */
@@ -33,6 +36,7 @@ const CLONE = resolve(process.env['CONCLAVE_CLONE'] ?? fileURLToPath(new URL('..
 const LIBRARY = pathToFileURL(join(CLONE, 'packages/conclave/dist/bundle.js')).href
 const COMMAND = join(CLONE, 'packages/conclave/bin/conclave.js')
 export const HAS_HANDLERS = existsSync(join(CLONE, 'packages/cluster/src/node/handlers'))
+export const HAS_STORES = existsSync(join(CLONE, 'packages/conclave/src/library/s3'))
 
 const programOf = (name: string): string => fileURLToPath(new URL(`../programs/${name}`, import.meta.url))
 const serverOf = (host: number): string => `${addressOf(host)}:${SERVER_PORT}`
@@ -56,6 +60,31 @@ export class Site implements AsyncDisposable {
   /** The processes that are no services. */
   readonly #others: TestProcess[] = []
   #machineCount = 0
+  #s3: S3Server | undefined
+
+  /** Call this before `start`, because the programs inherit the credentials. */
+  async startStore(): Promise<void> {
+    this.#s3 = await S3Server.start()
+    this.#others.push(await this.hosts.offer(CLIENT_HOST, STORE_PORT, this.#s3.socket))
+  }
+
+  /** Kills or freezes the store. Resolves to a function that brings it back. */
+  async stopStore(how: 'kill' | 'freeze'): Promise<() => unknown> {
+    const s3 = this.#s3!
+    if (how === 'freeze') process.kill(s3.pid, 'SIGSTOP')
+    else await s3.stop()
+    return () => (how === 'freeze' ? process.kill(s3.pid, 'SIGCONT') : s3.restart())
+  }
+
+  async storedBytes(): Promise<number> {
+    return (await this.#s3!.objects(STORE_PREFIX)).reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** Starts `programs/backlogger.mjs`. */
+  backlogger(): TestProcess {
+    const store = `s3://conclave/${STORE_PREFIX}?endpoint=http://${addressOf(CLIENT_HOST)}:${STORE_PORT}&allowHttp=true`
+    return this.#startClient('backlogger.mjs', { store, file: this.#pathOf('digests') })
+  }
 
   /** Resolves when the ensemble has a leader. The holders are then starting. */
   async start(): Promise<void> {
@@ -203,6 +232,7 @@ export class Site implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.services[Symbol.asyncDispose](), ...this.#others.map(other => other.kill())])
+    await this.#s3?.[Symbol.asyncDispose]()
     this.hosts[Symbol.dispose]()
     this.journal[Symbol.dispose]()
     await this.#folder.remove()

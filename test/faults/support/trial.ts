@@ -9,6 +9,7 @@ import { HOLDER_KINDS, HOSTS, PATIENCE_MS, Site } from './site.ts'
 /** The rights that the favourite keeps. See `programs/holder.mjs`. */
 const KEPT_RIGHTS = ['lock', 'lock with maxStallMs', 'election', 'semaphore', 'read-write lock', 'schedule']
 const PARTITIONS = 6
+const MIN_STORED_BYTES = 8 << 20
 /** A holding without a heartbeat for this long counts as over. The checker does not depend on it. */
 const SILENCE_MS = 1_000
 
@@ -21,6 +22,7 @@ export class Trial implements AsyncDisposable {
   #stream: TestProcess | undefined
   #producer: TestProcess | undefined
   #crowder: TestProcess | undefined
+  #backlogger: TestProcess | undefined
   #largeJobs = 0
 
   private constructor(isVerbose: boolean) {
@@ -28,14 +30,19 @@ export class Trial implements AsyncDisposable {
     onTestFailed(() => void process.stderr.write(`${this.#events.join('')}${this.site.services.logs()}\n`))
   }
 
-  /** Resolves when every right has a holder. `isVerbose`: print each event at once, and not only after a failure. */
-  static async start({ isVerbose = false } = {}): Promise<Trial> {
+  /**
+   * Resolves when every right has a holder. `isVerbose`: print each event at once, and not only after a failure. `hasStore`: keep a
+   * backlog in a store on S3.
+   */
+  static async start({ isVerbose = false, hasStore = false } = {}): Promise<Trial> {
     const trial = new Trial(isVerbose)
     try {
+      if (hasStore) await trial.site.startStore()
       await trial.site.start()
       trial.#stream = trial.site.submitter('stream')
       trial.#producer = trial.site.producer()
       await trial.untilHealthy()
+      if (hasStore) await trial.#fillStore()
     } catch (error) {
       await trial[Symbol.asyncDispose]()
       throw error
@@ -52,6 +59,19 @@ export class Trial implements AsyncDisposable {
   /** From now on, one queue is full of flows. `finish` waits until it has drained. */
   fillQueue(): void {
     this.#crowder = this.site.crowder()
+  }
+
+  get hasStore(): boolean {
+    return this.#backlogger !== undefined
+  }
+
+  async #fillStore(): Promise<void> {
+    const backlogger = (this.#backlogger = this.site.backlogger())
+    const isOver = async (): Promise<boolean> =>
+      !backlogger.isRunning || (await this.site.storedBytes()) > MIN_STORED_BYTES
+    await eventually(isOver, { what: 'a backlog in the store', timeoutMs: PATIENCE_MS, everyMs: 500 })
+    if (!backlogger.isRunning) throw new Error(`the backlog has ended: ${backlogger.stderr}`)
+    this.tell('a backlog in the store')
   }
 
   /** Chooses the host for a fault. `choice` decides between two hosts that fit. */
@@ -163,9 +183,10 @@ export class Trial implements AsyncDisposable {
 
   /** Ends the streams. Returns everything that the checker finds. */
   async finish(): Promise<readonly string[]> {
-    const streams = [this.#stream!, this.#producer ?? [], this.#crowder ?? []].flat()
+    const streams = [this.#stream!, this.#producer ?? [], this.#crowder ?? [], this.#backlogger ?? []].flat()
     for (const stream of streams) stream.signal('SIGTERM')
     for (const stream of streams) await this.#run(stream)
+    if (this.#backlogger) this.tell(this.#backlogger.stdout.trim())
     const history = this.site.journal.read()
     const { holdings, jobs, queues, handled } = history
     this.tell(
