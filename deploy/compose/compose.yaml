@@ -16,7 +16,6 @@ x-environment: &environment
   CONCLAVE_CLUSTER: ${CONCLAVE_CLUSTER:-default}
   CONCLAVE_COMMAND: node_modules/conclave/bin/conclave.js
   CONCLAVE_LOG_FORMAT: json
-  CONCLAVE_STORE: /etc/conclave/scripts/store.mjs
 
 x-client: &client { source: client, target: /etc/conclave/client.json }
 x-scripts: &scripts ../helm/conclave/scripts:/etc/conclave/scripts:ro
@@ -35,7 +34,7 @@ services:
     command:
       - --cluster=${CONCLAVE_CLUSTER:-default}
       - --tasks=${CONCLAVE_TASKS:-./tasks.js}
-      - --value-store=/etc/conclave/scripts/store.mjs#store
+      - --store=/store
       - --health-port=8081
       - --health-host=127.0.0.1
     environment:
@@ -45,7 +44,7 @@ services:
     scale: 2
     stop_grace_period: 40s
     configs: [*client]
-    volumes: [*scripts, 'store:/store']
+    volumes: ['store:/store']
     depends_on: [server]
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:8081/readyz').then(r => process.exit(r.ok ? 0 : 1))"]
@@ -62,6 +61,7 @@ services:
       - --tokens=/etc/conclave/tokens.json
     environment: *environment
     configs: [*client, { source: tokens, target: /etc/conclave/tokens.json }]
+    volumes: ['store:/store']
     # The gateway speaks plain HTTP here, so other machines must not reach it.
     ports: ['127.0.0.1:8080:8080']
     depends_on:

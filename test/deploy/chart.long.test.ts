@@ -16,7 +16,7 @@ const KINDS = 'statefulsets,deployments,cronjobs,jobs,secrets,configmaps,pdb,net
 const SLOWLY = { everyMs: 1_000, timeoutMs: 120_000 }
 
 const guide = (text: string): string => blockOf('kubernetes', text).trim()
-const INSTALL = guide('helm install')
+const INSTALL = guide('storageClass=nfs')
 const decode = (text: string): string => Buffer.from(text, 'base64').toString()
 const certificateOf = secret => new X509Certificate(decode(secret.data['tls.crt']))
 const podOf = ({ spec }) => (spec.jobTemplate?.spec ?? spec).template
@@ -153,6 +153,35 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     expect(Object.keys(objects).filter(name => name.startsWith('Persistent'))).toEqual([])
   })
 
+  test('chart - with S3, each pod that uses the store has the credentials, and there is no volume', async () => {
+    const namespace = await server.namespace('s3')
+    await namespace.run(`AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret\n${guide('store.s3.url')}`)
+    const users = [
+      'Deployment/shop-nodes',
+      'Deployment/shop-gateway',
+      'CronJob/shop-backup',
+      'CronJob/shop-restore',
+    ]
+    let objects = await namespace.objects(KINDS)
+    expect(decode(objects['Secret/shop-s3'].data.AWS_SECRET_ACCESS_KEY)).toBe('secret')
+    for (const { containers, volumes } of users.map(name => podOf(objects[name]).spec)) {
+      expect(containers[0].envFrom).toEqual([{ secretRef: { name: 'shop-s3' } }])
+      expect(volumes.map(({ name }) => name)).not.toContain('store')
+    }
+    expect(podOf(objects[users[0]!]).spec.containers[0].env).toContainEqual({
+      name: 'CONCLAVE_STORE_URL',
+      value: 's3://my-bucket/shop?region=eu-west-1',
+    })
+
+    const upgrade = `helm upgrade shop ${CHART} --reuse-values --set`
+    await namespace.run(`${upgrade} store.s3.secret=,store.s3.serviceAccountName=bucket`)
+    objects = await namespace.objects(KINDS)
+    for (const name of users) expect(podOf(objects[name]).spec.serviceAccountName).toBe('bucket')
+    await expect(namespace.run(`${upgrade} store.s3.url=s3://id:secret@bucket`)).rejects.toThrow(
+      '/store/s3/url',
+    )
+  })
+
   test('chart - it refuses values that cannot work, and can leave the secrets to others', async () => {
     const namespace = await server.namespace('values')
     const render = (values: string, name = 'shop') =>
@@ -231,7 +260,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
       ])
       expect(anonymous).toMatchObject({ stdout: '', stderr: expect.stringContaining('shop-zookeeper') })
 
-      // The gateway has no store, and its large input must still outlive the disks of all nodes.
+      // A large input must outlive the disks of all nodes, and the store.
       await ask('operator', '/queues/texts/pause', {})
       const large = await add('texts', 'length', 'x'.repeat(300_000))
       await runJob('backup-now')
@@ -264,8 +293,9 @@ describe('chart', { tags: ['kubernetes'] }, () => {
 
       expect(await node.process.terminate(120_000)).toMatchObject({ signal: null })
       const store = sandboxes.volume('shop-store')
-      expect(readdirSync(store)).toEqual([expect.stringMatching(/^queues-input-/)])
-      rmSync(join(store, readdirSync(store)[0]!))
+      const values = join(store, readdirSync(store)[0]!, 'values')
+      expect(readdirSync(values)).toHaveLength(1)
+      rmSync(values, { recursive: true })
       await runJob('restore-now')
       const worker = await start('Deployment/shop-nodes', 'node-b')
       await ready(worker, await new Pod(sandboxes, old, 'Deployment/shop-nodes', 'node-a').start())

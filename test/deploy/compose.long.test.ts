@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, temporaryFolder, type TestProcess } from '@conclave/testing'
 import { expect, test } from 'vitest'
@@ -88,8 +88,10 @@ test(
       (await ask('/queues/texts/tasks', { task: 'length', input: 'x'.repeat(300_000) })).body,
     )
     const backup = await start('backup').line(line => /^The backup is (\S+)\.$/.exec(line)?.[1])
-    expect(readdirSync(join(sandboxes.volume('backups'), backup, 'store'))).toHaveLength(1)
+    const values = join(sandboxes.volume('store'), readdirSync(sandboxes.volume('store'))[0]!, 'values')
+    expect(readdirSync(values)).toHaveLength(1)
     await ask(`/tasks/${id}/cancel`, {})
+    rmSync(values, { recursive: true })
 
     const listing = start('restore')
     expect([(await listing.ended).code, listing.stderr]).toEqual([

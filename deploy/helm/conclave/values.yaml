@@ -74,14 +74,23 @@ gateway:
   nodeSelector: {}
   tolerations: []
 
-# A volume that all nodes share, for inputs and results of more than 256 KiB. Without it, each of them is on the disks of two pods.
+# Long backlogs, old outcomes, and inputs and results of more than 256 KiB go to a volume that all pods share, or to S3.
 store:
+  # Whether there is a volume. With S3, it is only needed until its content has moved.
   enabled: true
   size: 50Gi
   # A class that many machines can mount at once, such as NFS.
   storageClass: ''
   accessMode: ReadWriteMany
   existingClaim: ''
+  s3:
+    # It applies only to a cluster without a store. `conclave store set` moves a store.
+    # Such as s3://bucket/shop?region=eu-west-1, or s3://bucket/shop?endpoint=https://s3.example.com.
+    url: ''
+    # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    secret: ''
+    # Or an account with a role for the bucket. The nodes use it unless they have their own.
+    serviceAccountName: ''
 
 backup:
   enabled: true

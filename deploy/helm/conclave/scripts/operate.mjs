@@ -6,20 +6,15 @@
 //   restore NAME [FLAG...]    restores the folder NAME, with flags of `conclave restore`
 
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { link, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { DELETED, ignoreMissing, STORE, syncFolder, writeWhole } from './store.mjs'
 
 const BACKUPS = '/backups'
 const DRAFT = '.unfinished-'
 const DAY_MS = 86_400_000
 const FILE = 'cluster.backup'
 const NAME = /^\d{4}-\d\d-\d\dT\d{6}Z$/
-
-/** `conclave backup` leaves out what only the store has. */
-const hasStore = process.env.CONCLAVE_STORE !== undefined
 
 const CLUSTER = `--cluster=${process.env.CONCLAVE_CLUSTER}`
 
@@ -33,20 +28,13 @@ async function backUp(keep) {
   const name = nameAt(Date.now())
   await removeOldDrafts()
   const draft = join(BACKUPS, DRAFT + name)
-  const values = join(draft, 'store')
   await mkdir(draft)
   try {
-    await mkdir(values)
-    if (hasStore) await mkdir(DELETED, { recursive: true })
     if (!succeeds('backup', CLUSTER, join(draft, FILE))) throw new Error('the backup has failed: see above')
-    // A value that is deleted meanwhile moves from the first folder to the second.
-    for (const folder of hasStore ? [STORE, DELETED] : []) await saveValues(folder, values, earlier.at(-1))
-    await syncFolder(values)
     await rename(draft, join(BACKUPS, name))
     await syncFolder(BACKUPS)
   } finally {
     await remove(draft)
-    if (hasStore) await remove(DELETED)
   }
   for (const old of [...earlier, name].slice(0, -Number(keep))) await remove(join(BACKUPS, old))
   process.stdout.write(`The backup is ${name}.\n`)
@@ -67,44 +55,22 @@ function remove(folder) {
   return rm(folder, { recursive: true, force: true, maxRetries: 5 })
 }
 
-/** Backups share the files that they have in common, where the volume has hard links. */
-async function saveValues(folder, target, previous) {
-  for (const key of await valuesIn(folder)) {
-    if (previous !== undefined)
-      await link(join(BACKUPS, previous, 'store', key), join(target, key)).catch(() => {})
-    if (existsSync(join(target, key))) continue
-    const bytes = await readFile(join(folder, key)).catch(ignoreMissing)
-    if (bytes !== undefined) await writeWhole(target, key, bytes)
-  }
+async function syncFolder(path) {
+  const folder = await open(path, 'r')
+  await folder.sync().finally(() => folder.close())
 }
 
 async function restore(name, ...flags) {
   const names = await backups()
   if (!names.includes(name))
     throw new Error(`there is no backup '${name}'; the backups are: ${names.join(', ') || 'none'}`)
-  const [file, values] = [join(BACKUPS, name, FILE), join(BACKUPS, name, 'store')]
-  const keys = flags.includes('--check') ? [] : await valuesIn(values)
-  if (keys.length > 0 && !hasStore)
-    throw new Error(`${name} has values of a store, so enable the store first`)
-  const fillStore = async () => {
-    for (const key of keys)
-      if (!existsSync(join(STORE, key))) await writeWhole(STORE, key, await readFile(join(values, key)))
-  }
-  // Restored tasks start at once, so their values come first.
-  await fillStore()
-  if (!succeeds('restore', CLUSTER, file, ...flags)) throw new Error('the restore has failed: see above')
-  // Until the restore began, the nodes still deleted the values of tasks that had ended.
-  await fillStore()
+  if (!succeeds('restore', CLUSTER, join(BACKUPS, name, FILE), ...flags))
+    throw new Error('the restore has failed: see above')
 }
 
 /** Oldest first. */
 async function backups() {
   return (await readdir(BACKUPS)).filter(name => NAME.test(name)).sort()
-}
-
-async function valuesIn(folder) {
-  const entries = await readdir(folder, { withFileTypes: true })
-  return entries.filter(entry => entry.isFile() && !entry.name.startsWith('.')).map(({ name }) => name)
 }
 
 function succeeds(...args) {

@@ -100,6 +100,9 @@ image: {{ required "Name the image with your tasks: --set image=REPOSITORY:TAG" 
 - { name: scripts, mountPath: /etc/conclave/scripts, readOnly: true }
 - { name: tmp, mountPath: /tmp }
 - { name: values, mountPath: /var/tmp }
+{{- if .Values.store.enabled }}
+- { name: store, mountPath: /store }
+{{- end }}
 {{- end }}
 
 {{- define "conclave.volumes" -}}
@@ -107,6 +110,11 @@ image: {{ required "Name the image with your tasks: --set image=REPOSITORY:TAG" 
 - { name: scripts, configMap: { name: {{ .Release.Name }}-scripts } }
 - { name: tmp, emptyDir: {} }
 - { name: values, emptyDir: {} }
+{{- if .Values.store.enabled }}
+- name: store
+  persistentVolumeClaim:
+    claimName: {{ .Values.store.existingClaim | default (printf "%s-store" .Release.Name) | quote }}
+{{- end }}
 {{- end }}
 
 {{/* A process that starts too early ends, and Kubernetes delays each restart longer. Takes (list $ VALUES CONDITION). */}}
@@ -122,10 +130,18 @@ initContainers:
     volumeMounts: {{- include "conclave.mounts" $ | nindent 6 }}
 {{- end }}
 
-{{- define "conclave.storeVolume" -}}
-- name: store
-  persistentVolumeClaim:
-    claimName: {{ .Values.store.existingClaim | default (printf "%s-store" .Release.Name) | quote }}
+{{/* Takes (list $ SOURCES), and adds the credentials of S3 to these sources of variables. */}}
+{{- define "conclave.envFrom" -}}
+{{- $sources := last . -}}
+{{- with (first .).Values.store.s3.secret }}{{ $sources = prepend $sources (dict "secretRef" (dict "name" .)) }}{{ end -}}
+envFrom: {{ toJson $sources }}
+{{- end }}
+
+{{/* Like conclave.pod, for a pod that uses the store. */}}
+{{- define "conclave.podWithStore" -}}
+{{- $ := first . -}}
+{{- $account := (last .).serviceAccountName | default $.Values.store.s3.serviceAccountName -}}
+{{ include "conclave.pod" (list $ (set (pick (last .) "nodeSelector" "tolerations") "serviceAccountName" $account)) }}
 {{- end }}
 
 {{- define "conclave.budget" -}}

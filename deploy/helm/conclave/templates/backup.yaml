@@ -27,7 +27,7 @@ spec:
           labels: {{- include "conclave.selector" (list $ $name) | nindent 12 }}
         spec:
           restartPolicy: Never
-          {{- include "conclave.pod" (list $ (pick $.Values.nodes "nodeSelector" "tolerations")) | nindent 10 }}
+          {{- include "conclave.podWithStore" (list $ (pick $.Values.nodes "nodeSelector" "tolerations")) | nindent 10 }}
           containers:
             - name: {{ $name }}
               {{- include "conclave.image" $ | nindent 14 }}
@@ -39,23 +39,15 @@ spec:
               {{- end }}
               env:
                 {{- include "conclave.env" (list $ $own.memory) | nindent 16 }}
-                {{- if $.Values.store.enabled }}
-                - { name: CONCLAVE_STORE, value: /etc/conclave/scripts/store.mjs }
-                {{- end }}
+              {{- include "conclave.envFrom" (list $ list) | nindent 14 }}
               {{- include "conclave.container" $own | nindent 14 }}
               volumeMounts:
                 {{- include "conclave.mounts" $ | nindent 16 }}
                 - { name: backups, mountPath: /backups, readOnly: {{ not $isBackup }} }
-                {{- if $.Values.store.enabled }}
-                - { name: store, mountPath: /store }
-                {{- end }}
           volumes:
             {{- include "conclave.volumes" $ | nindent 12 }}
             - name: backups
               persistentVolumeClaim:
                 claimName: {{ $own.existingClaim | default (printf "%s-backup" $.Release.Name) | quote }}
-            {{- if $.Values.store.enabled }}
-            {{- include "conclave.storeVolume" $ | nindent 12 }}
-            {{- end }}
 {{- end }}
 {{- end }}

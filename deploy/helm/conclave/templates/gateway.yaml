@@ -19,7 +19,7 @@ spec:
     metadata:
       labels: {{- include "conclave.selector" $self | nindent 8 }}
     spec:
-      {{- include "conclave.pod" (list $ $own) | nindent 6 }}
+      {{- include "conclave.podWithStore" (list $ $own) | nindent 6 }}
       {{- include "conclave.spread" $self | nindent 6 }}
       {{- include "conclave.wait" (list $ $own "cluster") | nindent 6 }}
       containers:
@@ -34,6 +34,7 @@ spec:
             - --tls-key=/etc/conclave/tls/tls.key
             - --tokens=/etc/conclave/tokens/tokens.json
           env: {{- include "conclave.env" (list $ $own.memory) | nindent 12 }}
+          {{- include "conclave.envFrom" (list $ list) | nindent 10 }}
           ports:
             - { name: https, containerPort: 8443 }
           startupProbe: { httpGet: { path: /livez, port: https, scheme: HTTPS }, periodSeconds: 2, failureThreshold: 150 }

@@ -21,7 +21,7 @@ spec:
     metadata:
       labels: {{- include "conclave.selector" $self | nindent 8 }}
     spec:
-      {{- include "conclave.pod" (list $ $own) | nindent 6 }}
+      {{- include "conclave.podWithStore" (list $ $own) | nindent 6 }}
       {{- include "conclave.spread" $self | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $own.drainSeconds 30 }}
       {{- include "conclave.wait" (list $ $own "quorum") | nindent 6 }}
@@ -40,9 +40,6 @@ spec:
             # Some versions of Node.js count the cores of the whole machine.
             - --slots={{ $own.slots | default (ceil $own.cpu) | int }}
             - --drain-timeout={{ int $own.drainSeconds }}s
-            {{- if .Values.store.enabled }}
-            - --value-store=$(CONCLAVE_STORE)#store
-            {{- end }}
             {{- range $own.tasks }}
             - {{ print "--tasks=" . | quote }}
             {{- end }}
@@ -59,13 +56,13 @@ spec:
             {{- end }}
             {{- end }}
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
-            {{- if .Values.store.enabled }}
-            - { name: CONCLAVE_STORE, value: /etc/conclave/scripts/store.mjs }
+            {{- with .Values.store.s3.url | default (ternary "/store" "" .Values.store.enabled) }}
+            - { name: CONCLAVE_STORE_URL, value: {{ quote . }} }
             {{- end }}
             {{- range $own.env }}
             - {{ toJson . }}
             {{- end }}
-          envFrom: {{ toJson $own.envFrom }}
+          {{- include "conclave.envFrom" (list $ $own.envFrom) | nindent 10 }}
           ports:
             - { name: links, containerPort: 7000 }
             - { name: health, containerPort: 8081 }
@@ -76,17 +73,11 @@ spec:
           {{- include "conclave.container" $own | nindent 10 }}
           volumeMounts:
             {{- include "conclave.mounts" . | nindent 12 }}
-            {{- if .Values.store.enabled }}
-            - { name: store, mountPath: /store }
-            {{- end }}
             {{- range $own.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         {{- include "conclave.volumes" . | nindent 8 }}
-        {{- if .Values.store.enabled }}
-        {{- include "conclave.storeVolume" . | nindent 8 }}
-        {{- end }}
         {{- range $own.volumes }}
         - {{ toJson . }}
         {{- end }}
