@@ -61,6 +61,7 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     const broken = () => Promise.reject(new Error('the store is gone'))
     const valueStore: ValueStore = { put: broken, get: broken, delete: () => Promise.resolve() }
     await using scene = await TaskCluster.start({ ...NODE, valueStore })
+    await scene.nodes[0]!.cluster.store.set(scene.path('store'))
     const { cluster } = scene.nodes[0]!
     await using prometheus = await monitor(scene)
     const { query } = prometheus
