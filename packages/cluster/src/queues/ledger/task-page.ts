@@ -12,6 +12,8 @@ const MAX_PAGE_ROWS = 4_096
 const MAX_COMPRESSED_BYTES = 48 * 1024 * 1024
 /** Without a backlog, a fold packs only the tasks in flight, which end a moment later. */
 const MIN_COMPRESSED_BYTES = 512 * 1024
+/** Beside shelves, tasks only pass through the pages, unless they pile up because the store is down. */
+const MAX_PASSING_BYTES = 48 * 1024 * 1024
 /** An upper limit for the numbers of a row. */
 const ROW_BYTES = 64
 
@@ -37,7 +39,9 @@ export function* packTasks(
   ledger: Ledger,
   rows: readonly Row[],
 ): Generator<{ number: number; data: Buffer }> {
-  const { tasks } = ledger
+  const { tasks, shelves } = ledger
+  const isBrief =
+    tasks.bytes - shelves.rowBytes < (shelves.size > 0 ? MAX_PASSING_BYTES : MIN_COMPRESSED_BYTES)
   let packedBytes = 0
   for (let start = 0; start < rows.length;) {
     const [inputs, inputBytes]: [string[], number[]] = [[], []]
@@ -55,7 +59,7 @@ export function* packTasks(
     const steps = (column: Float64Array): number[] =>
       packed.map((row, at) => column[row]! - (at === 0 ? 0 : column[packed[at - 1]!]!))
     const ifAny = <T>(column: T[]): T[] | undefined => (column.some(Boolean) ? column : undefined)
-    const level = packedBytes > MAX_COMPRESSED_BYTES || tasks.bytes < MIN_COMPRESSED_BYTES ? 0 : 1
+    const level = packedBytes > MAX_COMPRESSED_BYTES || isBrief ? 0 : 1
     const { shapes, body } = packInputs(inputs, inputBytes, level)
     const columns: Columns = {
       ids: steps(tasks.ids),
