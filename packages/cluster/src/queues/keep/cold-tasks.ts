@@ -4,11 +4,10 @@ import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { ShelfAdvice } from '../decide/admission.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
-import type { ShelvedView } from '../decide/task-views.ts'
 import { Shelf } from '../ledger/shelf.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import type { Frame, TaskView } from '../model/messages.ts'
-import { nameKeyOf, namesOf, type KnownNames, type NameHolder } from '../shelf/shelved-names.ts'
+import { nameKeyOf, ShelvedNames, type KnownNames, type NameHolder } from '../shelf/shelved-names.ts'
 import type { ShelfCache } from './shelf-cache.ts'
 import { withinStoreTime } from './store-time.ts'
 
@@ -17,6 +16,8 @@ export const FRAME_PATIENCE_MS = 1_500
 /** A store that answers this many reads in that time is not slow. The frame has just named many shelves. */
 const MIN_READS = 16
 const READERS = 4
+/** Enough for a million short names. */
+const MAX_NAME_BYTES = 48 * 1024 * 1024
 
 /** What has been read about some names: by shelf, and by `nameKeyOf`. */
 export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
@@ -43,7 +44,9 @@ interface Needs {
 export class ColdTasks {
   readonly #options: ColdTasksOptions
   readonly #cache: ShelfCache
-  readonly #names = new WeakMap<readonly ShelvedView[], ReadonlyMap<string, readonly NameHolder[]>>()
+  /** In the order of their reads. */
+  readonly #names = new Map<Shelf, ShelvedNames>()
+  #nameBytes = 0
   /** How many waits have outlasted the patience of their frames, and still go on. */
   #overdue = 0
 
@@ -146,8 +149,8 @@ export class ColdTasks {
       const key = nameKeyOf(type, name)
       const noted = notes.get(shelf)?.get(key)
       if (noted !== undefined || isLost(shelf)) return noted
-      const tasks = this.#cache.get(shelf)
-      if (tasks !== undefined) return this.#note(notes, shelf, tasks, key)
+      const names = this.#names.get(shelf)
+      if (names !== undefined) return note(notes, shelf, names, key)
       reads.set(shelf, (reads.get(shelf) ?? new Set<string>()).add(key))
       // The search goes on, so that one round finds all reads.
       return []
@@ -165,11 +168,11 @@ export class ColdTasks {
     const read = async (): Promise<void> => {
       for (const [shelf, keys] of unread) {
         if (progress.isOver) return
-        const tasks = await this.#cache.read(shelf)
+        const names = await this.#readNames(shelf)
         progress.reads++
         // Only a return finds out that a shelf is lost, and reports it.
-        if (tasks === undefined) await this.#return(shelf)
-        else for (const key of keys) this.#note(notes, shelf, tasks, key)
+        if (names === undefined) await this.#return(shelf)
+        else for (const key of keys) note(notes, shelf, names, key)
       }
     }
     await Promise.all([
@@ -178,12 +181,19 @@ export class ColdTasks {
     ])
   }
 
-  #note(notes: NameNotes, shelf: Shelf, tasks: readonly ShelvedView[], key: string): readonly NameHolder[] {
-    if (!this.#names.has(tasks)) this.#names.set(tasks, namesOf(tasks))
-    const holders = this.#names.get(tasks)!.get(key) ?? []
-    if (!notes.has(shelf)) notes.set(shelf, new Map())
-    notes.get(shelf)!.set(key, holders)
-    return holders
+  /** Resolves to `undefined` if the object is missing or damaged. */
+  async #readNames(shelf: Shelf): Promise<ShelvedNames | undefined> {
+    const tasks = await this.#cache.read(shelf, { isKept: false })
+    if (tasks === undefined || this.#names.has(shelf)) return this.#names.get(shelf)
+    const names = new ShelvedNames(tasks)
+    this.#names.set(shelf, names)
+    this.#nameBytes += names.bytes
+    for (const [oldest, { bytes }] of this.#names) {
+      if (this.#nameBytes <= MAX_NAME_BYTES) break
+      this.#names.delete(oldest)
+      this.#nameBytes -= bytes
+    }
+    return names
   }
 
   #return(shelf: Shelf): Promise<void> {
@@ -202,4 +212,11 @@ export class ColdTasks {
       `${objects.describe(shelf.summary.object)} ${machine.shelving.problemOf(shelf)!}`,
     )
   }
+}
+
+function note(notes: NameNotes, shelf: Shelf, names: ShelvedNames, key: string): readonly NameHolder[] {
+  const holders = names.holdersOf(key)
+  if (!notes.has(shelf)) notes.set(shelf, new Map())
+  notes.get(shelf)!.set(key, holders)
+  return holders
 }

@@ -43,14 +43,14 @@ export class ShelfCache {
   }
 
   /** Resolves to `undefined` if the object is missing or damaged. The shelf may have returned meanwhile. */
-  read(shelf: Shelf): Promise<readonly ShelvedView[] | undefined> {
+  read(shelf: Shelf, { isKept = true } = {}): Promise<readonly ShelvedView[] | undefined> {
     const tasks = this.get(shelf)
     if (tasks !== undefined) return Promise.resolve(tasks)
-    if (!this.#reading.has(shelf)) this.#reading.set(shelf, this.#read(shelf))
+    if (!this.#reading.has(shelf)) this.#reading.set(shelf, this.#read(shelf, isKept))
     return this.#reading.get(shelf)!
   }
 
-  async #read(shelf: Shelf): Promise<readonly ShelvedView[] | undefined> {
+  async #read(shelf: Shelf, isKept: boolean): Promise<readonly ShelvedView[] | undefined> {
     if (this.#reads < PARALLEL_READS) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
     try {
@@ -58,7 +58,7 @@ export class ShelfCache {
       const tasks = 'data' in found ? tasksOf(shelf, found.data) : found.problem
       if (typeof tasks === 'string') return undefined
       const views = shelvedViewsOf(shelf, tasks)
-      this.#cached.set(shelf, views)
+      if (isKept) this.#cached.set(shelf, views)
       this.#evict()
       return views
     } finally {

@@ -15,20 +15,59 @@ export interface NameHolder {
 export type KnownNames = (shelf: Shelf, type: NameType, name: string) => readonly NameHolder[] | undefined
 
 export function nameKeyOf(type: NameType, name: string): string {
-  return `${type} ${name}`
+  return `${type[0]!}${name}`
 }
 
-/** Returns the holders by their `nameKeyOf`. */
-export function namesOf(tasks: readonly TaskFields[]): Map<string, NameHolder[]> {
-  const names = new Map<string, NameHolder[]>()
-  for (const { id, ticket, dueAtMs, details = {} } of tasks) {
-    const { state, place = ticket, ownId, dedupKey, ownIdUntilMs = dueAtMs, dedupUntilMs = 0 } = details
-    const add = (key: string, untilMs: number): void => {
-      const holder = { id, place, untilMs: state === undefined ? Infinity : untilMs }
-      if (names.get(key)?.push(holder) === undefined) names.set(key, [holder])
+/** The own ids and dedup keys of one shelf. A map of objects would take ten times the memory. */
+export class ShelvedNames {
+  /** Each `nameKeyOf`, in order. */
+  readonly #keys: string
+  /** Where each key begins, and where the last key ends. */
+  readonly #starts: Uint32Array
+  /** The three fields of each holder. */
+  readonly #holders: Float64Array
+
+  constructor(tasks: readonly TaskFields[]) {
+    const entries: [key: string, id: TaskId, place: Ticket, untilMs: number][] = []
+    for (const { id, ticket, dueAtMs, details = {} } of tasks) {
+      const { state, place = ticket, ownId, dedupKey, ownIdUntilMs = dueAtMs, dedupUntilMs = 0 } = details
+      const isLive = state === undefined
+      if (ownId !== undefined)
+        entries.push([nameKeyOf('ownId', ownId), id, place, isLive ? Infinity : ownIdUntilMs])
+      if (dedupKey !== undefined)
+        entries.push([nameKeyOf('dedupKey', dedupKey), id, place, isLive ? Infinity : dedupUntilMs])
     }
-    if (ownId !== undefined) add(nameKeyOf('ownId', ownId), ownIdUntilMs)
-    if (dedupKey !== undefined) add(nameKeyOf('dedupKey', dedupKey), dedupUntilMs)
+    entries.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0))
+    this.#keys = entries.map(entry => entry[0]).join('')
+    this.#starts = new Uint32Array(entries.length + 1)
+    this.#holders = new Float64Array(3 * entries.length)
+    for (const [at, [key, ...holder]] of entries.entries()) {
+      this.#starts[at + 1] = this.#starts[at]! + key.length
+      this.#holders.set(holder, 3 * at)
+    }
   }
-  return names
+
+  get bytes(): number {
+    return this.#keys.length + this.#starts.byteLength + this.#holders.byteLength
+  }
+
+  holdersOf(key: string): NameHolder[] {
+    const count = this.#starts.length - 1
+    let at = 0
+    for (let end = count; at < end;) {
+      const middle = (at + end) >>> 1
+      if (this.#keyAt(middle) < key) at = middle + 1
+      else end = middle
+    }
+    const found: NameHolder[] = []
+    for (; at < count && this.#keyAt(at) === key; at++) {
+      const [id, place, untilMs] = this.#holders.subarray(3 * at)
+      found.push({ id: id as TaskId, place: place as Ticket, untilMs: untilMs! })
+    }
+    return found
+  }
+
+  #keyAt(at: number): string {
+    return this.#keys.slice(this.#starts[at], this.#starts[at + 1])
+  }
 }
