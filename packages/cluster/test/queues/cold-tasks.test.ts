@@ -27,7 +27,7 @@ function work(input: string, context: Context): unknown {
 /** Has 40 tasks in this state. The task `cold` is on a shelf, and has the own id `i20` and the dedup key `d20`. */
 async function startCold(
   state: State,
-  { prefix = state === 'dead' ? 'bad' : 'n', count = 40, options = {} as AddOptions } = {},
+  { prefix = state === 'dead' ? 'bad' : 'n', count = 40, ownId = `i${COLD}` } = {},
 ) {
   const scene = await startScene(work, { foldLimits })
   const { world, queue, does } = scene
@@ -37,8 +37,14 @@ async function startCold(
   const tasks = await does(
     queue.addMany(
       Array.from({ length: count }, (_, at) => ({
-        ...{ task: 'work', input: `${prefix}${at}`, id: `i${at}`, dedupKey: `d${at}`, dedupMs: 2 * HOUR_MS },
-        ...{ ...delay, ...options },
+        ...{
+          task: 'work',
+          input: `${prefix}${at}`,
+          id: at === COLD ? ownId : `i${at}`,
+          dedupKey: `d${at}`,
+          dedupMs: 2 * HOUR_MS,
+        },
+        ...delay,
       })),
     ),
   )
@@ -244,6 +250,22 @@ describe('an add beside shelves', () => {
     expect(await does(Promise.all(tasks.map(task => task.result())))).toEqual(['first', 'first', 'last'])
     expect(scene.begun.slice(40)).toEqual(['first', 'last'])
   })
+
+  test.for(['link', 'inbox'] as const)(
+    'runs if only the fingerprint of its own id is on a shelf: %s',
+    async way => {
+      const [shelved, twin] = ['2l2js4-9dk4', '15dqn56-ei8a']
+      await using scene = await startCold('delayed', { ownId: shelved })
+      const { world, queue, does, cold } = scene
+      const { catalogue, shelves } = world.auditor.ledger
+      expect(shelves.withName(catalogue.queue('q'), 'ownId', twin)[0]).toBe(scene.shelfOf(cold))
+      if (way === 'inbox') await scene.stop()
+      const task = await does(queue.add('work', 'twin', { id: twin }))
+      if (way === 'inbox') await scene.start()
+      expect([await scene.endOf(task), await scene.endOf(queue.task(twin))]).toEqual(['twin', 'twin'])
+      expect((await does(queue.task(shelved).info())).id).toBe(cold.id)
+    },
+  )
 
   test('keeps its dedup key from no other task if its own id makes it a duplicate', async () => {
     await using scene = await startCold('remembered')
