@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
 import { codeOf, deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
@@ -48,6 +49,8 @@ export class QueueKeeper implements Duty {
 
   constructor(options: QueueKeeperOptions) {
     this.#options = options
+    // Each part of the service listens, and so does each read for a new producer.
+    setMaxListeners(0, this.#closing.signal)
     this.#objects = new TermStore(options, () => this.#forgetStore())
     this.#repair = new QueueRepair(options, this.#closing.signal, paths => this.#setAside(paths))
   }
