@@ -196,6 +196,18 @@ test('store - a worker that leads sets its option, and a full queue without a st
   )
 })
 
+test('conclave run - leaves no object of its own cluster in the default store', async () => {
+  await using folder = temporaryFolder()
+  writeFileSync(join(folder.path, 'tasks.mjs'), "export const large = () => 'x'.repeat(400_000)")
+  const args = [program, 'run', './tasks.mjs#large', '--input', 'tasks.mjs', '--nodes', '1']
+  const env = { ...process.env, XDG_DATA_HOME: folder.path }
+  const run = new TestProcess(process.execPath, args, { cwd: folder.path, env })
+  const { code } = await run.ended
+  const data = join(folder.path, 'conclave', readdirSync(join(folder.path, 'conclave'))[0]!)
+  await new EmbeddedEngine(data).stop()
+  expect([code, readdirSync(join(data, 'conclave-server.store'))]).toEqual([0, []])
+})
+
 test('store - of an embedded server is in its data folder, and a copy of the folder has its own', async () => {
   await using folder = temporaryFolder()
   const [original, copy] = ['original', 'copy'].map(name => join(realpathSync(folder.path), name))

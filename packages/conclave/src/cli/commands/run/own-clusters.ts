@@ -1,5 +1,10 @@
+import { existsSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { ZooKeeper } from '@conclave/client'
 import { clusterNames, hasMembers, removeCluster } from '@conclave/cluster'
+import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
+import { defaultStoreOf } from '../../../servers/default-store.ts'
 import { isProcessAlive } from '../../../servers/process-alive.ts'
 
 // The clusters that `conclave run` starts, one for each job, on the project's own embedded server.
@@ -9,12 +14,22 @@ export function ownClusterName(suffix: string): string {
   return `run-${process.pid}-${suffix}`
 }
 
+/** Its objects go first, because nobody would look for them without the cluster. */
+export async function removeOwnCluster(zk: ZooKeeper, name: string): Promise<void> {
+  const store = defaultStoreOf(defaultDataFolder())
+  if (store !== undefined && existsSync(store)) {
+    for (const id of await readdir(store))
+      if (id.startsWith(`${name}-`)) await rm(join(store, id), { recursive: true, force: true })
+  }
+  await removeCluster(zk, name)
+}
+
 /** Removes the clusters of processes that ended without doing so, for example after SIGKILL. */
 export async function removeAbandonedClusters(zk: ZooKeeper): Promise<void> {
   for (const name of await clusterNames(zk)) {
     const [, pid] = /^run-(\d+)-/.exec(name) ?? []
     if (pid === undefined || isProcessAlive(Number(pid))) continue
     // A process in another container looks dead by its pid, but its cluster has members.
-    if (!(await hasMembers(zk, name))) await removeCluster(zk, name)
+    if (!(await hasMembers(zk, name))) await removeOwnCluster(zk, name)
   }
 }

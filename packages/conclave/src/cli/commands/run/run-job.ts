@@ -1,10 +1,4 @@
-import {
-  isTaskNamed,
-  removeCluster,
-  type Cluster,
-  type ClusterStatus,
-  type SubmitOptions,
-} from '@conclave/cluster'
+import { isTaskNamed, type Cluster, type ClusterStatus, type SubmitOptions } from '@conclave/cluster'
 import {
   abortAfter,
   deferred,
@@ -24,7 +18,7 @@ import { LineWriter } from '../../terminal/line-writer.ts'
 import { startLocalCluster } from '../../../library/local-cluster/local-cluster.ts'
 import { showNodeWarnings } from '../../../library/local-cluster/node-log.ts'
 import { count, describeUnreachable, say } from '../../terminal/output.ts'
-import { ownClusterName, removeAbandonedClusters } from './own-clusters.ts'
+import { ownClusterName, removeAbandonedClusters, removeOwnCluster } from './own-clusters.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { checkTaskExists, parseTaskReference, taskNameOf } from '../../input/task-modules.ts'
 import { collectInputs, type Inputs, type InputValues } from '../../input/inputs.ts'
@@ -107,7 +101,7 @@ async function runOnOwnCluster(options: RunJobOptions, output: LineWriter): Prom
     await submitAndWrite(cluster, functionName, inputs, output, options)
   } finally {
     await local.close()
-    await Promise.all([tidying, tidyUp(removeCluster(cluster.zk, name))])
+    await Promise.all([tidying, tidyUp(removeOwnCluster(cluster.zk, name))])
   }
 }
 
