@@ -10,6 +10,7 @@ const LAYERS = [
   'link',
   'secret',
   'death',
+  'objects',
   'values',
   'run',
   'dispatch',

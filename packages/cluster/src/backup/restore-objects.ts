@@ -5,7 +5,7 @@ import { HELD, MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-na
 import { isStoreNotFound, storeUnusable } from '../objects/store-errors.ts'
 import { readStoreHold } from '../objects/store-hold.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
-import type { StoreSource } from '../objects/store-control.ts'
+import type { StoreSource } from '../values/store-source.ts'
 import { splitName } from '../values/value-files.ts'
 import type { BackupReader } from './backup-reader.ts'
 

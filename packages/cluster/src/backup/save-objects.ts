@@ -6,7 +6,7 @@ import { loadLedger } from '../queues/keep/ledger-loader.ts'
 import { namedObjects } from '../queues/keep/named-objects.ts'
 import { RecordReader } from '../queues/keep/record-reader.ts'
 import { untilAnswered } from '../store/until-answered.ts'
-import type { StoreSource } from '../objects/store-control.ts'
+import type { StoreSource } from '../values/store-source.ts'
 import type { BackupWriter } from './backup-writer.ts'
 import { savedZnodes } from './saved-znodes.ts'
 

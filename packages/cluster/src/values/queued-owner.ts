@@ -1,8 +1,6 @@
-/**
- * A large value of a queue has an owner in the place of a job id: the task that has made it, or the add or event that has
- * brought it. No job id contains a slash. Nodes of 0.2.0 refuse such an owner, and would otherwise remove its values.
- */
-export const QUEUED_PREFIX = 'queues/'
+import { isQueuedOwner, QUEUED_PREFIX } from '../tasks/value-owner.ts'
+
+export { isQueuedOwner, QUEUED_PREFIX }
 
 const RESULT_PREFIX = `${QUEUED_PREFIX}result-`
 
@@ -14,10 +12,6 @@ export function resultOwnerOf(taskId: string): string {
 /** `uploadId` is random, because a task has no id until its add is sent. */
 export function inputOwnerOf(uploadId: string): string {
   return `${QUEUED_PREFIX}input-${uploadId}`
-}
-
-export function isQueuedOwner(owner: string): boolean {
-  return owner.startsWith(QUEUED_PREFIX)
 }
 
 /** Returns `undefined` for the owner of an input. */

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import type { ClusterStore } from '../../src/objects/cluster-store.ts'
-import { storeControlOf, type StoreControl } from '../../src/objects/store-control.ts'
+import { storeControlOf, type StoreControl } from '../../src/connect/store-control.ts'
 import { TermStore, type TermStoreOptions } from '../../src/objects/term-store.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'

@@ -16,7 +16,8 @@ import { printRows } from '../../terminal/print-rows.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { part, queueArgument, type PartValues } from './part.ts'
-import { exactDuration, formatFields, sizeOf, type Field } from './text.ts'
+import { sizeOf } from '../../terminal/size.ts'
+import { exactDuration, formatFields, type Field } from './text.ts'
 
 const COUNTS: readonly Column<TaskCounts & { readonly oldestWaitingMs: number }>[] = [
   ...(['waiting', 'running', 'delayed', 'parked', 'dead', 'succeeded', 'failed'] as const).map(

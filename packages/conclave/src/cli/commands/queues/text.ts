@@ -1,6 +1,7 @@
 import type { QueuedTaskState, StepInfo } from '@conclave/cluster'
 import { duration, jsonLine } from '../../terminal/output.ts'
 import { joinShown, shown, type Shown, type Tone } from '../../terminal/shown.ts'
+import { sizeOf } from '../../terminal/size.ts'
 
 /** `--json` has the whole value. */
 const MAX_CELL_CHARS = 100
@@ -36,11 +37,6 @@ export function cut(text: string, maxChars: number = MAX_CELL_CHARS): string {
 export function briefValue(value: unknown, maxChars?: number, bytes?: number): string {
   if (bytes !== undefined) return `(${sizeOf(bytes)})`
   return value === undefined ? '' : cut(jsonLine(value), maxChars)
-}
-
-export function sizeOf(bytes: number): string {
-  const power = [3, 2, 1].find(each => bytes >= 1_024 ** each) ?? 0
-  return `${Number((bytes / 1_024 ** power).toFixed(1))} ${['bytes', 'KiB', 'MiB', 'GiB'][power]}`
 }
 
 /** Like `duration`, but it shows milliseconds below a second. */

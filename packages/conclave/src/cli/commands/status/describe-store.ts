@@ -1,7 +1,7 @@
 import type { StoreHealth, StoreProblem } from '@conclave/cluster'
 import { count } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
-import { sizeOf } from '../queues/text.ts'
+import { sizeOf } from '../../terminal/size.ts'
 
 /** Says nothing about a healthy store in which the queues keep nothing. */
 export function describeStore(store: StoreHealth | undefined): readonly (Shown | string)[] {

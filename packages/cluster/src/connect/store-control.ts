@@ -1,18 +1,19 @@
-import { checkOptions, codeOf, messageOf, orAborted, UsageError, type Logger } from '@conclave/core'
+import { checkOptions, codeOf, messageOf, orAborted, UsageError } from '@conclave/core'
 import { DEFAULT_STORE_HOLD_MS } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { ensureWholeCluster } from '../store/access.ts'
 import { untilAnswered } from '../store/until-answered.ts'
+import type { StoreSource } from '../values/store-source.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
-import { listAll } from './checked-store.ts'
-import { ANSWER_MS, LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
-import { PAGES, VALUES } from './object-names.ts'
-import type { OpenS3 } from './object-store.ts'
-import { settingAt, settingOfCopy } from './setting-changes.ts'
-import { storeUnusable } from './store-errors.ts'
-import { holdStore } from './store-hold.ts'
-import { NO_STORE, type StorePlace } from './store-setting.ts'
-import { checkedStoreUrl } from './store-url.ts'
+import { listAll } from '../objects/checked-store.ts'
+import { ANSWER_MS, LIST_MS, type ClusterStore, type SettingChange } from '../objects/cluster-store.ts'
+import { PAGES, VALUES } from '../objects/object-names.ts'
+import type { OpenS3 } from '../objects/object-store.ts'
+import { settingAt, settingOfCopy } from '../objects/setting-changes.ts'
+import { storeUnusable } from '../objects/store-errors.ts'
+import { holdStore } from '../objects/store-hold.ts'
+import { NO_STORE, type StorePlace } from '../objects/store-setting.ts'
+import { checkedStoreUrl } from '../objects/store-url.ts'
 
 const MAX_HOLD_MS = 36_525 * 86_400_000
 
@@ -59,11 +60,6 @@ export interface StoreControl {
     readonly forMs?: number | undefined
     readonly signal?: AbortSignal | undefined
   }): Promise<number>
-}
-
-export interface StoreSource extends ValueSource {
-  readonly store: ClusterStore
-  readonly logger: Logger
 }
 
 export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined): StoreControl {
