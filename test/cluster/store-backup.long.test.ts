@@ -218,16 +218,15 @@ test('damaged outcomes - are named and given up, and no object is swept while a 
   const [oldest] = (await filesOf(cluster)) as [string]
   const unnamed = join(dirname(oldest), '1-0')
   writeFileSync(unnamed, 'only a lost record names this object')
-  const spare = (await zk.getChildren('/conclave/default/queues/pages')).children.find(name =>
-    /^spare-\d+$/.test(name),
-  )
+  const [spare] = /spare-\d+/.exec(String((await zk.getData('/conclave/default/queues/head')).data))!
   await zk.setData(`/conclave/default/queues/pages/${spare}`, 'nonsense')
   // The first leader writes the spare again, so the second one finds only its report.
   for (let term = 0; term < 2; term++) {
     await using _node = await scene.join(NODE)
     expect(await (await cluster.queue('q').add('echo', 1)).result()).toBe(1)
+    expect((await cluster.status()).damage).toMatchObject([{ path: expect.stringContaining(spare) }])
+    expect(existsSync(unnamed)).toBe(true)
   }
-  expect(existsSync(unnamed)).toBe(true)
 
   {
     await using _node = await scene.join(NODE)

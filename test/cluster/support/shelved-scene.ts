@@ -37,7 +37,7 @@ export async function addOutcomes(cluster: Cluster): Promise<Backlog> {
   const tasks = await cluster.queue('done').addMany(inputs.map(input => ({ task: 'echo', input })))
   await Promise.all(tasks.map(task => task.result()))
   const isArchived = async (): Promise<boolean> => {
-    const { data } = await cluster.zk.getData(`/conclave/${cluster.name}/queues/head`)
+    const { data } = await cluster.zk.getData('/conclave/default/queues/head')
     return /pages\/\d+-\d+/.test(String(data))
   }
   await eventually(isArchived, { what: 'outcomes in the store' })

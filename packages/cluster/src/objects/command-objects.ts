@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
 import { CHANGED, MISSING } from '../store/damage.ts'
 import { listAll } from './checked-store.ts'
 import { ANSWER_MS, LIST_MS, type ClusterStore } from './cluster-store.ts'
@@ -23,14 +24,16 @@ export class CommandObjects {
   readonly location: string
   readonly #store: ClusterStore
   readonly #setting: StoreSetting
-  readonly #signal: AbortSignal | undefined
+  /** Each request in flight listens to it. */
+  readonly #signal: AbortSignal
   #firstAnswer: Promise<void> | undefined
 
   constructor(store: ClusterStore, setting: StoreSetting, signal: AbortSignal | undefined) {
     this.location = store.locationOf(setting.place!)
     this.#store = store
     this.#setting = setting
-    this.#signal = signal
+    this.#signal = AbortSignal.any(signal === undefined ? [] : [signal])
+    setMaxListeners(0, this.#signal)
   }
 
   /** Returns the same as `TermObjects.describe`. */
@@ -88,7 +91,7 @@ export class CommandObjects {
         request(store.open(this.#setting), limit),
       )
     } catch (error) {
-      this.#signal?.throwIfAborted()
+      this.#signal.throwIfAborted()
       throw storeUnusable(store.urlOf(this.#setting.place!), error)
     }
   }
