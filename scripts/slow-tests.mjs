@@ -59,6 +59,7 @@ export const SLOW_FILES = {
   'test/conclave/node-ports.test.ts': [],
   'test/conclave/probes.test.ts': ['a node is live while it waits'],
   'test/conclave/secured.test.ts': [],
+  'test/conclave/store.test.ts': ['keeps large values without any node'],
   'test/conclave/task-code.test.ts': [],
   'test/conclave/zk.test.ts': ['wrong arguments', 'arrive as base64'],
   'test/docs/commands.test.ts': [],
