@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { QueueState } from '../../src/queues/decide/queue-state.ts'
+import { TermStore } from '../../src/objects/term-store.ts'
 import { ShelfWaits } from '../../src/queues/schedule/shelf-waits.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
 
@@ -22,9 +22,10 @@ test('shelves - keep the guarantees under random faults', async () => {
   expect(returned).toBeGreaterThan(200)
 })
 
-test('simulation - finds a leader that deletes an object before its tasks are durable', async () => {
-  vi.spyOn(QueueState.prototype, 'whenDurable').mockImplementation(function (this: QueueState, effect) {
-    ;(effect.type === 'removeObjects' ? this.effects : (this.log.last?.effects ?? this.effects)).push(effect)
+test('simulation - finds a leader that sweeps the objects of its shelves', async () => {
+  const { sweep } = TermStore.prototype
+  vi.spyOn(TermStore.prototype, 'sweep').mockImplementation(function (this: TermStore) {
+    sweep.call(this, new Set())
   })
   await expect(killAtEachStep()).rejects.toThrow(/no progress/)
 })

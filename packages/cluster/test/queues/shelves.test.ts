@@ -105,6 +105,15 @@ describe('shelves - keys', () => {
     expect(world.counts.returned).toBeLessThan(4_000)
   })
 
+  test('a key whose only task is on the first shelf runs', () => {
+    const world = new ShelfMachine()
+    world.isPrompt = false
+    const ids = world.add(140, at => ({ key: `key ${at}` }))
+    world.answer()
+    world.isPrompt = true
+    expect(world.drain().sort((a, b) => a - b)).toEqual(ids)
+  })
+
   test('a key at its limit keeps its tasks in the store', () => {
     const world = new ShelfMachine()
     world.configure({ keyConcurrency: 1 })

@@ -123,6 +123,8 @@ function shelve(state: QueueState, rows: readonly Row[], place: { object: string
   const orderKeys = new Set<string>()
   for (const row of rows) {
     scheduler.withdraw(row)
+    // The scheduler does this only in a queue that has shelves already.
+    scheduler.shelfWaits.touch(row)
     if (tasks.orderKeys[row] === undefined || tasks.details[row]?.state !== undefined) continue
     scheduler.order.leave(row)
     orderKeys.add(tasks.orderKeys[row].text)

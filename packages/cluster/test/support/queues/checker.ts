@@ -17,6 +17,8 @@ interface Life {
   retries: number
   /** A dead letter that runs again goes behind the later tasks of its key, and gets a second end. */
   isRevived: boolean
+  /** Its add still waits for a shelf, which may have its dedup key. */
+  isErrand: boolean
   readonly ends: { readonly status: string; readonly value: string; readonly tick: number; place: number }[]
 }
 
@@ -40,7 +42,9 @@ export function* checkHistory(history: History, rules: Rules): Generator<string>
   }
   for (const chain of groups(lives.values(), ({ add }) => keyIn(add, add.options.debounceKey)))
     if (chain.at(-1)!.ends[0]?.status === 'moved') yield `the last change, ${chain.at(-1)!.id}, was replaced`
-  for (const chain of groups(lives.values(), ({ add }) => keyIn(add, add.options.dedupKey)))
+  for (const chain of groups(lives.values(), ({ add, isErrand }) =>
+    isErrand ? undefined : keyIn(add, add.options.dedupKey),
+  ))
     for (const [at, life] of chain.slice(1).entries())
       if (!(chain[at]!.ends[0]!.place < life.place)) yield `${life.id} duplicates ${chain[at]!.id}`
   if (!rules.isOrderly) return
@@ -70,11 +74,24 @@ function livesOf({ log, adds, runs }: History) {
       const add = adds[(JSON.parse(text) as Script).serial]!
       const own = runs.filter(({ taskId }) => taskId === id)
       const key = life === undefined ? id : `${id} again`
-      lives.set(key, { id, add, runs: own, place, addedTick: tick, retries: 0, isRevived: false, ends: [] })
+      const isErrand = record[5]?.errand !== undefined
+      lives.set(key, {
+        id,
+        add,
+        runs: own,
+        place,
+        addedTick: tick,
+        retries: 0,
+        isRevived: false,
+        isErrand,
+        ends: [],
+      })
     } else if (record[0] === 'duplicate') duplicates.set(id, formatTaskId(record[3]))
     else if (life === undefined) continue
     else if (record[0] === 'end') life.ends.push({ status: record[2], value: text, tick, place })
     else if (record[0] === 'bury') life.ends.push({ status: 'failed', value: text, tick, place })
+    else if (record[0] === 'confirm') life.isErrand = false
+    else if (record[0] === 'remove' && life.isErrand) lives.delete(id)
     else if (record[0] === 'revive') life.isRevived = true
     else if (record[0] === 'retry') life.retries = Math.max(life.retries, record[2].attempts)
   }

@@ -51,7 +51,7 @@ export async function killShelverAtStep(step: number): Promise<boolean> {
   await world.openStore()
   await addSleeper(world)
   await world.passing(producer.queue().pause())
-  for (let at = 0; at < 30; at++) producer.add(at % 2 === 0 ? { orderKey: 'a' } : {})
+  for (let at = 0; at < 22; at++) producer.add(at % 2 === 0 ? { orderKey: 'a' } : {})
   let steps = 0
   const isDeath = (): boolean => {
     if (++steps !== step) return false
@@ -61,8 +61,9 @@ export async function killShelverAtStep(step: number): Promise<boolean> {
   world.onWrite = () => (isDeath() ? 'cut' : 'pass')
   world.store.delayMs = () => (world.leader !== undefined && isDeath() ? 3_000 : 10)
   for (let count = 0; count < 2; count++) world.addNode()
-  await world.until(() => world.store.pages().length < 3 && 'nothing moves to the store')
+  await world.until(() => world.store.pages().length < 2 && 'nothing moves to the store')
   await world.advance(500)
+  producer.add({ orderKey: 'a' })
   await world.passing(producer.queue().resume())
   await world.until(() => unfinished(world))
   await world.advance(FOLD_AGE_MS)
