@@ -1,7 +1,9 @@
+import { inspect } from 'node:util'
 import {
   AUDIT_MESSAGE,
   consoleLogger,
   forOneLine,
+  isRecord,
   limitLogger,
   messageOf,
   nodeClock,
@@ -68,9 +70,15 @@ function sentenceOf(message: string, { workerId, nodeId = workerId, reason, ...r
     ...rest,
   })
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name} ${messageOf(value)}`)
+    .map(([name, value]) => `${name} ${textOf(value)}`)
   const why = reason === undefined ? '' : `: ${messageOf(reason)}`
   return `${message}${why}${details.length === 0 ? '' : ` [${details.join(', ')}]`}`
+}
+
+function textOf(value: unknown): string {
+  return isRecord(value) && !(value instanceof Error)
+    ? inspect(value, { breakLength: Infinity })
+    : messageOf(value)
 }
 
 function oncePerMessage(logger: Logger, omitted: readonly string[]): Logger {
