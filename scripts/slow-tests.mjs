@@ -15,6 +15,7 @@ export const SLOW_FILES = {
   'packages/cluster/test/queues/model.test.ts': ['with one leader'],
   'packages/cluster/test/queues/queue-simulation.test.ts': [],
   'packages/cluster/test/queues/shelf-simulation.test.ts': [],
+  'packages/cluster/test/queues/shelves.test.ts': ['a backlog', 'trouble'],
   'packages/cluster/test/queues/shelved-lists.test.ts': ['get the same answers'],
   'packages/cluster/test/repair/queues.test.ts': ['is named, and all other tasks go on'],
   'packages/discovery/test/under-faults.test.ts': [],

@@ -57,7 +57,11 @@ function remove(folder) {
 
 async function syncFolder(path) {
   const folder = await open(path, 'r')
-  await folder.sync().finally(() => folder.close())
+  try {
+    await folder.sync()
+  } finally {
+    await folder.close()
+  }
 }
 
 async function restore(name, ...flags) {

@@ -138,6 +138,7 @@ export class SimulatedCluster {
   #wait(): void {
     if (this.#nowMs - this.#activeAtMs > MAX_IDLE_MS) throw new Error(`no progress: ${this.#unfinished()}`)
     const times = [
+      this.#faultsEndAtMs,
       ...this.#leaders.flatMap(({ wakeAtMs, endsAtMs }) => [wakeAtMs, endsAtMs]),
       ...this.#workers.map(({ wakeAtMs }) => wakeAtMs),
       ...[...this.#leaders, ...this.#workers].flatMap(each => [each.frozenUntilMs, each.cutOffUntilMs]),
