@@ -36,6 +36,7 @@ export interface StoreInfo {
 export interface StoreChangeOptions {
   /** Gives up the objects that are not at the new place. Their tasks and values are lost. Default `false`. */
   readonly abandon?: boolean | undefined
+  /** Ends the wait for the store and the nodes. Default none. */
   readonly signal?: AbortSignal | undefined
 }
 
