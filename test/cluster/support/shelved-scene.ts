@@ -22,6 +22,8 @@ export type Backlog = ReadonlyMap<string, string>
 export async function addBacklog(cluster: Cluster): Promise<Backlog> {
   const queue = cluster.queue('q')
   await queue.pause()
+  // The leader applies the option `store` after its term has begun.
+  await eventually(async () => (await cluster.store.get()).state !== 'none', { what: 'a store' })
   const countPages = async (): Promise<number> => (await cluster.store.get()).objects!.pages
   const before = await countPages()
   const sizes = [...Array<number>(TASKS).fill(INPUT_BYTES), 400_000]
