@@ -84,6 +84,21 @@ export const Reports = z.array(
     isStandIn: contract.Node.shape.isStandIn,
     worksWhileLeading: contract.Node.shape.worksWhileLeading,
     sickWorkers: z.array(z.string()).describe('Only from the leader.'),
+    store: z
+      .object({
+        requests: Count,
+        failures: Count,
+        oldestRequestMs: z.number(),
+        location: z.string().optional(),
+        trouble: z.string().optional(),
+        refusesToLead: z.boolean().optional(),
+      })
+      .optional()
+      .describe("The node's use of the store."),
+    stored: z
+      .object({ tasks: Count, outcomes: Count, objects: Count, bytes: Count })
+      .optional()
+      .describe('Only from the leader: what the queues keep in the store.'),
   }),
 )
 
