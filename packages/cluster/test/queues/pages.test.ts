@@ -1,4 +1,5 @@
-import { deflateRawSync } from 'node:zlib'
+import { randomBytes } from 'node:crypto'
+import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { ConnectionLossError } from '@conclave/client'
 import { expect, test } from 'vitest'
 import { OutcomeArchive } from '../../src/queues/keep/outcome-archive.ts'
@@ -37,6 +38,28 @@ test('page of outcomes - is not taken for damaged if the connection fails', asyn
   )
   await expect(archive.find([7])).rejects.toBe(loss)
   expect(damage).toEqual([])
+})
+
+// The last input ends a block of 65,535 bytes, which is the most that one stored block of deflate holds.
+test.for([0, 65_534, 65_535, 65_536, 200_000])('inputs - return whole from blocks of %d bytes', bytes => {
+  const inputs = bytes === 0 ? ['', ''] : ['Grüße 😀', '', 'x'.repeat(bytes - 12), 'next block']
+  const sizes = inputs.map(input => Buffer.byteLength(input))
+  for (const level of [0, 1] as const) {
+    const { shapes, body } = packInputs(inputs, sizes, level)
+    const packed = new PackedInputs(sizes, shapes, body)
+    expect(inputs.map((_, row) => packed.at(row, new BlockCache()))).toEqual(inputs)
+    // Release 0.3.0 inflates each block.
+    expect(inflateRawSync(body.subarray(0, shapes[0]![1])).toString()).toBe(inputs.slice(0, 3).join(''))
+  }
+})
+
+test('inputs - are compressed only if that is worthwhile', () => {
+  const ratioOf = (encoding: 'hex' | 'base64'): number => {
+    const inputs = Array.from({ length: 200 }, () => randomBytes(1_000).toString(encoding).slice(0, 1_000))
+    return packInputs(inputs, Array(200).fill(1_000), 1).body.length / 200_000
+  }
+  expect(ratioOf('hex')).toBeLessThan(0.7)
+  expect(ratioOf('base64')).toBeGreaterThan(0.95)
 })
 
 test('block cache - keeps the last 8 MiB of inflated blocks', () => {

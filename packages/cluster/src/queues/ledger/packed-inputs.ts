@@ -5,6 +5,12 @@ const BLOCK_BYTES = 16 * 1024
 /** Each call of zlib keeps its last chunk until a major collection. */
 const CHUNK_BYTES = 4 * 1024
 const MAX_CACHED_BYTES = 8 * 1024 * 1024
+/** Random text in base64 shrinks to 75 %, and compressing it costs more than all else that the leader does with its task. */
+const MAX_RATIO = 0.7
+/** The first byte of a deflate stream with a single block that is not compressed. Its length follows twice (RFC 1951, 3.2.4). */
+const LAST_STORED = 1
+const STORED_HEADER_BYTES = 5
+const MAX_STORED_BYTES = 0xffff
 
 /** The number of rows in a block, and its compressed size. */
 export type BlockShape = readonly [rows: number, bytes: number]
@@ -73,14 +79,17 @@ export class PackedInputs {
   at(row: number, cache: BlockCache): string {
     const block = this.#blocks.findLast(({ firstRow }) => firstRow <= row)!
     const start = this.#offsets[row]! - this.#offsets[block.firstRow]!
-    const [data, end] = [cache.inflate(block), start + this.bytesAt(row)]
+    const end = start + this.bytesAt(row)
+    if (block.data[0] === LAST_STORED)
+      return block.data.toString('utf8', STORED_HEADER_BYTES + start, STORED_HEADER_BYTES + end)
+    const data = cache.inflate(block)
     // Most blocks are read once, in order. Only a major collection frees a buffer that has stayed in the cache.
     if (end === data.length) cache.forget(block)
     return data.toString('utf8', start, end)
   }
 }
 
-/** Compresses inputs with these sizes into blocks. The level 0 only copies them. */
+/** Packs inputs with these sizes into blocks. The level 1 compresses them, unless the first block hardly shrinks. */
 export function packInputs(
   inputs: readonly string[],
   sizes: readonly number[],
@@ -88,18 +97,36 @@ export function packInputs(
 ): { shapes: BlockShape[]; body: Buffer } {
   const shapes: BlockShape[] = []
   const blocks: Buffer[] = []
+  let isCompressing = level === 1
   for (let start = 0, end = 0; start < inputs.length; start = end) {
-    for (let bytes = 0; end < inputs.length && bytes < BLOCK_BYTES; end++) bytes += sizes[end]!
-    const block = deflateRawSync(inputs.slice(start, end).join(''), { level, chunkSize: CHUNK_BYTES })
+    let bytes = 0
+    while (end < inputs.length && bytes < BLOCK_BYTES) bytes += sizes[end++]!
+    const text = inputs.slice(start, end).join('')
+    const block = isCompressing
+      ? deflateRawSync(text, { level, chunkSize: CHUNK_BYTES })
+      : stored(text, bytes)
+    if (start === 0 && block.length > MAX_RATIO * bytes) isCompressing = false
     shapes.push([end - start, block.length])
     blocks.push(block)
   }
-  return { shapes, body: ownCopyOf(Buffer.concat(blocks)) }
+  return { shapes, body: ownCopyOf(...blocks) }
 }
 
-/** A small buffer is a view of a larger one, which it would keep alive. */
-export function ownCopyOf(data: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(data.length)
-  data.copy(copy)
+/** Returns a deflate stream without compression. zlib would take several times as long for it. */
+function stored(text: string, bytes: number): Buffer {
+  if (bytes > MAX_STORED_BYTES) return deflateRawSync(text, { level: 0, chunkSize: CHUNK_BYTES })
+  const block = Buffer.allocUnsafe(STORED_HEADER_BYTES + bytes)
+  block[0] = LAST_STORED
+  block.writeUInt16LE(bytes, 1)
+  block.writeUInt16LE(MAX_STORED_BYTES - bytes, 3)
+  block.write(text, STORED_HEADER_BYTES)
+  return block
+}
+
+/** Joins the parts in memory of their own. A small buffer is a view of a larger one, which it would keep alive. */
+export function ownCopyOf(...parts: readonly Buffer[]): Buffer {
+  const copy = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const part of parts) at += part.copy(copy, at)
   return copy
 }
