@@ -41,7 +41,7 @@ export interface QueuedTaskOptions {
 }
 
 export const MAX_NAME_CHARS = 200
-const MAX_KEY_CHARS = 512
+export const MAX_KEY_CHARS = 512
 const MAX_NEEDS_CHARS = 1_000
 
 const KEY: Rule = {

@@ -98,6 +98,28 @@ describe('shelves - keys', () => {
     expect(world.drain(5)).toEqual(expect.arrayContaining(ids))
   })
 
+  test.for([false, true])(
+    'a new order key waits for no round of the old ones (takeover: %s)',
+    isInherited => {
+      const world = new ShelfMachine()
+      world.add(3_000, at => ({ orderKey: `customer ${at % 1_000}` }))
+      if (isInherited) world.takeOver()
+      world.drain(500)
+      const [id] = world.add(1, () => ({ orderKey: 'new' }))
+      expect(world.drain(2)).toContain(id)
+    },
+  )
+
+  test('new order keys keep their order, and leave half of the turns to the old ones', () => {
+    const world = new ShelfMachine()
+    const old = world.add(150, at => ({ orderKey: `old ${at}` }))
+    world.add(2_000, () => ({ orderKey: 'long' }))
+    const added = world.add(10, at => ({ orderKey: `new ${at}` }))
+    const ids = world.drain(20)
+    expect(ids.filter(id => added.includes(id))).toEqual(added)
+    expect(ids.filter(id => !added.includes(id))).toEqual(old.slice(0, 10))
+  })
+
   test('keys take turns, although one was added after the other', () => {
     const world = new ShelfMachine()
     const byKey = ['a', 'b', 'c'].map(key => world.add(1_000, () => ({ key })))

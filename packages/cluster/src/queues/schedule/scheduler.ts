@@ -8,7 +8,7 @@ import type { TaskTable } from '../ledger/task-table.ts'
 import { OrderKeys } from './order-keys.ts'
 import { RowTimers } from './row-timers.ts'
 import { ShelfWaits } from './shelf-waits.ts'
-import { ALL_ORDER_KEYS, Turns, type Lane } from './turns.ts'
+import { ALL_ORDER_KEYS, NEW_ORDER_KEYS, Turns, type Lane } from './turns.ts'
 
 /** What a task waits for. */
 export const Phase = {
@@ -55,6 +55,8 @@ export class Scheduler {
   /** Only in these queues does each order key have a line of its own. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
+  /** 1 if the task belongs in the line `NEW_ORDER_KEYS`. */
+  #beginsKey: Uint8Array = new Uint8Array(0)
   /** It grows only up to the rows that have run. */
   #startedAtMs: Float64Array = new Float64Array(0)
   /** A task needs its track about ten times, and its neighbours mostly have the same. */
@@ -96,7 +98,8 @@ export class Scheduler {
     const { details, orderKeys, kinds } = this.#tasks
     const key = details[row]?.key
     if (key !== undefined || orderKeys[row] === undefined) return key
-    return this.#withKeyLimits.has(kinds[row]!.queue) ? orderKeys[row].text : ALL_ORDER_KEYS
+    if (this.#withKeyLimits.has(kinds[row]!.queue)) return orderKeys[row].text
+    return this.#beginsKey[row] === 1 ? NEW_ORDER_KEYS : ALL_ORDER_KEYS
   }
 
   /** The settings of the queue have changed. */
@@ -143,23 +146,27 @@ export class Scheduler {
 
   /** Places all tasks of a ledger that was loaded. */
   restore(nowMs: number): void {
+    this.#grow()
     for (const row of this.#rowsInOrder(() => true)) {
-      if (this.enter(row)) this.place(row, nowMs)
+      if (this.#join(row)) this.place(row, nowMs)
       else this.#set(row, Phase.behind)
     }
   }
 
-  /** A task is new in the ledger, or lives again. Returns `false` if it is behind another task. */
-  enter(row: Row): boolean {
+  /** A task is new in the ledger, or lives again. */
+  enter(row: Row): void {
     this.#grow()
-    return this.#tasks.details[row]?.state !== undefined || this.order.join(row)
+    this.#beginsKey[row] = Number(this.#join(row) && this.shelfWaits.overtakes(row))
   }
 
   /** Places the tasks of a shelf that has returned, and the rows that have waited for it. The tasks are in the order of their places. */
   enterAmong(rows: readonly Row[], waiting: readonly Row[], nowMs: number): void {
     this.#grow()
     this.order.joinAmong(rows.filter(row => this.#tasks.details[row]?.state === undefined))
-    for (const row of rows) this.#set(row, Phase.behind)
+    for (const row of rows) {
+      this.#beginsKey[row] = 0
+      this.#set(row, Phase.behind)
+    }
     this.reconsiderBehind(waiting.length === 0 ? rows : [...new Set([...rows, ...waiting])], nowMs)
   }
 
@@ -284,6 +291,11 @@ export class Scheduler {
     }
   }
 
+  /** Returns `false` if the task is behind another task. */
+  #join(row: Row): boolean {
+    return this.#tasks.details[row]?.state !== undefined || this.order.join(row)
+  }
+
   #waitsForOthers(row: Row): boolean {
     const isErrand = this.#tasks.details[row]?.errand !== undefined
     return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isErrand
@@ -293,6 +305,7 @@ export class Scheduler {
     const { capacity } = this.#tasks
     if (this.#phases.length >= capacity) return
     this.#phases = grown(this.#phases, capacity)
+    this.#beginsKey = grown(this.#beginsKey, capacity)
     for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
   }
 

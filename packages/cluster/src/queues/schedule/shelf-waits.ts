@@ -34,6 +34,13 @@ export class ShelfWaits {
     return true
   }
 
+  /** Whether the task's queue has shelves, but none with the task's order key. */
+  overtakes(row: Row): boolean {
+    const [{ queue }, key] = [this.#tasks.kinds[row]!, this.#tasks.orderKeys[row]]
+    if (key === undefined || queue.shelvedBytes === 0) return false
+    return this.#shelves.indexes.orders.first(orderPrint(queue, key.text)) === NONE
+  }
+
   /** Returns the shelf with the first task of this task's order key. */
   firstOfOrder(row: Row): Shelf | undefined {
     if (!this.holdsForOrder(row)) return undefined

@@ -1,5 +1,6 @@
 import { RateLimiter } from '../../dispatch/rate-limiter.ts'
 import { TimeQueue } from '../../dispatch/time-queue.ts'
+import { MAX_KEY_CHARS } from '../../tasks/queue-options.ts'
 import type { RateLimit } from '../../tasks/task-options.ts'
 import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
@@ -10,6 +11,8 @@ import { Lines, type Line, type Rota } from './lines.ts'
  * saves several objects for each key. No user's key is empty.
  */
 export const ALL_ORDER_KEYS = ''
+/** Order keys that begin while their queue has shelves take turns with all older order keys together. No user's key is this long. */
+export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
 /** The tasks of one key in one queue, or all tasks without a key. */
 interface Group {
