@@ -13,7 +13,9 @@ import { ShelfIndex } from '../../src/queues/ledger/shelf-index.ts'
 import {
   encodeLabel,
   Shelf,
-  visitKeys,
+  KEY_TYPES,
+  KeyReader,
+  mostKeysOf,
   type KeyEntry,
   type ShelfSummary,
 } from '../../src/queues/ledger/shelf.ts'
@@ -54,7 +56,12 @@ test('label - keeps ids and keys exactly', () => {
   const label = encodeLabel(ids, { orders, lines: [], names: orders.slice(0, 1) }, 10 as Ticket)
   const shelf = new Shelf(0 as Row, undefined!, { firstId: ids[0] } as ShelfSummary, label)
   const [keys, ranges]: [unknown[], number[]] = [[], []]
-  visitKeys(label, 10 as Ticket, (...entry) => keys.push(entry))
+  for (const type of KEY_TYPES) {
+    const before = keys.length
+    for (const reader = new KeyReader(label, type, 10 as Ticket); reader.next();)
+      keys.push([type, reader.print, reader.place])
+    expect(mostKeysOf(label, type)).toBeGreaterThanOrEqual(keys.length - before)
+  }
   shelf.visitRanges(print => ranges.push(print))
 
   expect([...shelf.ids()]).toEqual(ids)

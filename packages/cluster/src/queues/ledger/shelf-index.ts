@@ -100,7 +100,7 @@ export class ShelfIndex {
   }
 
   #take(): Row {
-    this.reserve(1)
+    if (this.size === this.#prints.length) this.reserve(1)
     this.size++
     const entry = this.#free
     if (entry === NONE) return this.#unused++ as Row

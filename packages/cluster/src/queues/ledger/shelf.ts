@@ -116,17 +116,33 @@ export function encodeLabel(
   return [runs, ...parts].map(bytes => Buffer.from(bytes).toString('base64')).join(' ')
 }
 
-export function visitKeys(
-  label: string,
-  firstPlace: Ticket,
-  visit: (type: KeyType, print: Fingerprint, place: Ticket) => void,
-): void {
-  for (const [at, part] of label.split(' ').slice(1).entries()) {
-    if (part === '') continue
-    const numbers = new NumberReader(Buffer.from(part, 'base64'))
-    for (let place: number = firstPlace; numbers.hasMore;)
-      visit(KEY_TYPES[at]!, numbers.nextPrint(), (place += numbers.next()) as Ticket)
+/** Reads the entries of one type from a label. A takeover reads millions, so it creates no object for an entry. */
+export class KeyReader {
+  print = 0 as Fingerprint
+  place: number
+  readonly #numbers: NumberReader
+
+  constructor(label: string, type: KeyType, firstPlace: Ticket) {
+    this.#numbers = new NumberReader(Buffer.from(partOf(label, type), 'base64'))
+    this.place = firstPlace
   }
+
+  /** Moves to the next entry. Returns `false` at the end. */
+  next(): boolean {
+    if (!this.#numbers.hasMore) return false
+    this.print = this.#numbers.nextPrint()
+    this.place += this.#numbers.next()
+    return true
+  }
+}
+
+/** An upper limit for the entries of one type. */
+export function mostKeysOf(label: string, type: KeyType): number {
+  return Math.floor((0.75 * partOf(label, type).length) / (FINGERPRINT_BYTES + 1))
+}
+
+function partOf(label: string, type: KeyType): string {
+  return label.split(' ')[1 + KEY_TYPES.indexOf(type)] ?? ''
 }
 
 function writeNumber(bytes: number[], number: number): void {

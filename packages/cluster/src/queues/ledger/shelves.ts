@@ -3,7 +3,7 @@ import type { KindEntry, QueueEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import { namePrint, rangePrint, type NameType } from './fingerprints.ts'
 import { ShelfIndex } from './shelf-index.ts'
-import { Shelf, visitKeys, type KeyType, type ShelfState } from './shelf.ts'
+import { KEY_TYPES, KeyReader, mostKeysOf, Shelf, type KeyType, type ShelfState } from './shelf.ts'
 import type { TaskTable } from './task-table.ts'
 
 /** The shelves of one kind, and how many tasks they have in each state. */
@@ -90,13 +90,10 @@ export class Shelves {
 
   /** Call this before its row leaves the table. */
   remove(shelf: Shelf): void {
-    const { row, kind, summary } = shelf
+    const { row, kind } = shelf
     if (!this.#unindexed.delete(shelf)) {
-      const indexes = this.#indexes
-      visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print) =>
-        indexes[type].remove(print, row),
-      )
-      shelf.visitRanges(print => indexes.ranges.remove(print, row))
+      for (const type of KEY_TYPES) this.#removeKeys(shelf, type)
+      shelf.visitRanges(print => this.#indexes.ranges.remove(print, row))
     }
     this.#count(shelf, -1)
     this.#byRow.delete(row)
@@ -105,11 +102,15 @@ export class Shelves {
   }
 
   /** The lines of this shelf go on without it, until the next load. */
-  leaveLines({ row, summary }: Shelf): void {
-    const { lines } = this.indexes
-    visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print) => {
-      if (type === 'lines') lines.remove(print, row)
-    })
+  leaveLines(shelf: Shelf): void {
+    this.#catchUp()
+    this.#removeKeys(shelf, 'lines')
+  }
+
+  #removeKeys({ row, summary }: Shelf, type: KeyType): void {
+    const index = this.#indexes[type]
+    for (const keys = new KeyReader(this.#tasks.inputOf(row), type, summary.firstPlace); keys.next();)
+      index.remove(keys.print, row)
   }
 
   #count({ row, kind, summary }: Shelf, sign: 1 | -1): void {
@@ -124,13 +125,15 @@ export class Shelves {
       ({ summary: a }, { summary: b }) => b.priority - a.priority || a.firstPlace - b.firstPlace,
     )
     this.#unindexed.clear()
-    for (const shelf of shelves) {
-      const { row, summary } = shelf
-      // The order of names and of ranges does not matter, and an equal place is the cheapest.
-      visitKeys(this.#tasks.inputOf(row), summary.firstPlace, (type, print, place) =>
-        indexes[type].add(print, row, type === 'names' ? 0 : place),
-      )
-      shelf.visitRanges(print => indexes.ranges.add(print, row, 0))
+    const labels = shelves.map(({ row }) => this.#tasks.inputOf(row))
+    for (const type of KEY_TYPES) {
+      const index = indexes[type]
+      index.reserve(labels.reduce((sum, label) => sum + mostKeysOf(label, type), 0))
+      for (const [at, { row, summary }] of shelves.entries())
+        for (const keys = new KeyReader(labels[at]!, type, summary.firstPlace); keys.next();)
+          // The order of names and of ranges does not matter, and an equal place is the cheapest.
+          index.add(keys.print, row, type === 'names' ? 0 : keys.place)
     }
+    for (const shelf of shelves) shelf.visitRanges(print => indexes.ranges.add(print, shelf.row, 0))
   }
 }
