@@ -7,6 +7,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import { FrameDecoder, ProtocolError } from '@conclave/protocol'
+import { JoinedLines } from '../store/joined-lines.ts'
 
 /** Far above the size of any message (see `MAX_BATCH_BYTES`). */
 const MAX_FRAME_BYTES = 64 * 1024 * 1024
@@ -56,7 +57,7 @@ export class Link {
   #unansweredPings = 0
   #pinging: Timer | undefined
   /** The messages that wait for the next write. */
-  #lazy: string[] = []
+  #lazy: JoinedLines[] = []
   #lazyTimer: Timer | undefined
   #failure: Error | undefined
   #hasSentFormat = false
@@ -88,7 +89,7 @@ export class Link {
 
   /** Sends a message together with the next one, or after `LAZY_MS`. Each write wakes the other process, which costs more than its bytes. */
   sendLazily(header: object): void {
-    this.#lazy.push(JSON.stringify(header))
+    this.#lazy.push(textOf(header, []))
     this.#lazyTimer ??= this.#clock.setTimer(LAZY_MS, () => {
       this.#lazyTimer = undefined
       if (this.#lazy.length > 0) this.#flush()
@@ -111,12 +112,9 @@ export class Link {
   #flush(): void {
     const texts = this.#lazy
     this.#lazy = []
-    const frames = Buffer.allocUnsafe(texts.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0))
+    const frames = Buffer.allocUnsafe(texts.reduce((sum, text) => sum + 4 + text.bytes, 0))
     let at = 0
-    for (const text of texts) {
-      const length = frames.write(text, at + 4)
-      at = frames.writeInt32BE(length, at) + length
-    }
+    for (const text of texts) at = text.writeTo(frames, frames.writeInt32BE(text.bytes, at))
     this.#connection.write(frames)
   }
 
@@ -182,6 +180,6 @@ export function* batchesOf<T>(items: readonly T[], bytesOf: (item: T) => number)
   if (start < items.length) yield start === 0 ? items : items.slice(start)
 }
 
-function textOf(header: object, lines: readonly string[]): string {
-  return lines.length === 0 ? JSON.stringify(header) : JSON.stringify(header) + '\n' + lines.join('\n')
+function textOf(header: object, lines: readonly string[]): JoinedLines {
+  return new JoinedLines([JSON.stringify(header)].concat(lines))
 }

@@ -2,12 +2,14 @@
 // releases write none, and must still read every record. So a record without a checksum counts as intact.
 
 import { crc32 } from 'node:zlib'
+import { JoinedLines } from './joined-lines.ts'
 
 /** `JSON.stringify` drops the space. So the outdated field does not count in a record that an earlier release has changed. */
 const FIELD_START = Buffer.from('{"crc": "')
 const DIGITS = 8
 const COVERED_FROM = FIELD_START.length + DIGITS
 const EMPTY_FIELD = `${FIELD_START.toString()}${'0'.repeat(DIGITS)}",`
+const NO_REST = new Uint8Array(0)
 
 const BITS = 32
 /** Each bit takes one blank. */
@@ -17,10 +19,14 @@ const [SPACE, TAB] = [32, 9]
 /**
  * Joins a JSON object that has fields and the bytes behind it. The object gets the checksum of all that as its first field.
  */
-export function withChecksum(json: string, rest: string | Uint8Array = ''): Buffer {
+export function withChecksum(json: string, rest: Uint8Array | JoinedLines = NO_REST): Buffer {
   const start = EMPTY_FIELD + json.slice(1)
-  const data =
-    typeof rest === 'string' ? Buffer.from(start + rest) : Buffer.concat([Buffer.from(start), rest])
+  const data = Buffer.allocUnsafe(
+    Buffer.byteLength(start) + (rest instanceof JoinedLines ? rest.bytes : rest.length),
+  )
+  const at = data.write(start)
+  if (rest instanceof JoinedLines) rest.writeTo(data, at)
+  else data.set(rest, at)
   data.write(digitsOf(data), FIELD_START.length, 'latin1')
   return data
 }

@@ -52,7 +52,7 @@ export function encodeContents(contents: Contents): Buffer {
     ...bundle,
     tallies: bundle.tallies.map(({ name, status, count }) => [positionOf(name), status, count] as const),
   }))
-  return encodeBody({ ...contents, names, bundles } satisfies StoredContents, '')
+  return encodeBody({ ...contents, names, bundles } satisfies StoredContents)
 }
 
 /** Throws `CorruptQueueError` and `NewerFormatError`. */

@@ -44,10 +44,10 @@ export class NoteWriter {
     const note = this.#next(index, queues)
     if (note === undefined) return undefined
     this.#notes++
-    let data = encodeBody(note, '')
+    let data = encodeBody(note)
     if (data.length > MAX_NOTE_BYTES) {
       this.#named = undefined
-      data = encodeBody({}, '')
+      data = encodeBody({})
     } else if (note.isAddition === true) for (const queue of note.queues!) this.#named!.add(queue)
     else this.#named = new Set(note.queues)
     return { name: `${ownerOfGeneration(generation)}.queues-${index}`, data }

@@ -1,5 +1,6 @@
 import { acceptFormat, isRecord, parseJson } from '@conclave/core'
 import { failsChecksum, withChecksum } from '../../store/checksum.ts'
+import { JoinedLines } from '../../store/joined-lines.ts'
 import { CorruptQueueError } from './errors.ts'
 
 /** The format version of the znodes below `queues`, unless a header names another. See docs/guides/upgrading.md. */
@@ -13,12 +14,12 @@ export function encodeHeader(header: object): string {
 }
 
 /** The header gets the checksum of the whole record. */
-export function encodeBody(header: object, body: string | Uint8Array): Buffer {
+export function encodeBody(header: object, body?: Uint8Array | JoinedLines): Buffer {
   return withChecksum(encodeHeader(header), body)
 }
 
 export function encodeLines(header: object, lines: readonly string[]): Buffer {
-  return encodeBody(header, lines.join('\n'))
+  return encodeBody(header, new JoinedLines(lines))
 }
 
 /** Throws `NewerFormatError` and `CorruptQueueError`. */
