@@ -50,16 +50,18 @@ export async function measureBacklog(system: Conclave, settings: Settings, backl
     phases.adds.push(await fill(stage, { ...backlog, count: Math.ceil(count / SMALL_ROUNDS) }))
   }
   const firstLeader = (await deployment.pids()).leader
-  const drained = Math.min(MAX_DRAINED, count / 2)
-  await drain(stage, drained / SMALL_ROUNDS)
-  const newKeyMs = keys === undefined ? undefined : await producer.call('runWithNewKey', 'deliver')
-  const firstLeaderMb = peakMegabytesOf(firstLeader)
-  const takeoverMs = await measureTakeover(stage)
+  const drained = Math.min(MAX_DRAINED, count / 3)
+  // This compiles the code that brings tasks back.
+  await drain(stage, drained / 2)
   for (let round = 0; round < SMALL_ROUNDS; round++) {
     await producer.call('pause')
     await measureSmall()
     phases.drains.push(await drain(stage, drained / SMALL_ROUNDS))
   }
+  const newKeyMs = keys === undefined ? undefined : await producer.call('runWithNewKey', 'deliver')
+  const firstLeaderMb = peakMegabytesOf(firstLeader)
+  const takeoverMs = await measureTakeover(stage)
+  await drain(stage, drained / 2)
   const { dead } = await producer.call('stats')
   if (dead > 0) throw new Error(`${dead} tasks of the backlog have failed`)
 
@@ -72,18 +74,15 @@ export async function measureBacklog(system: Conclave, settings: Settings, backl
   printLine('peak of the data in the servers, MB', [serverBytes.peak() / 1e6])
   printLine('peak memory of the first leader, MB', [firstLeaderMb])
   printLine('peak memory of the next leader, MB', [peakMegabytesOf((await deployment.pids()).leader)])
-  printLine('from the kill to the next outcome, ms', [takeoverMs])
+  printLine('from the kill to the result of a new task, ms', [takeoverMs])
   if (newKeyMs !== undefined) printLine('a task of a new key, from add to result, ms', [newKeyMs])
 }
 
-async function measureTakeover(stage: ConclaveStage): Promise<number> {
+/** Only the next leader can give the new task its outcome. Its key takes turns with the backlog. */
+async function measureTakeover({ deployment, producer }: ConclaveStage): Promise<number> {
   const killedAtMs = performance.now()
-  await stage.deployment.killLeader()
-  const inherited = await liveTasks(stage)
-  await eventually(async () => inherited === 0 || (await liveTasks(stage)) < inherited, {
-    everyMs: 10,
-    what: 'an outcome of the next leader',
-  })
+  await deployment.killLeader()
+  await producer.call('runWithNewKey', 'deliver')
   return performance.now() - killedAtMs
 }
 
