@@ -1,10 +1,18 @@
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { ownIdentity } from '@conclave/core'
+import { openSocket, ownIdentity, type Endpoint } from '@conclave/core'
 import { raiseFencingTokens } from '@conclave/recipes'
-import { freePort, killAtExit, TemporaryFolder, TestProcess } from '@conclave/testing'
+import {
+  eventually,
+  fourLetterWord,
+  freePort,
+  killAtExit,
+  TemporaryFolder,
+  TestProcess,
+} from '@conclave/testing'
 import { EmbeddedEngine, Lock, ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 
@@ -111,6 +119,33 @@ test(
     expect(start.stderr).toContain('is the folder of an ensemble')
   },
 )
+
+test('ensemble - adopts only after each session has its new password, whoever else is connected', async () => {
+  const data = join(folder.path, 'ensemble')
+  const zk = await ZooKeeper.connect(`embedded:${data}`, { sessionTimeoutMs: 40_000 })
+  const { session } = zk
+  await zk.detach()
+  const args = ['ensemble', 'adopt', data, '--hosts', 'zk1,zk2,zk3', '--out', join(folder.path, 'hosts')]
+  const adopt = new TestProcess(process.execPath, [program, ...args])
+  const figures = async (endpoint: Endpoint, name: string): Promise<number> =>
+    Number(new RegExp(`^zk_${name}\\t(\\d+)`, 'm').exec(await fourLetterWord(endpoint, 'mntr'))![1])
+  const restarted = await eventually(async () => {
+    const [endpoint] = await new EmbeddedEngine(data).list()
+    const handshakes = endpoint && (await figures(endpoint, 'connection_request_count').catch(() => 1))
+    return handshakes === 0 ? endpoint : undefined
+  })
+  const probe = openSocket(restarted).on('error', () => {})
+  await once(probe, 'connect')
+  // Each `mntr` has four bytes. Wait for three that come from the command.
+  let own = await figures(restarted, 'bytes_received_count')
+  await eventually(async () => (await figures(restarted, 'bytes_received_count')) - (own += 4) >= 12)
+  probe.destroy()
+
+  const resumed = await ZooKeeper.connect(`embedded:${data}`, { session })
+  expect(resumed.session.sessionPassword).not.toEqual(session.sessionPassword)
+  expect(await adopt.ended, adopt.stderr).toMatchObject({ code: 0 })
+  await resumed.detach()
+})
 
 test('ensemble - prepares hosts with the data of an embedded server', async () => {
   const data = join(folder.path, 'ensemble')

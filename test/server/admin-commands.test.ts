@@ -121,10 +121,13 @@ function byName(a: unknown[], b: unknown[]): number {
   return String(a[0]) < String(b[0]) ? -1 : 1
 }
 
-test("admin commands - all metrics of mntr except one have Apache ZooKeeper's names", async () => {
+test("admin commands - all metrics of mntr except two have Apache ZooKeeper's names", async () => {
   const namesIn = (text: string): string[] => [...text.matchAll(/^zk_(\w+)\t/gm)].map(([, name]) => name!)
   const theirs = new Set(namesIn(await fourLetterWord(apache.endpoint, 'mntr')))
   const ours = namesIn(await fourLetterWord(embedded.endpoint, 'mntr'))
-  // Apache's server reports this value only on the page `server_stats`.
-  expect(ours.filter(name => !theirs.has(name))).toEqual(['fsync_threshold_exceed_count'])
+  // Apache's server reports the second value only on the page `server_stats`.
+  expect(ours.filter(name => !theirs.has(name))).toEqual([
+    'connected_sessions',
+    'fsync_threshold_exceed_count',
+  ])
 })

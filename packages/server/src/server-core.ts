@@ -147,6 +147,7 @@ export async function openCore(
     clientPort: () => owner.clientPort(),
     securePort: () => owner.securePort(),
     outstanding: () => pipeline.waitingCount,
+    connectedSessions: () => pipeline.attachedCount,
     authFailedCount: () => pipeline.authentication.failedCount,
     isReadOnly: () => !pipeline.isWritable,
   }

@@ -37,6 +37,8 @@ export async function figuresOf(facts: ServerFacts): Promise<readonly Figure[]> 
     approximate_data_size: tree.dataBytes,
     global_sessions: state.sessions.sessions.size,
     local_sessions: 0,
+    // Apache has no such metric.
+    connected_sessions: facts.connectedSessions(),
     ...(await descriptorFigures()),
     last_client_response_size: responseBytes.lastMs,
     min_client_response_size: orZero(responseBytes.minMs),

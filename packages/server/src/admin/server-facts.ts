@@ -35,6 +35,7 @@ export interface ServerFacts {
   readonly securePort: () => number
   /** Number of connections whose replies wait for the disk. */
   readonly outstanding: () => number
+  readonly connectedSessions: () => number
   /** Number of failed attempts to authenticate. */
   readonly authFailedCount: () => number
   /** Whether writes are refused because the disk does not accept them. */

@@ -1,5 +1,4 @@
-import type { Endpoint } from '@conclave/core'
-import { connect } from 'node:net'
+import { openSocket, type Endpoint } from '@conclave/core'
 
 /**
  * Sends one of ZooKeeper's four-letter words (`ruok`, `srvr`, `mntr`, ...), and resolves with the whole
@@ -8,7 +7,7 @@ import { connect } from 'node:net'
  */
 export function fourLetterWord(endpoint: Endpoint, word: string, timeoutMs = 5_000): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = connect(endpoint)
+    const socket = openSocket(endpoint)
     const chunks: Buffer[] = []
     socket.setTimeout(timeoutMs, () =>
       socket.destroy(new Error(`${word} was not answered in ${timeoutMs} ms`)),

@@ -50,6 +50,6 @@ async function areAllConnected(address: ServerAddress): Promise<boolean> {
   const answer = await askServer(address, 'mntr', ANSWER_TIMEOUT_MS).catch(() => '')
   const figure = (name: string): number =>
     Number(new RegExp(`^${name}\t(\\d+)`, 'm').exec(answer)?.[1] ?? NaN)
-  // Subtract the connection of this `mntr` request.
-  return figure('zk_global_sessions') <= figure('zk_num_alive_connections') - 1
+  // The number of connections would also count probes, and clients that have not got their password yet.
+  return figure('zk_global_sessions') <= figure('zk_connected_sessions')
 }
