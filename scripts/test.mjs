@@ -147,7 +147,9 @@ function plannedRuns() {
   }
   if (args.length === 0) {
     const paths = testFiles().filter(path => SLOW_FILES[path]?.length !== 0)
-    return [{ words: [...fast, `--tagsFilter=!(${heavy})`, ...paths], includes: test => !isHeavy(test) }]
+    // A new worker costs a second for each file. So a file must restore the variables, timers and hooks that it changes.
+    const words = [...fast, '--no-isolate', `--tagsFilter=!(${heavy})`, ...paths]
+    return [{ words, includes: test => !isHeavy(test) }]
   }
   // A filter finds its files in any project.
   const namesProject = args.some(argument => argument.startsWith('--project'))
