@@ -64,7 +64,7 @@ const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600
 /** A fold writes the whole manifest, so the log must be this many times larger. */
 const LOG_PER_MANIFEST = 4
 /** Most tasks that return from a shelf end soon, so a later fold need not pack them. */
-const LOG_WHILE_RETURNING = 20
+const LOG_WHILE_RETURNING = 12
 /** How many times one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
