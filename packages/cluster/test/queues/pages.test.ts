@@ -40,7 +40,7 @@ test('page of outcomes - is not taken for damaged if the connection fails', asyn
   expect(damage).toEqual([])
 })
 
-// The last input ends a block of 65,535 bytes, which is the most that one stored block of deflate holds.
+// One stored block of deflate holds at most 65,535 bytes.
 test.for([0, 65_534, 65_535, 65_536, 200_000])('inputs - return whole from blocks of %d bytes', bytes => {
   const inputs = bytes === 0 ? ['', ''] : ['Grüße 😀', '', 'x'.repeat(bytes - 12), 'next block']
   const sizes = inputs.map(input => Buffer.byteLength(input))

@@ -11,7 +11,7 @@ import { Lines, type Line, type Rota } from './lines.ts'
  * saves several objects for each key. No user's key is empty.
  */
 export const ALL_ORDER_KEYS = ''
-/** Order keys that begin while their queue has shelves take turns with all older order keys together. No user's key is this long. */
+/** While a queue has shelves, new order keys share this line, so they wait for no round of the old keys. No user's key is this long. */
 export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
 /** The tasks of one key in one queue, or all tasks without a key. */
