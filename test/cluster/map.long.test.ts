@@ -5,14 +5,19 @@ import { TaskCluster } from './support/task-cluster.ts'
 
 const tasks = new URL('./support/map-tasks.js', import.meta.url)
 const program = fileURLToPath(new URL('./support/node.js', import.meta.url))
+const probe = ['--expose-gc', '--import', new URL('./support/live-memory.js', import.meta.url).href]
 const MB = 1024 * 1024
 
 /** Starts a node in a process of its own. */
 function startNode(scene: TaskCluster, options: object): TestProcess {
   const all = { tasks: tasks.href, valuesFolder: scene.path('values'), sessionTimeoutMs: 4_000, ...options }
-  const node = new TestProcess(process.execPath, [program, scene.connect, 'default', JSON.stringify(all)], {
-    name: 'a node',
-  })
+  const node = new TestProcess(
+    process.execPath,
+    [...probe, program, scene.connect, 'default', JSON.stringify(all)],
+    {
+      name: 'a node',
+    },
+  )
   onTestFinished(async () => {
     node.signal('SIGKILL')
     await node.ended
@@ -24,18 +29,14 @@ test('map - a million results pass through a heap that could not hold them', asy
   const count = 1_000_000
   await using scene = await TaskCluster.start({ tasks: [] }, { tasks, labels: ['mapper'] })
   startNode(scene, { labels: ['parent'], maxTaskHeapMb: 32 })
-  const run = async (task: string, input?: number) =>
-    (await scene.cluster.queue('large').add(task, input, { needs: ['parent'], attempts: 1 })).result()
-  const idleBytes = await run('peakRssBytes')
-  // The peak includes garbage that waits for its collection. A smaller job leaves as much.
-  const smaller = await run('large', count / 4)
-  const { total, chars, peakRssBytes } = await run('large', count)
+  const task = await scene.cluster.queue('large').add('large', count, { needs: ['parent'], attempts: 1 })
+  const { total, chars, idleBytes, peakBytes } = await task.result()
   expect({ total, chars }).toEqual({ total: (count * (count - 1)) / 2, chars: 100 * count })
   await annotate(
-    `the parent's node: ${Math.round(idleBytes / MB)} MB idle, ${Math.round(peakRssBytes / MB)} MB at its peak`,
+    `the parent's node holds ${Math.round(idleBytes / MB)} MB before, and ${Math.round(peakBytes / MB)} MB at most`,
   )
-  // The further results have about 100 MB.
-  expect(peakRssBytes - smaller.peakRssBytes).toBeLessThan(60 * MB)
+  // The results have about 130 MB.
+  expect(peakBytes - idleBytes).toBeLessThan(30 * MB)
 })
 
 test('map - a process that dies in the middle of its inputs leaves one whole job', async () => {

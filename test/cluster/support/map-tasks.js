@@ -3,6 +3,7 @@
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs'
 // oxlint-disable-next-line no-restricted-imports -- a thread cannot share a promise with its test, so it polls for a file
 import { setTimeout } from 'node:timers/promises'
+import { liveBytes } from './live-memory.js'
 
 const note = (trace, line) => trace && appendFileSync(trace, `${line}\n`)
 
@@ -63,16 +64,25 @@ export async function misuse({ inputs, options }, { map }) {
 
 export const widen = n => ({ n, text: 'x'.repeat(100) })
 
-export const peakRssBytes = () => process.resourceUsage().maxRSS * 1024
-
+/** Looks at its memory ten times while it gives the inputs, and ten times while it takes the results. */
 export async function large(count, { map, step }) {
-  function* inputs() {
-    for (let n = 0; n < count; n++) yield n
+  const idleBytes = await liveBytes()
+  let peakBytes = idleBytes
+  const look = async () => (peakBytes = Math.max(peakBytes, await liveBytes()))
+  const isDue = n => (n + 1) % (count / 10) === 0
+  async function* inputs() {
+    for (let n = 0; n < count; n++) {
+      if (isDue(n)) await look()
+      yield n
+    }
   }
   const job = await map('widen', widen, inputs, { needs: ['mapper'] })
   return step('sum', async () => {
     let [total, chars] = [0, 0]
-    for await (const { value } of job.results()) [total, chars] = [total + value.n, chars + value.text.length]
-    return { total, chars, peakRssBytes: peakRssBytes() }
+    for await (const { value } of job.results()) {
+      ;[total, chars] = [total + value.n, chars + value.text.length]
+      if (isDue(value.n)) await look()
+    }
+    return { total, chars, idleBytes, peakBytes }
   })
 }
