@@ -79,6 +79,8 @@ export default defineConfig({
           include: [LONG_TESTS],
           // Each of these files starts several servers, or a compiler.
           maxWorkers: 3,
+          // CI may keep only the summary, and by default it shows a checker's findings as `[ Array(1) ]`.
+          chaiConfig: { truncateThreshold: 500 },
           sequence: { groupOrder: 2 },
         },
       },
