@@ -29,9 +29,6 @@ import { LockFile } from './storage/lock-file.ts'
 /** Maximum number of unused znodes that are removed at a time. (Apache's `znode.container.maxPerMinute`) */
 const MAX_REMOVED_PER_CHECK = 10_000
 
-/** Often enough to notice soon that memory is free again. */
-const MEMORY_CHECK_MS = 1_000
-
 /**
  * A standalone ZooKeeper server on a data folder, inside this process.
  *
@@ -124,7 +121,6 @@ export class EmbeddedServer {
     this.#every(this.#settings.containerCheckIntervalMs, () => {
       this.#core?.pipeline.removeUnused(MAX_REMOVED_PER_CHECK)
     })
-    this.#every(MEMORY_CHECK_MS, () => this.#core?.memory.check())
     this.#onSessionsConnected(pipeline.attachedCount)
     const { path: dataDir } = this.#folder
     this.#auditLog?.serverStarted()
@@ -356,6 +352,8 @@ export class EmbeddedServer {
       // Process everything that has already arrived before any session expires.
       onNextTurn(() => {
         this.#core?.pipeline.expireSessions()
+        // A timer of its own would wake an idle server more often.
+        this.#core?.memory.check()
         this.#expireInTime()
       })
     })

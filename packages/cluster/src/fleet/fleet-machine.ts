@@ -6,7 +6,7 @@ export type FleetEvent =
   | { readonly type: 'settings'; readonly settings: FleetSettings }
   /** The live agents. */
   | { readonly type: 'agents'; readonly agents: readonly FleetAgent[] }
-  /** The leader's load sample, taken once per second. */
+  /** The leader's load sample, taken once per second while the fleet has a target or a drained node. */
   | {
       readonly type: 'load'
       /** Tasks are queued because every worker is at capacity. */
@@ -47,6 +47,8 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   step(event: FleetEvent & { readonly nowMs: number }): readonly FleetEffect[] {
     switch (event.type) {
       case 'settings':
+        // Without a target, there have been no samples.
+        if (this.#settings.target === null) this.#waitingSinceMs = this.#idleSinceMs = undefined
         this.#settings = event.settings
         break
       case 'agents':

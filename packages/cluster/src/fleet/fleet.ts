@@ -50,6 +50,7 @@ export class Fleet {
   /** The host of each registered worker. */
   readonly #hosts = new Map<string, string>()
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
+  #hasTarget = false
   #sampling: Timer | undefined
   #isClosed = false
 
@@ -78,7 +79,7 @@ export class Fleet {
     }
     if (this.#isClosed) return
     for (const name of ['added', 'changed', 'removed'] as const) {
-      this.#settings.on(name, () => this.#onSettings())
+      this.#settings.on(name, () => (this.#onSettings(), this.#sampling ?? this.#sampleLater()))
       this.#agents.on(name, () => this.#onAgents())
     }
     this.#onSettings()
@@ -117,6 +118,7 @@ export class Fleet {
         path: layout.fleet,
       })
     this.#drained = settings.drained
+    this.#hasTarget = settings.target !== null
     this.#tellDrained()
     this.#runner.step({ type: 'settings', settings })
   }
@@ -145,8 +147,9 @@ export class Fleet {
   }
 
   #sampleLoad(): void {
-    const { clock, nodeId, work, isLinked, onResign } = this.#options
+    const { nodeId, work, isLinked, onResign } = this.#options
     this.#sampling?.cancel()
+    this.#sampling = undefined
     const { pending, inFlight } = work()
     const occupied = new Set([nodeId, hostname()])
     for (const [workerId, host] of this.#hosts) {
@@ -161,6 +164,11 @@ export class Fleet {
     this.#runner.step({ type: 'load', isWaiting: pending > 0, isIdle, occupied })
     const canOtherLead = [...this.#hosts.keys()].some(each => isLinked(each) && !this.#isDrained(each))
     if (this.#isDrained(nodeId) && canOtherLead) return onResign()
-    this.#sampling = clock.setTimer(SAMPLE_MS, () => this.#sampleLoad(), { unref: true })
+    // Otherwise no decision depends on the load, and an idle leader can sleep.
+    if (this.#hasTarget || this.#drained.length > 0) this.#sampleLater()
+  }
+
+  #sampleLater(): void {
+    this.#sampling = this.#options.clock.setTimer(SAMPLE_MS, () => this.#sampleLoad(), { unref: true })
   }
 }
