@@ -21,7 +21,8 @@ import { awaitRestore } from '../store/restoring.ts'
 import type { TermTokens } from '../store/term-tokens.ts'
 import type { TaskId, Ticket } from '../tasks/task-id.ts'
 
-export interface LeaderOptions extends Term, Pick<TermStoreOptions, 'store' | 'storeUrl' | 'values'> {
+export interface LeaderOptions
+  extends Term, Pick<TermStoreOptions, 'store' | 'storeUrl' | 'values' | 'sweepAfterMs'> {
   readonly tokens: TermTokens
   /** Connects only to processes that know the cluster's secret. */
   readonly network: Network

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
-import { deferred, orAborted } from '@conclave/core'
+import { deferred, orAborted, sleep } from '@conclave/core'
 import { CandidateLine } from '../members/candidate-line.ts'
 import { applyFenced } from '../store/apply-fenced.ts'
 import { CHANGED, MISSING } from '../store/damage.ts'
@@ -23,6 +23,8 @@ import { ValueSweep, type SweptValues } from './value-sweep.ts'
 
 /** S3 deletes this many objects in one request. */
 const DELETES_PER_REQUEST = 1_000
+/** Parsing the list of a large store takes seconds, and would delay the first outcomes after a takeover. */
+export const FIRST_SWEEP_MS = 3_000
 
 export interface TermStoreOptions extends Term {
   readonly firstTicket: number
@@ -31,6 +33,8 @@ export interface TermStoreOptions extends Term {
   /** The store that the cluster gets if it has none, or only the default. */
   readonly storeUrl?: string | undefined
   readonly values?: SweptValues | undefined
+  /** Default: `FIRST_SWEEP_MS`. */
+  readonly sweepAfterMs?: number | undefined
 }
 
 /** The leader's duty to the cluster's store. It follows the setting, and never makes the term wait for the store. */
@@ -157,7 +161,7 @@ export class TermStore implements TermObjects, Duty {
   }
 
   sweep(named: ReadonlySet<string>): void {
-    const { store, firstTicket } = this.#options
+    const { store, firstTicket, platform, sweepAfterMs = FIRST_SWEEP_MS } = this.#options
     if (store === undefined) return
     this.#holds!.markUsed(named)
     this.#run(async () => {
@@ -166,6 +170,7 @@ export class TermStore implements TermObjects, Duty {
         const setting = await this.#untilSetting(isSettled, signal)
         return store.request(LIST_MS, signal, limit => listAll(store.open(setting), PAGES, limit))
       }
+      await sleep(platform.clock, sweepAfterMs, signal)
       const names = await this.#retries.run(list, signal)
       this.remove(names.filter(name => (termOfObject(name) ?? Infinity) < firstTicket && !named.has(name)))
     })

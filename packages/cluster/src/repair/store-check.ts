@@ -4,7 +4,7 @@ import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store
 import { CommandObjects } from '../objects/command-objects.ts'
 import { objectAt, PAGES, SET_ASIDE, valueOfObject, VALUES } from '../objects/object-names.ts'
 import { namedObjects } from '../queues/keep/named-objects.ts'
-import { describeShelf } from '../queues/keep/shelf-mover.ts'
+import { describeLoan, describeShelf } from '../queues/keep/shelf-mover.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
 import { LOST } from '../queues/model/lost.ts'
 import { MISSING, type Damage } from '../store/damage.ts'
@@ -73,7 +73,9 @@ export class StoreCheck implements AsyncDisposable {
       return [...named.names].flatMap(name => {
         const [problem, shelf] = [problems.get(name), shelves.get(name)]
         if (problem === undefined) return []
-        const lost = shelf ? describeShelf(shelf) : hasCopy(name) ? LOST.nothing : LOST.outcomes
+        const loan = now.tasks.loans.named(name)
+        const tasks = shelf ? describeShelf(shelf) : loan && describeLoan(now.tasks, loan)
+        const lost = tasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes)
         return { path: objects.describe(name), problem, lost }
       })
     })

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { REQUEST_MS } from '../../src/objects/cluster-store.ts'
 import { valueObjectOf } from '../../src/objects/object-names.ts'
 import { SLOW_MS } from '../../src/objects/retries.ts'
+import { FIRST_SWEEP_MS } from '../../src/objects/term-store.ts'
 import { SWEEP_MS } from '../../src/objects/value-sweep.ts'
 import { CHANGED, MISSING } from '../../src/store/damage.ts'
 import { DeposedError } from '../../src/store/deposed-error.ts'
@@ -17,7 +18,7 @@ test('store - without a setting it is closed, and sends no request', async () =>
   await using scene = await StoreScene.start()
   const term = await scene.lead()
   term.sweep(new Set())
-  await scene.advance(1_000)
+  await scene.advance(2 * FIRST_SWEEP_MS)
   expect([term.isOpen, term.isClosing, term.trouble, scene.memory.requests]).toEqual([
     false,
     false,
@@ -98,6 +99,8 @@ test('store - the sweep removes only unnamed pages of earlier terms, and then th
   const next = await scene.lead({ values: { unusedOwners: async () => [], takeBack: async () => {} } })
   const own = await scene.passing(next.write(PAGE))
   next.sweep(new Set([named]))
+  await scene.advance(FIRST_SWEEP_MS - 100)
+  expect(scene.memory.pages()).toHaveLength(3)
   await scene.until(() => scene.memory.pages().length === 2, 'the sweep')
   expect(scene.memory.pages()).toEqual([named, own])
   scene.memory.requests.length = 0

@@ -1,6 +1,23 @@
 import { test } from 'vitest'
 import { CASES, checkModel } from '../support/model/check.ts'
+import { play } from '../support/model/play.ts'
 
 test.for(CASES)('model of the guides - agrees on histories of %s with %s', ([kind, mode]) =>
   checkModel(kind, mode, 1, mode.startsWith('shelves') ? 1 : 4),
 )
+
+test('model of the guides - a change in the inbox replaces a task while the leader indexes its shelves', () => {
+  const program = { stages: [], failures: 0, isFatal: false }
+  const add = (...all: object[]) =>
+    ({ type: 'add', queue: 'q', tasks: all.map(options => ({ name: 'work', options, program })) }) as const
+  return play(
+    [
+      { type: 'configure', queue: 'q', changes: { rateLimit: { max: 1, durationMs: 1_800_000 } } },
+      add({ delayMs: 1_800_000, orderKey: 'o' }, {}),
+      add({ debounceKey: 'd' }),
+      { type: 'work', target: 0 },
+      add({}, { debounceKey: 'd' }),
+    ],
+    'shelves and no leader',
+  )
+})

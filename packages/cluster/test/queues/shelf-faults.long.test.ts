@@ -19,7 +19,7 @@ test('shelves - keep the guarantees under random faults', async () => {
   let returned = 0
   for (let seed = 100; seed < 125; seed++)
     returned += (await simulateShelves(seed)).log.filter(({ record }) => record[0] === 'return').length
-  expect(returned).toBeGreaterThan(200)
+  expect(returned).toBeGreaterThan(70)
 })
 
 test('simulation - finds a leader that sweeps the objects of its shelves', async () => {

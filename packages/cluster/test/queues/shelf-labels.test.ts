@@ -15,7 +15,6 @@ import {
   Shelf,
   KEY_TYPES,
   KeyReader,
-  mostKeysOf,
   type KeyEntry,
   type ShelfSummary,
 } from '../../src/queues/ledger/shelf.ts'
@@ -60,7 +59,7 @@ test('label - keeps ids and keys exactly', () => {
     const before = keys.length
     for (const reader = new KeyReader(label, type, 10 as Ticket); reader.next();)
       keys.push([type, reader.print, reader.place])
-    expect(mostKeysOf(label, type)).toBeGreaterThanOrEqual(keys.length - before)
+    expect(shelf.mostKeys[type]).toBeGreaterThanOrEqual(keys.length - before)
   }
   shelf.visitRanges(print => ranges.push(print))
 
@@ -78,6 +77,28 @@ test('label - keeps ids and keys exactly', () => {
     ['names', ...orders[0]!],
   ])
   expect(ranges).toEqual([...new Set(ids.map(rangePrint))])
+})
+
+test('index of shelves - adds many at once like one by one', () => {
+  const source = seededRandom(2)
+  const [single, bulk] = [new ShelfIndex(), new ShelfIndex()]
+  const prints = Array.from({ length: 3_000 }, (_, at) => orderPrint(queue, `order-${at}`))
+  const shelves = Array.from({ length: 40 }, (_, shelf): [Row, KeyReader] => {
+    // Neighbours overlap.
+    const orders = prints
+      .filter(() => source.float() < 0.2)
+      .map(print => [print, 1_000 * shelf + 2 * Math.floor(900 * source.float()) + (shelf % 2)] as KeyEntry)
+      .sort((a, b) => a[1] - b[1])
+    for (const [print, place] of orders) single.add(print, shelf as Row, place)
+    const label = encodeLabel([], { orders, lines: [], names: [] }, 0 as Ticket)
+    return [shelf as Row, new KeyReader(label, 'orders', 0 as Ticket)]
+  })
+  Array.from(bulk.addingAll(shelves.slice(0, 30)))
+  Array.from(bulk.addingAll(shelves.slice(30)))
+  for (const index of [single, bulk]) for (const print of prints) index.remove(print, 7 as Row)
+  const contentOf = (index: ShelfIndex) =>
+    prints.map(print => [[...index.all(print)], index.before(print, 0, 5_000)])
+  expect(contentOf(bulk)).toEqual(contentOf(single))
 })
 
 test('index of shelves - agrees with a sorted list', () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import type { QueueEvent } from '../../src/queues/model/insights.ts'
 import type { Queue } from '../../src/queues/produce/queue.ts'
 import { queuesOf } from '../../src/queues/produce/queues.ts'
@@ -75,6 +76,7 @@ test('action on shelves - removes a queue with its remembered ids and its object
   await scene.shelve()
   expect(await does(queue.remove())).toBe(330)
   await scene.takeOver()
+  await scene.world.advance(2 * LOAN_MS)
   await scene.settle()
   expect(await does(queuesOf(producer.connection).list())).toEqual([])
   expect(scene.world.store.pages()).toEqual([])

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { MAX_READS } from '../../src/queues/decide/merged-search.ts'
 import { MAX_SURVEYED_BYTES } from '../../src/queues/decide/shelf-survey.ts'
 import { orderPrint } from '../../src/queues/ledger/fingerprints.ts'
@@ -186,6 +187,7 @@ test.for(['lose', 'damage'] as const)(
     expect(inputsOf(await scene.pages({}))).toHaveLength(330 - shelf.summary.count)
     expect(scene.machine().shelving.problemOf(shelf)).toBeDefined()
     expect(await does(queue.remove())).toBe(330 - shelf.summary.count)
+    await world.advance(2 * LOAN_MS)
     await scene.settle()
     expect(world.store.pages()).toEqual([])
   },

@@ -1,5 +1,6 @@
 import { seededRandom } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
+import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { MAX_VARIANTS } from '../../src/queues/model/limits.ts'
 import type { TaskPlacing } from '../../src/tasks/step-request.ts'
 import type { TaskId } from '../../src/tasks/task-id.ts'
@@ -28,6 +29,7 @@ describe('shelves - a backlog', () => {
     const later = world.add(500)
     expect([...first, ...world.drain()]).toEqual([...ids, ...later])
     expect(world.counts.returned).toBeLessThan(3_500)
+    world.pass(2 * LOAN_MS)
     expect([world.objects.size, world.ledger.tasks.count]).toEqual([0, 0])
   })
 
@@ -54,8 +56,7 @@ describe('shelves - a backlog', () => {
     world.takeOver()
     expect(world.ledger.storedFormat).toBe(2)
     world.setStore({ isClosing: true })
-    world.machine.foldSoon()
-    world.flush()
+    world.pass(2 * LOAN_MS)
     expect([world.objects.size, world.ledger.storedFormat]).toEqual([0, undefined])
     expect(world.drain()).toEqual(ids)
   })
@@ -85,6 +86,62 @@ describe('shelves - a backlog', () => {
     const byPriority = [100, 102, 101, 103].map(priority => world.add(400, undefined, { ...KIND, priority }))
     expect(world.ledgerBytes).toBeLessThan(BOUND)
     expect(world.drain()).toEqual([3, 1, 2, 0].flatMap(at => byPriority[at]!))
+  })
+})
+
+describe('shelves - while a new leader indexes the order keys', () => {
+  const KEYS = 300
+  const step = (world: ShelfMachine) => (world.machine.advance(() => new Map()), world.flush())
+  const withBacklog = () => {
+    const world = new ShelfMachine()
+    return { world, old: world.add(3_000, at => ({ orderKey: `customer ${at % KEYS}` })) }
+  }
+
+  test('tasks before the shelves and tasks without an order key go on, and the others keep their order', () => {
+    const { world, old } = withBacklog()
+    world.load()
+    step(world)
+    const plain = world.add(3, undefined, { ...KIND, task: 'other' })
+    const [late] = world.add(1, () => ({ orderKey: `customer ${KEYS - 1}` }))
+    const [fresh] = world.add(1, () => ({ orderKey: 'new' }))
+    const early = world.drain()
+    expect(world.machine.wakeAtMs).toBe(0)
+    expect(early).toEqual(expect.arrayContaining([...plain, ...old.slice(0, 20)]))
+    expect(early).not.toContain(fresh)
+
+    world.pass(0)
+    expect(world.machine.wakeAtMs).toBeGreaterThan(world.nowMs)
+    const ids = [...early, ...world.drain()]
+    expect(ids.toSorted((a, b) => a - b)).toEqual([...old, ...plain, late, fresh])
+    for (let key = 0; key < KEYS; key++) {
+      const own = [...old.filter((_, at) => at % KEYS === key), ...(key === KEYS - 1 ? [late] : [])]
+      expect(ids.filter(id => own.includes(id))).toEqual(own)
+    }
+  })
+
+  test('a shelf can return', () => {
+    const { world, old } = withBacklog()
+    world.load()
+    step(world)
+    const shelf = world.ledger.shelves.withId(old[1_500]!)!
+    world.machine.shelving.bring(shelf, () => {})
+    world.flush()
+    expect(world.machine.cancel(old[1_500]!)).toBe(true)
+    world.pass(0)
+    world.machine.validate()
+    expect(world.drain().toSorted((a, b) => a - b)).toEqual(old.toSpliced(1_500, 1))
+  })
+
+  test('a cancelled task keeps its key, because a worker of the earlier leader may run it', () => {
+    const { world } = withBacklog()
+    const [running, next] = world.add(2, () => ({ orderKey: 'new' }))
+    expect([world.start()!.id, world.start()!.id]).toContain(running)
+    world.load()
+    expect(world.machine.cancel(running!)).toBe(true)
+    world.pass(0)
+    expect(world.drain()).not.toContain(next)
+    world.pass(60_000)
+    expect(world.drain()).toEqual([next])
   })
 })
 
@@ -133,6 +190,18 @@ describe('shelves - keys', () => {
     const ids = world.add(140, at => ({ key: `key ${at}` }))
     world.answer()
     world.isPrompt = true
+    expect(world.drain().sort((a, b) => a - b)).toEqual(ids)
+  })
+
+  test.for([
+    ['the same key', { key: 'a', orderKey: 'first' }],
+    ['an order key of the same name', { orderKey: 'a' }],
+  ] as const)('a key goes on after a task with %s has held its line', ([, placing]) => {
+    const world = new ShelfMachine()
+    world.configure({ keyConcurrency: 5 })
+    const ids = world.add(150, at => ({ key: `other ${at}` }))
+    ids.push(...world.add(1, () => ({ key: 'a' })), ...world.add(1, () => placing))
+    ids.push(...world.add(200, at => ({ key: at < 100 ? 'a' : `later ${at}` })))
     expect(world.drain().sort((a, b) => a - b)).toEqual(ids)
   })
 
@@ -185,6 +254,7 @@ describe('shelves - time', () => {
       world.pass(hour === 0 ? 1 : HOUR_MS)
       expect(world.drain().sort((a, b) => a - b)).toEqual(ids.filter((_, at) => at % 4 === hour))
     }
+    world.pass(2 * LOAN_MS)
     expect(world.objects.size).toBe(0)
   })
 
@@ -204,7 +274,7 @@ describe('shelves - time', () => {
     for (let run; (run = world.start()) !== undefined;) run.end('failed')
     expect(world.ledgerBytes).toBeLessThan(BOUND)
     world.pass(HOUR_MS)
-    world.pass(0)
+    world.pass(2 * LOAN_MS)
     expect([world.objects.size, world.ledger.tasks.count]).toEqual([0, 0])
   })
 })

@@ -3,7 +3,8 @@ import { describePage, Salvage } from '../../src/queues/keep/losses.ts'
 import type { Row } from '../../src/queues/ledger/columns.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import type { LogRecord } from '../../src/queues/ledger/records.ts'
-import { decodeShelved, describeShelved, encodeShelved } from '../../src/queues/ledger/shelved-tasks.ts'
+import { ShelfObject } from '../../src/queues/ledger/shelf-object.ts'
+import { describeShelved } from '../../src/queues/ledger/shelved-tasks.ts'
 import { packTasks } from '../../src/queues/ledger/task-page.ts'
 import type { TaskId } from '../../src/tasks/task-id.ts'
 import { KIND } from '../support/queues/bare-machine.ts'
@@ -24,11 +25,11 @@ function history() {
     return commit([[['shelve', id as TaskId, 0, 0, summary], label]])
   }
   const adds = commit([[['kind', 0, KIND], ''], ...ids.map((id): Commit[0] => [['add', id, 0], '1'])])
-  const data = encodeShelved(ledger.tasks, rowsOf(ids))
+  const data = ShelfObject.encode(ledger.tasks, rowsOf(ids))
   const first = shelve(100, 'first', ids)
   const returns = commit([
     [['unshelve', 100 as TaskId], ''],
-    ...decodeShelved([...ledger.shelves.values()][0]!, data),
+    [['return', 'first', 0, ''], new ShelfObject('first', data).header],
   ])
   const ends = commit([[['end', ids[0]!, 'succeeded'], '1']])
   const second = shelve(101, 'second', ids.slice(1, 3))

@@ -8,7 +8,7 @@ import type { QueueState } from './queue-state.ts'
 export function replacedBy(state: QueueState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
   const { scheduler } = state
   const row = queue.debounceKeys.get(debounceKey)
-  if (row === undefined || hasBegun(state, row) || scheduler.phaseOf(row) === Phase.running) return NONE
+  if (row === undefined || state.tasks.hasBegun(row) || scheduler.phaseOf(row) === Phase.running) return NONE
   // No leader starts a delayed task before it has read the inbox.
   if (scheduler.dueAtMsOf(row) > atMs || !state.mayRun(row)) return row
   // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.
@@ -16,32 +16,15 @@ export function replacedBy(state: QueueState, queue: QueueEntry, debounceKey: st
   return NONE
 }
 
-/** An earlier leader may have died while it waited for the workers' reports. */
-export function watchOutdated(state: QueueState): void {
-  const { scheduler, ledger } = state
-  for (const { debounceKeys } of ledger.catalogue.queues.values())
-    for (const latest of debounceKeys.values()) {
-      const row = scheduler.order.firstBefore(latest)
-      if (row !== latest && scheduler.phaseOf(row) === Phase.ready && !hasBegun(state, row))
-        scheduler.timers.set(row, state.reportedAtMs)
-    }
-}
-
 /** Ends a ready task that has not begun, if a later change has its key. Returns whether it has ended. */
 export function replaceIfOutdated(state: QueueState, row: Row): boolean {
   const { tasks } = state
   const debounceKey = tasks.details[row]?.debounceKey
-  if (debounceKey === undefined || hasBegun(state, row)) return false
+  if (debounceKey === undefined || tasks.hasBegun(row)) return false
   const latest = tasks.kinds[row]!.queue.debounceKeys.get(debounceKey) ?? row
   if (latest === row || tasks.details[latest]!.state !== undefined) return false
   state.log.beginGroup()
   endTask(state, row, ['moved', String(tasks.ids[latest])])
   state.ports.onChange()
   return true
-}
-
-/** A task that has begun has another ticket by then, or a journal. */
-function hasBegun({ tasks }: QueueState, row: Row): boolean {
-  const { place, isUntried, journal } = tasks.details[row] ?? {}
-  return (place !== undefined && isUntried !== true) || journal !== undefined
 }

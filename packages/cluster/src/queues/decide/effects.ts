@@ -3,6 +3,7 @@ import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import type { Found } from '../../objects/term-objects.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Fold } from '../ledger/fold.ts'
+import type { Loan } from '../ledger/loans.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { KeeperMessage } from '../model/messages.ts'
 
@@ -59,6 +60,7 @@ export type QueueEffect =
   | { readonly type: 'readObject'; readonly name: string; readonly done: (found: Found) => void }
   | { readonly type: 'removeObjects'; readonly names: readonly string[] }
   | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
+  | { readonly type: 'loanLost'; readonly loan: Loan; readonly problem: string }
   | { readonly type: 'errandRefused'; readonly reason: string }
   | { readonly type: 'audit'; readonly entry: AuditEntry }
   /** Everything before `whenDurable` is durable. */

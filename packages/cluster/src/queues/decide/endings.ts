@@ -3,6 +3,7 @@ import { planRetry, type FailureCause } from '../../tasks/retry-rules.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
+import { keepsInput } from '../ledger/outcome-extras.ts'
 import { CALLS_QUEUE, toCallError } from '../model/calls-queue.ts'
 import { RESERVE } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
@@ -38,6 +39,8 @@ export function endTask(
   const isLazy = status === 'succeeded' && !state.isAwaited(row)
   if (details?.parentId !== undefined) tellParent(state, row, outcomeForParent(id, status, value))
   leave(state, row, workerId)
+  if (keepsInput(tasks, row) && tasks.loans.of(row)?.isUnread === false)
+    log.write(['input', id], tasks.inputOf(row))
   if (isLazy) log.writeLazily(['end', id, status], value)
   else log.write(['end', id, status], value)
   state.announce(id, status, value)

@@ -263,7 +263,8 @@ export class KindBacklog implements Backlog {
 
   #room(): number {
     const { scheduler, isOnHold, ports } = this.#state
-    return isOnHold ? 0 : scheduler.turns.roomOf(this.#track.lane, ports.now())
+    const awaitsInputs = this.#track.awaitsInputs && !scheduler.shelfWaits.isStoreDown
+    return isOnHold || awaitsInputs ? 0 : scheduler.turns.roomOf(this.#track.lane, ports.now())
   }
 
   /** Returns `NONE` unless a worker may have this ticket. */

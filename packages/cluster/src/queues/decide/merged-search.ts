@@ -43,7 +43,7 @@ export class MergedSearch {
     state: QueueState,
     sieve: ShelfSieve,
     search: Search,
-    keep: (task: ShelvedView) => ShelvedView,
+    keep: (task: ShelvedView) => ShelvedView = task => task,
   ) {
     this.#state = state
     this.#sieve = sieve

@@ -8,7 +8,7 @@ import type { ArchiveLimits } from '../archive/archive-machine.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
 import { excessOf } from '../ledger/compaction.ts'
-import { foldLedger } from '../ledger/fold.ts'
+import { foldLedger, type Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Outcome } from '../ledger/outcome.ts'
 import type { ControlRequest } from '../model/control.ts'
@@ -27,7 +27,7 @@ import type { PendingCommit, LogPosition } from './commit-log.ts'
 import { answerControl } from './control.ts'
 import { expireTask } from './dead-letters.ts'
 import { sweepDeadLetters } from './dead-sweeps.ts'
-import { replaceIfOutdated, watchOutdated } from './debouncing.ts'
+import { replaceIfOutdated } from './debouncing.ts'
 import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from './effects.ts'
 import { cancelTask } from './endings.ts'
@@ -63,8 +63,6 @@ export interface FoldLimits {
 const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
 /** A fold writes the whole manifest, so the log must be this many times larger. */
 const LOG_PER_MANIFEST = 4
-/** Most tasks that return from a shelf end soon, so a later fold need not pack them. */
-const LOG_WHILE_RETURNING = 12
 /** How many times one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
@@ -84,7 +82,7 @@ export class QueueMachine {
   readonly #backlogs = new Map<KindEntry, KindBacklog>()
   /** The releases that have become durable since the last `takeEffects`. */
   #released: PendingCommit['released'][] = []
-  #isFolding = false
+  #folding: Fold | undefined
   #isFoldWanted = false
   #manifestBytes = 0
   #foldedAtMs: number
@@ -106,7 +104,6 @@ export class QueueMachine {
     restoreErrands(this.#state)
     this.searches = new Searches(this.#state, this.shelving)
     followAllJobs(this.#state)
-    watchOutdated(this.#state)
   }
 
   get subscribers(): Subscribers {
@@ -326,6 +323,7 @@ export class QueueMachine {
     const { timers, turns } = state.scheduler
     const nowMs = state.ports.now()
     if (nowMs >= this.#stampAtMs) state.log.stamp()
+    if (state.scheduler.shelfWaits.isIndexing) state.scheduler.indexShelves(nowMs)
     turns.advance(nowMs)
     state.passKeys(nowMs)
     if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())
@@ -367,7 +365,9 @@ export class QueueMachine {
   }
 
   folded(): void {
-    this.#isFolding = false
+    const { closedLoans: names } = this.#folding!
+    if (names.length > 0) this.#state.effects.push({ type: 'removeObjects', names })
+    this.#folding = undefined
   }
 
   /** Returns what must happen now, in this order. Performing the effects can cause further effects. */
@@ -404,19 +404,18 @@ export class QueueMachine {
 
   get #foldAtMs(): number {
     const { log, tasks, ledger, excessBytes, isFoldFull } = this.#state
-    if (this.#isFolding) return Infinity
+    if (this.#folding !== undefined) return Infinity
     if (this.#isFoldWanted) return 0
     if (excessBytes > 0 || isFoldFull) return 0
     const { commits, bytes } = this.#limits
-    const maxBytes =
-      this.shelving.returnedBytes > 0
-        ? LOG_WHILE_RETURNING * bytes
-        : Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
+    const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
     // With a backlog, a fold packs most of the log, and must not take long.
     const logBytes = tasks.bytes < bytes ? log.replayBytes : log.bytes
-    if (log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes) return 0
+    const isLong = log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes
+    // The first outcomes after a takeover must not wait for a fold.
+    if (isLong && log.isDurable(1)) return 0
     const needsAtMs = log.bytes > 0 ? 0 : (ledger.outcomePages[0]?.expiresAtMs ?? Infinity)
-    return Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs)
+    return Math.min(Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs), this.shelving.foldAtMs)
   }
 
   #fold(): void {
@@ -425,7 +424,7 @@ export class QueueMachine {
     state.log.stamp()
     const fold = foldLedger(state.ledger, state.log.nextGeneration(), state.capacity)
     state.excessBytes = excessOf(state.ledger.pages, state.capacity)
-    this.#isFolding = true
+    this.#folding = fold
     this.#isFoldWanted = false
     this.shelving.returnedBytes = 0
     this.#manifestBytes = fold.manifest.length

@@ -92,10 +92,10 @@ export class QueueState {
     this.tasks = ledger.tasks
     this.ports = ports
     this.log = new CommitLog(ledger, position, ports.now)
-    this.scheduler = new Scheduler(ledger, ports.leadMs ?? (() => 0))
+    this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
+    this.scheduler = new Scheduler(ledger, ports.leadMs ?? (() => 0), this.reportedAtMs)
     this.pins = new Pins(ledger.tasks, this.errands, ports.now)
     this.flows = new FlowGate(this)
-    this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
     for (const name of ledger.keptKeys) this.#keep(name)
   }
 
@@ -134,7 +134,10 @@ export class QueueState {
     // An earlier leader may have passed a kept key on.
     const isKept = phase === Phase.delayed && this.scheduler.dueAtMsOf(row) <= this.ports.now()
     const isNext = phase === Phase.ready || phase === Phase.suspect || phase === Phase.roomless
-    if (!isNext && !isKept) return phase === Phase.running
+    // Only this leader lacks the input, or does not know the order keys in the store yet.
+    const isLoading = this.tasks.loans.isUnread(row) || this.scheduler.shelfWaits.isUndecided(row)
+    const isHeld = phase === Phase.behind && isLoading && this.scheduler.order.firstBefore(row) === row
+    if (!isNext && !isKept && !isHeld) return phase === Phase.running
     return this.isInherited(row) && this.ports.now() < this.#inherited.untilMs
   }
 

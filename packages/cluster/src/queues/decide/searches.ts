@@ -41,12 +41,7 @@ export class Searches {
   *list(search: Search, mayCut = true): Reading<TaskViews> {
     const state = this.#state
     const { filter, limit } = search
-    const merged = new MergedSearch(
-      state,
-      this.#sieveOf(search),
-      { ...search, limit: limit + 1 },
-      withOwnInput,
-    )
+    const merged = new MergedSearch(state, this.#sieveOf(search), { ...search, limit: limit + 1 })
     const views: TaskView[] = []
     for (let [bytes, lastPlace] = [0, 0]; ; yield* merged.pause()) {
       for (const task of merged.nextSlice(limit + 1 - views.length)) {
@@ -135,9 +130,4 @@ export class Searches {
   #sieveOf(query: Query): ShelfSieve {
     return new ShelfSieve(this.#state, this.#shelving, query)
   }
-}
-
-/** The input is a part of the text of its whole shelf, and would keep all of that in memory. */
-function withOwnInput(task: ShelvedView): ShelvedView {
-  return { ...task, input: Buffer.from(task.input).toString() }
 }

@@ -43,11 +43,15 @@ export function hasState({ filter, action }: Query, state: string): boolean {
 }
 
 /** Returns a test that passes all shelves of this kind with this key, order key or own id, and rarely another. */
-export function keyTestOf({ indexes }: Shelves, kind: KindEntry, key: string): (shelf: Shelf) => boolean {
+export function keyTestOf(
+  { indexes, orders }: Shelves,
+  kind: KindEntry,
+  key: string,
+): (shelf: Shelf) => boolean {
   const print = orderPrint(kind.queue, key)
   const rows = new Set<Row>([
     ...indexes.lines.all(linePrint(kind, key)),
-    ...indexes.orders.all(print),
+    ...orders.all(print),
     ...indexes.names.all(namePrint(kind.queue, 'ownId', key)),
   ])
   return ({ row, summary: { keyFilter } }) =>

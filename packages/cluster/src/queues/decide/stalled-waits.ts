@@ -16,7 +16,8 @@ export function stalledWaits(
   link: number,
   stalls: ReadonlyMap<string, string | undefined>,
 ): StalledWaits {
-  if (ledger.shelves.size === 0 && ![...stalls.values()].some(reason => reason !== undefined)) return []
+  const usesStore = ledger.shelves.size + tasks.loans.size > 0
+  if (!usesStore && ![...stalls.values()].some(reason => reason !== undefined)) return []
   const reasonOfShelf = (shelf: Shelf | undefined): string | undefined => {
     const problem = shelf && shelving.problemOf(shelf)
     if (problem !== undefined) return `the store's object ${shelf!.summary.object} ${problem}`
@@ -25,6 +26,9 @@ export function stalledWaits(
   const reasonOfRow = (row: Row): string | undefined => {
     const phase = scheduler.phaseOf(row)
     if (phase !== Phase.ready && phase !== Phase.behind) return undefined
+    const loan = tasks.loans.of(row)
+    const problem = loan && shelving.loans.problemOf(loan)
+    if (problem !== undefined) return `the store's object ${loan!.object} ${problem}`
     const shelf = errands.shelfOfId(tasks.ids[row]!) ?? scheduler.shelfWaits.firstOfOrder(row)
     return shelf === undefined ? stalls.get(tasks.kinds[row]!.id) : reasonOfShelf(shelf)
   }

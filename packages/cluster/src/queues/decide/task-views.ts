@@ -1,9 +1,11 @@
 // What people see of a task that has no outcome. It is the same for a row and for a task on a shelf.
 
 import type { Row } from '../ledger/columns.ts'
+import { isGoneIn } from '../ledger/page.ts'
 import { failedAtMsOf, placeOf } from '../ledger/shelf-digest.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import type { ShelvedTask } from '../ledger/shelved-tasks.ts'
+import type { ShelfContent } from '../ledger/shelved-tasks.ts'
+import { visitTasks } from '../ledger/task-columns.ts'
 import type { TaskFields } from '../ledger/task-table.ts'
 import type { TaskView } from '../model/messages.ts'
 import { Phase } from '../schedule/scheduler.ts'
@@ -32,18 +34,12 @@ export interface ShelvedView extends TaskFields {
 
 export type FoundTask = Row | ShelvedView
 
-export function shelvedViewsOf(shelf: Shelf, tasks: readonly ShelvedTask[]): ShelvedView[] {
-  return tasks.map(([[, id, , ticket, addedAtMs, dueAtMs = 0, orderKey, details], input]) => ({
-    id,
-    ticket,
-    kind: shelf.kind,
-    addedAtMs,
-    dueAtMs,
-    orderKey: orderKey ?? undefined,
-    details,
-    shelf,
-    input,
-  }))
+export function shelvedViewsOf(shelf: Shelf, { object, goneRows }: ShelfContent): ShelvedView[] {
+  const views: ShelvedView[] = []
+  visitTasks(object.columns, { kindOf: () => shelf.kind, isGone: isGoneIn(goneRows) }, (task, at) =>
+    views.push(Object.assign(task, { shelf, input: object.inputAt(at) })),
+  )
+  return views
 }
 
 export function fieldsOf({ tasks }: QueueState, task: FoundTask): TaskFields {
@@ -83,7 +79,12 @@ export function subjectOf(state: QueueState, task: FoundTask): Subject {
   }
 }
 
-/** It has no journal and no history. Its times are by the clock of the queues. */
+function inputOf({ tasks }: QueueState, task: FoundTask): string | undefined {
+  if (typeof task !== 'number') return task.input
+  return tasks.loans.isUnread(task) ? undefined : tasks.inputOf(task)
+}
+
+/** It has no journal and no history, and no input while its loan is unread. Its times are by the clock of the queues. */
 export function viewOf(state: QueueState, task: FoundTask): TaskView {
   const fields = fieldsOf(state, task)
   const { id, kind, addedAtMs, orderKey, details = {} } = fields
@@ -104,7 +105,7 @@ export function viewOf(state: QueueState, task: FoundTask): TaskView {
     priority: options.priority || undefined,
     restarts,
     parentId,
-    input: typeof task === 'number' ? state.tasks.inputOf(task) : task.input,
+    input: inputOf(state, task),
     error,
   }
 }

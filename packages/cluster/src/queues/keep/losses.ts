@@ -9,6 +9,7 @@ import type { Ledger } from '../ledger/ledger.ts'
 import { isGoneIn } from '../ledger/page.ts'
 import type { LogRecord } from '../ledger/records.ts'
 import type { Shelf } from '../ledger/shelf.ts'
+import { idsOf, type TaskColumns } from '../ledger/task-columns.ts'
 import type { Details } from '../ledger/task-table.ts'
 import { LOST } from '../model/lost.ts'
 
@@ -76,14 +77,17 @@ export class Salvage {
       )
       if (record[0] === 'shelve') this.#dropOverlapping(ledger.shelves.at(ledger.tasks.rowOf(record[1]))!)
     } catch {
-      if (record[0] === 'add' || (record[0] === 'return' && ledger.find(record[1]) === NONE))
-        this.droppedIds.push(record[1])
+      if (record[0] === 'add') this.droppedIds.push(record[1])
+      if (record[0] === 'return') {
+        const [ids, isGone] = [idsOf(JSON.parse(text) as TaskColumns), isGoneIn(record[3])]
+        this.droppedIds.push(...ids.filter((id, at) => !isGone(at) && ledger.find(id) === NONE))
+      }
       if (TAKE_TICKETS.includes(record[0])) ledger.nextTicket = (nextTicket + 1) as Ticket
     }
     if (ledger.nextTicket < nextTicket) ledger.nextTicket = nextTicket
   }
 
-  /** A task on two shelves would return twice. The older shelf had returned in a lost commit, so its object is deleted. */
+  /** A task on two shelves would return twice. The older shelf had returned in a lost commit, so its object may be gone. */
   #dropOverlapping(shelf: Shelf): void {
     const ledger = this.#ledger
     const ids = new Set(shelf.ids())

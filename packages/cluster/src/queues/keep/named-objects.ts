@@ -15,6 +15,7 @@ export async function namedObjects(
   read: (name: string) => Promise<Found>,
 ): Promise<NamedObjects> {
   const names = new Set(Array.from(ledger.shelves.values(), ({ summary }) => summary.object))
+  for (const { object } of ledger.tasks.loans.values()) names.add(object)
   let isComplete = true
   for (const volume of ledger.archive.volumes) {
     let contents: Contents | undefined

@@ -209,7 +209,7 @@ export class ProducerLinks {
     const { machine, desk, stalls, obeyed, unusedOwners } = this.#options
     switch (request.type) {
       case 'inspect':
-        return this.#inspect(request.id)
+        return desk.inspect(request.id)
       case 'list':
       case 'listEnded':
         return desk.search({ ...request, filter: { state: request.state as Filter['state'] } })
@@ -239,13 +239,6 @@ export class ProducerLinks {
       default:
         return desk.answer(request)
     }
-  }
-
-  async #inspect(id: TaskId): Promise<TaskView | undefined> {
-    const { machine, archive } = this.#options
-    const outcome =
-      machine.inspection.inspect(id) === undefined ? (await archive.find([id])).get(id) : undefined
-    return outcome === undefined ? machine.inspection.inspect(id) : machine.inspection.viewOfOutcome(outcome)
   }
 
   /** A store that is down, or a question that is too wide, fails only this question. All other errors end the term. */

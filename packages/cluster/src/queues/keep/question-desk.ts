@@ -1,4 +1,5 @@
 import { deferred, type Clock, type Timer } from '@conclave/core'
+import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
 import type { Subject } from '../decide/task-matching.ts'
 import type { ApplyRequest } from '../model/control.ts'
@@ -23,6 +24,7 @@ const IDLE_MS = 300_000
 export class QuestionDesk {
   readonly #shelves: ShelfReader
   readonly #machine: QueueMachine
+  readonly #archive: OutcomeArchive
   readonly #surveyor: Surveyor
   readonly #ended: EndedTasks
   readonly #clock: Clock
@@ -39,6 +41,7 @@ export class QuestionDesk {
     this.#shelves = shelves
     this.#surveyor = new Surveyor(machine.searches, shelves)
     this.#machine = machine
+    this.#archive = archive
     this.#ended = new EndedTasks(machine.inspection, archive)
     this.#clock = clock
     signal.addEventListener('abort', () => this.#idleTimers.forEach(timer => timer.cancel()))
@@ -69,9 +72,18 @@ export class QuestionDesk {
   }
 
   search(search: Search): Promise<TaskViews> {
-    return isEndedState(search.filter.state)
-      ? this.#ended.list(search)
-      : this.#shelves.run(this.#machine.searches.list(search))
+    return isEndedState(search.filter.state) ? this.#ended.list(search) : this.#listLive(search, true)
+  }
+
+  /** Resolves to `undefined` for a task on a shelf. */
+  inspect(id: TaskId): Promise<TaskView | undefined> {
+    const { inspection } = this.#machine
+    const ask = async (): Promise<TaskView | undefined> => {
+      const outcome =
+        inspection.inspect(id) === undefined ? (await this.#archive.find([id])).get(id) : undefined
+      return outcome === undefined ? inspection.inspect(id) : inspection.viewOfOutcome(outcome)
+    }
+    return this.#shelves.withInputs(ask, view => [view])
   }
 
   /** Brings the first targets back from their shelves, and applies the action. */
@@ -90,6 +102,11 @@ export class QuestionDesk {
     return this.#shelves.bring(shelves, () => machine.sweepDeadLetters({ ...request, before }))
   }
 
+  #listLive(search: Search, mayCut: boolean): Promise<TaskViews> {
+    const ask = (): Promise<TaskViews> => this.#shelves.run(this.#machine.searches.list(search, mayCut))
+    return this.#shelves.withInputs(ask, ({ views }) => views)
+  }
+
   #count(queue: string, filter: Filter): Promise<number | Unfinished> {
     if (isEndedState(filter.state)) return this.#ended.count({ queue, filter })
     return this.#surveyor.count({ queue, filter })
@@ -105,7 +122,7 @@ export class QuestionDesk {
   async #findByKey(key: string, limit: number): Promise<TaskView[]> {
     const search = { queue: undefined, filter: { key }, isNewestFirst: true, limit }
     // Fingerprints rule out almost all other shelves, so the limit bounds the reads.
-    const live = await this.#shelves.run(this.#machine.searches.list(search, false))
+    const live = await this.#listLive(search, false)
     const views = [...live.views, ...(await this.#ended.list(search)).views]
     const timeOf = ({ endedAtMs, addedAtMs }: TaskView): number => endedAtMs ?? addedAtMs
     return [...new Map(views.map(view => [view.id, view])).values()]

@@ -81,6 +81,8 @@ export class QueueService {
   readonly #rewrites: (() => void)[] = []
   #folding: (() => void)[] = []
   #isFlushPlanned = false
+  /** The news for the dispatcher, while it waits for the write of a commit. No later effect may overtake it. */
+  #news: QueueEffect | undefined
   #timer: Timer | undefined
   #timerAtMs = Infinity
 
@@ -107,6 +109,7 @@ export class QueueService {
     this.#mover = new ShelfMover({
       ...moving,
       objects,
+      tasks: ledger.tasks,
       onReleased: options.onReleased,
       onFailure: term.onFailure,
     })
@@ -250,19 +253,30 @@ export class QueueService {
     this.machine.whenDurable(action)
   }
 
-  #flush(): void {
+  #flush(news?: QueueEffect): void {
     const { signal, term } = this.#options
-    if (signal.aborted) return
+    if (signal.aborted || this.#news !== undefined) return
     this.#isFlushPlanned = true
     try {
-      for (let effects = this.machine.takeEffects(); effects.length > 0; effects = this.machine.takeEffects())
+      if (news !== undefined) this.#perform(news)
+      for (let effects; (effects = this.machine.takeEffects()).length > 0;) {
+        if (effects[0]!.type === 'commit' && effects.at(-1)!.type === 'dispatch') this.#news = effects.pop()
         for (const effect of effects) this.#perform(effect)
+        if (this.#news !== undefined) return process.nextTick(this.#afterWrite)
+      }
     } catch (error) {
       // The ledger may be wrong now. The next term loads it again.
       return term.onFailure(error)
     }
     this.#isFlushPlanned = false
     this.#armTimer()
+  }
+
+  /** The client sends a commit at the end of the turn. So the dispatcher works while the servers sync, and not before. */
+  readonly #afterWrite = (): void => {
+    const news = this.#news
+    this.#news = undefined
+    this.#flush(news)
   }
 
   #perform(effect: QueueEffect): void {
@@ -306,6 +320,7 @@ export class QueueService {
       case 'readObject':
       case 'removeObjects':
       case 'shelfLost':
+      case 'loanLost':
         return this.#mover.perform(effect)
     }
   }

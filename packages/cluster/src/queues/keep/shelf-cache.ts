@@ -4,7 +4,7 @@ import { PARALLEL_READS } from '../decide/merged-search.ts'
 import { shelvedViewsOf, type ShelvedView } from '../decide/task-views.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
-import { tasksOf } from '../shelf/shelving.ts'
+import { contentOf } from '../shelf/shelving.ts'
 
 /** Enough for an exact survey, and for a page whose tasks each lie on another shelf. */
 const MAX_BYTES = 64 * 1024 * 1024
@@ -54,10 +54,9 @@ export class ShelfCache {
     if (this.#reads < PARALLEL_READS) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
     try {
-      const found = await this.#options.objects.read(shelf.summary.object)
-      const tasks = 'data' in found ? tasksOf(shelf, found.data) : found.problem
-      if (typeof tasks === 'string') return undefined
-      const views = shelvedViewsOf(shelf, tasks)
+      const content = contentOf(shelf, await this.#options.objects.read(shelf.summary.object))
+      if (typeof content === 'string') return undefined
+      const views = shelvedViewsOf(shelf, content)
       if (isKept) this.#cached.set(shelf, views)
       this.#evict()
       return views

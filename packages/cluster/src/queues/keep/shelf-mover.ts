@@ -1,19 +1,23 @@
 import type { TermObjects } from '../../objects/term-objects.ts'
 import type { Damage } from '../../store/damage.ts'
 import type { QueueEffect } from '../decide/effects.ts'
+import type { Loan } from '../ledger/loans.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
+import type { TaskTable } from '../ledger/task-table.ts'
+import { LOST } from '../model/lost.ts'
 import type { Shelving } from '../shelf/shelving.ts'
 import { describeIds } from './losses.ts'
 
 export type ShelfEffect = Extract<
   QueueEffect,
-  { type: 'writeObject' | 'readObject' | 'removeObjects' | 'shelfLost' }
+  { type: 'writeObject' | 'readObject' | 'removeObjects' | 'shelfLost' | 'loanLost' }
 >
 
 export interface ShelfMoverOptions {
   readonly shelving: Shelving
   readonly shelves: Shelves
+  readonly tasks: TaskTable
   readonly objects: TermObjects
   /** Performs the machine's further effects. */
   readonly flush: () => void
@@ -58,12 +62,18 @@ export class ShelfMover {
           lost: describeShelf(shelf),
         })
       }
+      case 'loanLost': {
+        const { loan, problem } = effect
+        const lost = describeLoan(this.#options.tasks, loan)
+        return onDamage?.({ path: objects.describe(loan.object), problem, lost })
+      }
     }
   }
 
   /** Gives up the shelves with the paths in `lost`, and reads again those with a problem whose objects are back. */
   repair(lost: ReadonlySet<string>): void {
     const { shelving, shelves, objects } = this.#options
+    shelving.loans.repair(object => lost.has(objects.describe(object)))
     for (const shelf of [...shelves.values()]) {
       if (lost.has(objects.describe(shelf.summary.object))) shelving.drop(shelf)
       else if (shelving.problemOf(shelf) !== undefined) shelving.onDue(shelf.row)
@@ -84,6 +94,13 @@ export class ShelfMover {
       .then(answer => this.inTurn(() => finish(answer)))
       .catch((error: unknown) => void (signal.aborted || onFailure(error)))
   }
+}
+
+/** What is lost with an object that lends inputs. */
+export function describeLoan(tasks: TaskTable, loan: Loan): string {
+  const rows = tasks.loans.rowsOf(loan)
+  if (rows.length === 0) return LOST.nothing
+  return `${describeIds(rows.map(row => tasks.ids[row]!))} in ${tasks.kinds[rows[0]!]!.queue.name}`
 }
 
 /** What is lost with the object of a shelf. */

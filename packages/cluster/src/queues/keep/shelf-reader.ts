@@ -6,6 +6,8 @@ import type { ShelvedView } from '../decide/task-views.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
+import type { TaskView } from '../model/messages.ts'
+import { isEndedState } from '../model/task-filter.ts'
 import type { ShelfCache } from './shelf-cache.ts'
 import { withinStoreTime } from './store-time.ts'
 
@@ -38,6 +40,22 @@ export class ShelfReader {
     const tasks = cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock))
     // The object may be gone because the shelf has returned. Otherwise the machine finds the same problem, and reports it.
     return tasks ?? this.#untilBack([shelf], () => [])
+  }
+
+  /** Asks again if a task lacks its input, because a new leader has not read its loan yet. */
+  async withInputs<Answer>(
+    ask: () => Promise<Answer>,
+    viewsOf: (answer: Answer) => readonly (TaskView | undefined)[],
+  ): Promise<Answer> {
+    const { machine, objects, clock } = this.#options
+    const { loans } = machine.shelving
+    if (!loans.isPending) return ask()
+    const answer = await ask()
+    const lacksInput = (view: TaskView | undefined): boolean =>
+      view !== undefined && view.input === undefined && view.state !== 'moved' && !isEndedState(view.state)
+    if (!viewsOf(answer).some(lacksInput)) return answer
+    await withinStoreTime(new Promise<void>(resolve => loans.whenRead(resolve)), objects, clock)
+    return ask()
   }
 
   /** Performs the work, and lets the leader do its other work between the slices. */

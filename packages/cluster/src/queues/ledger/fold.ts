@@ -9,6 +9,9 @@ import type { Volume } from './outcome-volumes.ts'
 import type { OutcomePage } from './outcome.ts'
 import { packTasks } from './task-page.ts'
 
+/** A fold copies the inputs of a loan that is this old. Most tasks that return from a shelf have ended by then. */
+export const LOAN_MS = 5_000
+
 /** Describes the ledger at the start of a generation of the log. Writing it makes a fold valid in one step. */
 export interface Manifest {
   /** See `Ledger.format`. */
@@ -45,10 +48,13 @@ export interface Fold {
   readonly obsolete: readonly number[]
   /** The objects of outcomes that it no longer names. */
   readonly freedObjects: readonly string[]
+  /** The objects that lend it no more inputs. */
+  readonly closedLoans: readonly string[]
 }
 
 /** Packs the tasks that have changed, and the recent outcomes, into new pages. The ledger uses these pages at once. */
 export function foldLedger(ledger: Ledger, generation: number, capacity: Capacity): Fold {
+  const closedLoans = closeLoans(ledger)
   const rows = ledger.tasks.takeLoose()
   for (const page of pagesToMerge(ledger.pages, capacity))
     for (const row of page.rows as Iterable<Row>) if (row !== NONE) rows.push(row)
@@ -57,7 +63,7 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
   const pages = [...packTasks(ledger, rows), ...packOutcomes(ledger)]
   const obsolete = [...dropEmptyPages(ledger), ...dropOldOutcomes(ledger, capacity)]
   const { volumes, freedObjects } = ledger.archive
-  ledger.usesStore = ledger.shelves.size > 0 || volumes.length > 0
+  ledger.usesStore = ledger.shelves.size + ledger.tasks.loans.size + volumes.length > 0
   const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
   const manifest: Manifest = {
@@ -82,6 +88,7 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     pages,
     obsolete,
     freedObjects: freedObjects.splice(0),
+    closedLoans,
   }
 }
 
@@ -98,6 +105,14 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.tasks.reserve(manifest.taskCount)
   for (const key of manifest.keptKeys ?? []) ledger.keptKeys.add(key)
   for (const [producer, last] of manifest.producers) ledger.producers.set(producer, last)
+}
+
+/** A few tasks must not keep the inputs of a whole shelf in memory. */
+function closeLoans({ tasks, atMs }: Ledger): string[] {
+  for (const loan of tasks.loans.values())
+    if (!loan.isUnread && (loan.atMs + LOAN_MS <= atMs || 4 * loan.rows < loan.mostRows))
+      for (const row of tasks.loans.rowsOf(loan)) tasks.keepInput(row, tasks.inputOf(row))
+  return tasks.loans.closeEmpty()
 }
 
 function dropEmptyPages(ledger: Ledger): number[] {

@@ -19,11 +19,12 @@ import {
 import { extrasOf } from './outcome-extras.ts'
 import { OutcomeVolumes } from './outcome-volumes.ts'
 import type { Outcome, OutcomePage } from './outcome.ts'
-import type { Page } from './page.ts'
+import { isGoneIn, type Page } from './page.ts'
 import { RecentOutcomes } from './recent-outcomes.ts'
 import type { LogRecord } from './records.ts'
 import { Shelves } from './shelves.ts'
 import { changeTask, rewindJournal } from './task-changes.ts'
+import { visitTasks, type TaskColumns } from './task-columns.ts'
 import { isTask, TaskTable, type Details } from './task-table.ts'
 
 /** A producer's last frame, and the answer to it. */
@@ -137,6 +138,8 @@ export class Ledger {
       }
       case 'return':
         return this.#return(record, text)
+      case 'input':
+        return this.tasks.keepInput(this.#rowOf(record[1]), text)
       case 'confirm': {
         const row = this.#rowOf(record[1])
         this.tasks.change(row, details => (details.errand = undefined))
@@ -228,22 +231,18 @@ export class Ledger {
     }
   }
 
-  #return(
-    [, id, number, ticket, addedAtMs, dueAtMs = 0, key, details]: RecordOf<'return'>,
-    input: string,
-  ): void {
-    assert(this.tasks.rowOf(id) === NONE, 'a task that returns is not in the ledger')
-    const task = {
-      id,
-      ticket,
-      kind: this.#kindOf(number),
-      addedAtMs,
-      dueAtMs,
-      orderKey: key ?? undefined,
-      details,
-    }
-    const row = this.tasks.add(task, input)
-    if (details !== undefined) this.indexKeys(row)
+  #return([, object, number, goneRows]: RecordOf<'return'>, text: string): void {
+    const { tasks } = this
+    const [kind, columns] = [this.#kindOf(number), JSON.parse(text) as TaskColumns]
+    const loan = tasks.loans.open(object, this.atMs)
+    visitTasks(columns, { kindOf: () => kind, isGone: isGoneIn(goneRows) }, (task, at) => {
+      // Only a damaged record can have left the row.
+      if (tasks.rowOf(task.id) !== NONE) return
+      const bytes = columns.inputBytes[at]!
+      const row = tasks.add(task, '', bytes)
+      if (bytes > 0) tasks.loans.add(row, loan, at)
+      if (task.details !== undefined) this.indexKeys(row)
+    })
   }
 
   #end(row: Row, status: OutcomeStatus, value: string): void {

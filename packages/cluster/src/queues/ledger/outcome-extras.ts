@@ -2,6 +2,11 @@ import type { Row } from './columns.ts'
 import type { Outcome } from './outcome.ts'
 import type { TaskTable } from './task-table.ts'
 
+/** Whether the outcome of a task keeps its input. A lent input must be logged first, because a replay does not have it. */
+export function keepsInput(tasks: TaskTable, row: Row): boolean {
+  return tasks.details[row]?.history !== undefined && tasks.kinds[row]!.queue.settings.keepDetails === true
+}
+
 /** Returns what the outcome of a task keeps besides its value. Most tasks have nothing of it. */
 export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
   const details = tasks.details[row]
@@ -9,7 +14,6 @@ export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
   if (details === undefined && orderKey === undefined) return undefined
   const { parentId, journal, history, key, ownId, restarts } = details ?? {}
   if ((parentId ?? journal ?? history ?? key ?? orderKey ?? ownId) === undefined) return undefined
-  const keepsInput = history !== undefined && tasks.kinds[row]!.queue.settings.keepDetails === true
   return {
     parentId,
     journal: journal?.entries,
@@ -18,6 +22,6 @@ export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
     ownId,
     restarts,
     history: history?.notes,
-    input: keepsInput ? tasks.inputOf(row) : undefined,
+    input: keepsInput(tasks, row) && tasks.loans.of(row) === undefined ? tasks.inputOf(row) : undefined,
   }
 }

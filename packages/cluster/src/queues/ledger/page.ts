@@ -29,14 +29,19 @@ export class Page {
 
   /** One bit for each row that is gone, as base64. Empty if all rows are live. */
   goneRows(): string {
-    if (this.liveRows === this.rows.length) return ''
-    const bits = Buffer.alloc(Math.ceil(this.rows.length / 8))
-    for (let at = 0; at < this.rows.length; at++) if (this.rows[at] === NONE) bits[at >> 3]! |= 1 << (at & 7)
-    return bits.toString('base64')
+    return this.liveRows === this.rows.length
+      ? ''
+      : encodeGone(this.rows.length, at => this.rows[at] === NONE)
   }
 }
 
-/** Reads what `goneRows` returns. */
+export function encodeGone(length: number, isGone: (at: number) => boolean): string {
+  const bits = Buffer.alloc(Math.ceil(length / 8))
+  for (let at = 0; at < length; at++) if (isGone(at)) bits[at >> 3]! |= 1 << (at & 7)
+  return bits.toString('base64')
+}
+
+/** Reads what `encodeGone` returns. */
 export function isGoneIn(goneRows: string): (at: number) => boolean {
   const bits = Buffer.from(goneRows, 'base64')
   return at => at >> 3 < bits.length && (bits[at >> 3]! & (1 << (at & 7))) !== 0

@@ -2,7 +2,7 @@ import type { Begun } from '../../store/segment.ts'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
-import { taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
+import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
@@ -54,22 +54,15 @@ export type LogRecord =
   | readonly [type: 'note', id: TaskId, note: Note]
   /** A cancelled attempt may still run, so no leader starts a task of its order key until `pass`. See `OrderKeys.nameOf`. */
   | readonly [type: 'keep' | 'pass', key: string]
-  /** These three need format version 2. The text of `shelve` is the label. The tasks that it names leave the ledger. */
+  /** These five need format version 2. The text of `shelve` is the label. The tasks that it names leave the ledger. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
   /** The add of an errand is no duplicate. */
   | readonly [type: 'confirm', id: TaskId]
-  /** A task of a shelf is back. The text is its input. */
-  | readonly [
-      type: 'return',
-      id: TaskId,
-      kind: number,
-      ticket: Ticket,
-      addedAtMs: number,
-      dueAtMs?: number,
-      orderKey?: string | null,
-      details?: Details,
-    ]
+  /** The tasks of a shelf are back, except `goneRows`. The text has their columns. Their inputs stay in the object. */
+  | readonly [type: 'return', object: string, kind: number, goneRows: string]
+  /** The text is an input that was lent. */
+  | readonly [type: 'input', id: TaskId]
   | readonly [type: 'begun', kind: number, begun: Begun]
 
 export interface Retry {

@@ -1,14 +1,24 @@
 import { grown, NONE, rowColumn, type Row, type RowColumn } from './columns.ts'
 import type { Fingerprint } from './fingerprints.ts'
+import { RingEnds } from './ring-ends.ts'
 import { RowIndex } from './row-index.ts'
 
 const FIRST_CAPACITY = 16
+const LINKS_PER_STEP = 512
+
+/** See `KeyReader`. */
+export interface KeyCursor {
+  readonly print: Fingerprint
+  readonly place: number
+  next(): boolean
+}
 
 /**
  * For each fingerprint, the rows of the shelves that have it: by priority, then by place. There can be millions of entries, so they are
  * rings in typed arrays. Most come and go at the ends of their ring.
  */
 export class ShelfIndex {
+  /** Only that of the first entry of a ring counts. */
   #prints: Float64Array = new Float64Array(FIRST_CAPACITY)
   #places: Float64Array = new Float64Array(FIRST_CAPACITY)
   /** `NONE` in a free entry. */
@@ -30,22 +40,23 @@ export class ShelfIndex {
     this.#prints[entry] = print
     this.#places[entry] = place
     this.#shelves[entry] = shelf
-    const first = this.#firsts.find(print)
-    if (first === NONE) {
-      this.#next[entry] = this.#previous[entry] = entry
-      return this.#firsts.add(entry)
+    this.#link(entry)
+  }
+
+  /**
+   * Adds the keys of shelves that have one priority. They should be in the order of their first places. `add` would miss the
+   * processor's caches several times for each entry, so an empty index keeps the ends of its rings in a small table meanwhile.
+   * It yields between short steps, and nothing may use the index before its end.
+   */
+  *addingAll(shelves: Iterable<readonly [shelf: Row, keys: KeyCursor]>): Generator<void> {
+    const ends = this.size === 0 ? new RingEnds() : undefined
+    const others: Row[] = []
+    for (const [shelf, keys] of shelves) yield this.#append(shelf, keys, ends, others)
+    yield* ends?.visiting((print, first, last) => this.#closeRing(print, first, last)) ?? []
+    for (const [at, entry] of others.entries()) {
+      this.#link(entry)
+      if (at % LINKS_PER_STEP === 0) yield
     }
-    const priority = this.#priorityOf(shelf)
-    const isFirst = !this.#precedes(first, priority, place)
-    let before = this.#previous[first]!
-    if (!isFirst) while (!this.#precedes(before, priority, place)) before = this.#previous[before]!
-    const after = this.#next[before]!
-    this.#next[before] = this.#previous[after] = entry
-    this.#previous[entry] = before
-    this.#next[entry] = after
-    if (!isFirst) return
-    this.#firsts.remove(first)
-    this.#firsts.add(entry)
   }
 
   remove(print: Fingerprint, shelf: Row): void {
@@ -57,7 +68,10 @@ export class ShelfIndex {
     this.#next[before] = after
     this.#previous[after] = before
     if (entry === first) this.#firsts.remove(entry)
-    if (entry === first && after !== entry) this.#firsts.add(after)
+    if (entry === first && after !== entry) {
+      this.#prints[after] = print
+      this.#firsts.add(after)
+    }
     this.#shelves[entry] = NONE
     this.#next[entry] = this.#free
     this.#free = entry
@@ -92,6 +106,49 @@ export class ShelfIndex {
   /** Makes room for this many further entries at once. */
   reserve(count: number): void {
     if (this.size + count > this.#prints.length) this.#resize(Math.ceil(1.25 * (this.size + count)))
+  }
+
+  #closeRing(print: number, first: Row, last: Row): void {
+    this.#prints[first] = print
+    this.#next[last] = first
+    this.#previous[first] = last
+    this.#firsts.add(first)
+  }
+
+  #link(entry: Row): void {
+    const first = this.#firsts.find(this.#prints[entry]!)
+    if (first === NONE) {
+      this.#next[entry] = this.#previous[entry] = entry
+      return this.#firsts.add(entry)
+    }
+    const [priority, place] = [this.#priorityOf(this.#shelves[entry]!), this.#places[entry]!]
+    const isFirst = !this.#precedes(first, priority, place)
+    let before = this.#previous[first]!
+    if (!isFirst) while (!this.#precedes(before, priority, place)) before = this.#previous[before]!
+    const after = this.#next[before]!
+    this.#next[before] = this.#previous[after] = entry
+    this.#previous[entry] = before
+    this.#next[entry] = after
+    if (!isFirst) return
+    this.#firsts.remove(first)
+    this.#firsts.add(entry)
+  }
+
+  /** Leaves the entries that `ends` does not take in `others`. */
+  #append(shelf: Row, keys: KeyCursor, ends: RingEnds | undefined, others: Row[]): void {
+    while (keys.next()) {
+      const entry = this.#take()
+      this.#places[entry] = keys.place
+      this.#shelves[entry] = shelf
+      const last = ends === undefined ? NONE : ends.extend(keys, entry)
+      if (last === NONE) {
+        this.#prints[entry] = keys.print
+        others.push(entry)
+      } else {
+        this.#next[last] = entry
+        this.#previous[entry] = last
+      }
+    }
   }
 
   #precedes(entry: Row, priority: number, place: number): boolean {

@@ -39,6 +39,8 @@ export class Shelf {
   readonly row: Row
   readonly kind: KindEntry
   readonly summary: ShelfSummary
+  /** An upper limit for the entries of each type. */
+  readonly mostKeys: Readonly<Record<KeyType, number>>
   /** The first part of the label. */
   readonly #ids: Uint8Array
 
@@ -47,6 +49,9 @@ export class Shelf {
     this.kind = kind
     this.summary = summary
     this.#ids = new Uint8Array(Buffer.from(label.slice(0, label.indexOf(' ')), 'base64'))
+    const mostOf = (type: KeyType): number =>
+      Math.floor((0.75 * partOf(label, type).length) / (FINGERPRINT_BYTES + 1))
+    this.mostKeys = { orders: mostOf('orders'), lines: mostOf('lines'), names: mostOf('names') }
   }
 
   /** Whether its tasks have not ended. */
@@ -136,13 +141,11 @@ export class KeyReader {
   }
 }
 
-/** An upper limit for the entries of one type. */
-export function mostKeysOf(label: string, type: KeyType): number {
-  return Math.floor((0.75 * partOf(label, type).length) / (FINGERPRINT_BYTES + 1))
-}
-
 function partOf(label: string, type: KeyType): string {
-  return label.split(' ')[1 + KEY_TYPES.indexOf(type)] ?? ''
+  let start = 0
+  for (let left = KEY_TYPES.indexOf(type); left >= 0; left--) start = label.indexOf(' ', start) + 1
+  const end = label.indexOf(' ', start)
+  return label.slice(start, end < 0 ? undefined : end)
 }
 
 function writeNumber(bytes: number[], number: number): void {
@@ -172,10 +175,9 @@ class NumberReader {
   }
 
   nextPrint(): Fingerprint {
-    let print = 0
-    for (let at = this.#at + FINGERPRINT_BYTES - 1; at >= this.#at; at--)
-      print = print * 256 + this.#bytes[at]!
+    const [bytes, at] = [this.#bytes, this.#at]
     this.#at += FINGERPRINT_BYTES
-    return print as Fingerprint
+    const low = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16)
+    return (low + (bytes[at + 3]! | (bytes[at + 4]! << 8)) * 2 ** 24) as Fingerprint
   }
 }

@@ -1,23 +1,25 @@
-// The object of a shelf has the form of a commit, with one record `return` for each task.
-
 import { isSuspect } from '../../tasks/retry-rules.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { isReference } from '../../values/value-reference.ts'
 import { CorruptQueueError } from '../model/errors.ts'
-import { decodeLines, encodeLines, NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { Row } from './columns.ts'
 import { linePrint, namePrint, orderPrint, rangePrint, type Fingerprint } from './fingerprints.ts'
 import type { Journal } from './journal.ts'
-import { decodeRecords, type LogRecord } from './records.ts'
+import { encodeGone } from './page.ts'
 import { boundsOf, digestOf } from './shelf-digest.ts'
+import type { ShelfObject } from './shelf-object.ts'
 import { encodeLabel, type KeyEntry, type Shelf, type ShelfState, type ShelfSummary } from './shelf.ts'
 import type { Details, TaskTable } from './task-table.ts'
 
-export type ReturnRecord = Extract<LogRecord, readonly ['return', ...unknown[]]>
-export type ShelvedTask = readonly [record: ReturnRecord, input: string]
+/** The object of a shelf, and those of its tasks that have stayed in the ledger. */
+export interface ShelfContent {
+  readonly object: ShelfObject
+  readonly goneRows: string
+}
 
 /** Whether nothing but ids and keys ties the task to the rest of the ledger. */
 export function canLeave(tasks: TaskTable, row: Row): boolean {
+  if (tasks.loans.isUnread(row)) return false
   const details: Details | undefined = tasks.details[row]
   if (details === undefined) return true
   const { journal, epoch, parentId, debounceKey, firstId, inputOwner, shelf, errand, state } = details
@@ -27,20 +29,12 @@ export function canLeave(tasks: TaskTable, row: Row): boolean {
   return state !== undefined || !isSuspect(tasks.optionsOf(row), details)
 }
 
-export function encodeShelved(tasks: TaskTable, rows: readonly Row[]): Buffer {
-  const lines = rows.map(row => `${JSON.stringify(recordOf(tasks, row))}\t${tasks.inputOf(row)}`)
-  return encodeLines({ format: NEWEST_QUEUE_FORMAT }, lines)
-}
-
-/** Returns the tasks of a shelf in the order of their places. Throws `CorruptQueueError` and `NewerFormatError`. */
-export function decodeShelved(shelf: Shelf, data: Buffer): ShelvedTask[] {
-  const { object, count } = shelf.summary
-  const ids = new Set(shelf.ids())
-  const found: ShelvedTask[] = []
-  for (const [record, input] of decodeRecords(decodeLines(data, object).lines))
-    if (record[0] === 'return' && ids.has(record[1])) found.push([record, input])
-  if (found.length !== count) throw new CorruptQueueError(object)
-  return found
+/** Returns which tasks of the object are not on the shelf, like `Page.goneRows`. Throws `CorruptQueueError` if the object lacks a task. */
+export function goneRowsOf(shelf: Shelf, { ids }: ShelfObject): string {
+  const own = new Set(shelf.ids())
+  const present = ids.filter(id => own.has(id)).length
+  if (present !== shelf.summary.count) throw new CorruptQueueError(shelf.summary.object)
+  return present === ids.length ? '' : encodeGone(ids.length, at => !own.has(ids[at]!))
 }
 
 /** Describes these rows of one kind, which must be in the order of their places. */
@@ -105,12 +99,4 @@ function hasTies({ entries, early }: Journal): boolean {
     entries.some(({ kind, end }) => kind === 'child' || kind === 'job' || isReference(end?.value ?? '')) ||
     early.some(([, value]) => isReference(value))
   )
-}
-
-function recordOf(tasks: TaskTable, row: Row): ReturnRecord {
-  const { ids, kinds, tickets, addedAtMs, dueAtMs, orderKeys, details } = tasks
-  const head = ['return', ids[row]!, kinds[row]!.number, tickets[row]!, addedAtMs[row]!] as const
-  if (details[row] !== undefined) return [...head, dueAtMs[row]!, orderKeys[row]?.text ?? null, details[row]]
-  if (orderKeys[row] !== undefined) return [...head, dueAtMs[row]!, orderKeys[row].text]
-  return dueAtMs[row] === 0 ? head : [...head, dueAtMs[row]!]
 }

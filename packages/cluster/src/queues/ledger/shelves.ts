@@ -3,7 +3,7 @@ import type { KindEntry, QueueEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import { namePrint, rangePrint, type NameType } from './fingerprints.ts'
 import { ShelfIndex } from './shelf-index.ts'
-import { KEY_TYPES, KeyReader, mostKeysOf, Shelf, type KeyType, type ShelfState } from './shelf.ts'
+import { KeyReader, Shelf, type KeyType, type ShelfState } from './shelf.ts'
 import type { TaskTable } from './task-table.ts'
 
 /** The shelves of one kind, and how many tasks they have in each state. */
@@ -12,7 +12,7 @@ export interface KindShelves {
   readonly counts: Record<ShelfState, number>
 }
 
-export type ShelfIndexes = Readonly<Record<KeyType | 'ranges', ShelfIndex>>
+export type ShelfIndexes = Readonly<Record<'lines' | 'names' | 'ranges', ShelfIndex>>
 
 /** The shelves of a ledger. It finds those that have an id or a key, and needs no store for that. */
 export class Shelves {
@@ -24,11 +24,14 @@ export class Shelves {
   readonly #indexes: ShelfIndexes
   /** A load finds them in any order, and its log removes some of them. So they are indexed only when somebody asks. */
   readonly #unindexed = new Set<Shelf>()
+  /** A shelf can have a thousand order keys, so their index has a pace of its own. */
+  readonly #orders = new ShelfIndex()
+  readonly #unordered = new Set<Shelf>()
+  #ordering: Generator<void> | undefined
 
   constructor(tasks: TaskTable) {
     this.#tasks = tasks
     this.#indexes = {
-      orders: new ShelfIndex(),
       lines: new ShelfIndex(row => tasks.details[row]!.shelf!.priority),
       names: new ShelfIndex(),
       ranges: new ShelfIndex(),
@@ -46,6 +49,22 @@ export class Shelves {
   get indexes(): ShelfIndexes {
     if (this.#unindexed.size > 0) this.#catchUp()
     return this.#indexes
+  }
+
+  /** The index of the order keys. */
+  get orders(): ShelfIndex {
+    this.indexOrders(Infinity)
+    return this.#orders
+  }
+
+  /** Does this many steps of the work that `orders` needs. A step takes about a thousand keys. Returns whether the work is done. */
+  indexOrders(steps: number): boolean {
+    for (let left = steps; this.#ordering !== undefined || this.#unordered.size > 0; left--) {
+      if (left === 0) return false
+      this.#ordering ??= this.#orders.addingAll(this.#keysOf(takeInOrder(this.#unordered), 'orders'))
+      if (this.#ordering.next().done === true) this.#ordering = undefined
+    }
+    return true
   }
 
   values(): Iterable<Shelf> {
@@ -84,6 +103,7 @@ export class Shelves {
     this.#byKind.get(shelf.kind)!.all.add(shelf)
     this.#byRow.set(row, shelf)
     this.#unindexed.add(shelf)
+    if (shelf.mostKeys.orders > 0) this.#unordered.add(shelf)
     this.#count(shelf, 1)
     return shelf
   }
@@ -91,8 +111,10 @@ export class Shelves {
   /** Call this before its row leaves the table. */
   remove(shelf: Shelf): void {
     const { row, kind } = shelf
+    if (!this.#unordered.delete(shelf)) this.#removeKeys(shelf, 'orders')
     if (!this.#unindexed.delete(shelf)) {
-      for (const type of KEY_TYPES) this.#removeKeys(shelf, type)
+      this.#removeKeys(shelf, 'lines')
+      this.#removeKeys(shelf, 'names')
       shelf.visitRanges(print => this.#indexes.ranges.remove(print, row))
     }
     this.#count(shelf, -1)
@@ -107,8 +129,9 @@ export class Shelves {
     this.#removeKeys(shelf, 'lines')
   }
 
-  #removeKeys({ row, summary }: Shelf, type: KeyType): void {
-    const index = this.#indexes[type]
+  #removeKeys({ row, summary, mostKeys }: Shelf, type: KeyType): void {
+    if (mostKeys[type] === 0) return
+    const index = type === 'orders' ? this.orders : this.#indexes[type]
     for (const keys = new KeyReader(this.#tasks.inputOf(row), type, summary.firstPlace); keys.next();)
       index.remove(keys.print, row)
   }
@@ -120,20 +143,30 @@ export class Shelves {
   }
 
   #catchUp(): void {
-    const indexes = this.#indexes
-    const shelves = [...this.#unindexed].sort(
-      ({ summary: a }, { summary: b }) => b.priority - a.priority || a.firstPlace - b.firstPlace,
-    )
-    this.#unindexed.clear()
-    const labels = shelves.map(({ row }) => this.#tasks.inputOf(row))
-    for (const type of KEY_TYPES) {
-      const index = indexes[type]
-      index.reserve(labels.reduce((sum, label) => sum + mostKeysOf(label, type), 0))
-      for (const [at, { row, summary }] of shelves.entries())
-        for (const keys = new KeyReader(labels[at]!, type, summary.firstPlace); keys.next();)
-          // The order of names and of ranges does not matter, and an equal place is the cheapest.
-          index.add(keys.print, row, type === 'names' ? 0 : keys.place)
-    }
-    for (const shelf of shelves) shelf.visitRanges(print => indexes.ranges.add(print, shelf.row, 0))
+    const { lines, names, ranges } = this.#indexes
+    const shelves = takeInOrder(this.#unindexed)
+    for (const [row, keys] of this.#keysOf(shelves, 'lines'))
+      while (keys.next()) lines.add(keys.print, row, keys.place)
+    // The order of names and of ranges does not matter, and an equal place is the cheapest.
+    for (const [row, keys] of this.#keysOf(shelves, 'names'))
+      while (keys.next()) names.add(keys.print, row, 0)
+    for (const shelf of shelves) shelf.visitRanges(print => ranges.add(print, shelf.row, 0))
   }
+
+  /** Also makes room for the keys in their index. */
+  *#keysOf(shelves: readonly Shelf[], type: KeyType): Generator<[Row, KeyReader]> {
+    const some = shelves.filter(shelf => shelf.mostKeys[type] > 0)
+    const index = type === 'orders' ? this.#orders : this.#indexes[type]
+    index.reserve(some.reduce((sum, { mostKeys }) => sum + mostKeys[type], 0))
+    for (const { row, summary } of some)
+      yield [row, new KeyReader(this.#tasks.inputOf(row), type, summary.firstPlace)]
+  }
+}
+
+function takeInOrder(shelves: Set<Shelf>): Shelf[] {
+  const sorted = [...shelves].sort(
+    ({ summary: a }, { summary: b }) => b.priority - a.priority || a.firstPlace - b.firstPlace,
+  )
+  shelves.clear()
+  return sorted
 }

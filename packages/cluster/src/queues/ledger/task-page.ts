@@ -1,11 +1,12 @@
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
+import type { KindEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import type { Ledger } from './ledger.ts'
 import { ownCopyOf, PackedInputs, packInputs, type BlockShape } from './packed-inputs.ts'
 import { isGoneIn, Page } from './page.ts'
-import type { Details } from './task-table.ts'
+import { columnsOf, visitTasks, type TaskColumns } from './task-columns.ts'
+import type { TaskTable } from './task-table.ts'
 
 const MAX_PAGE_ROWS = 4_096
 /** Compressing more in one fold could block the leader until its session ends. Events for many large flows cause such a fold. */
@@ -15,23 +16,21 @@ const MIN_COMPRESSED_BYTES = 512 * 1024
 /** Beside shelves, tasks only pass through the pages, unless they pile up because the store is down. */
 const MAX_PASSING_BYTES = 48 * 1024 * 1024
 /** An upper limit for the numbers of a row. */
-const ROW_BYTES = 64
+const ROW_BYTES = 80
 
-/**
- * The header of a page has one list for each column, because those parse several times faster than rows. The body has the
- * blocks of inputs. Ids, tickets and times of adds are differences to the row before, which keeps them short.
- */
-export interface Columns {
-  readonly ids: readonly number[]
-  readonly tickets: readonly number[]
-  readonly addedAtMs: readonly number[]
-  readonly kinds: readonly number[]
-  readonly inputBytes: readonly number[]
-  /** These three are absent if no row has a value. */
-  readonly dueAtMs?: readonly number[] | undefined
-  readonly orderKeys?: readonly (string | null)[] | undefined
-  readonly details?: readonly (Details | null)[] | undefined
+/** The header of a page. The body has the blocks of inputs. */
+export interface Columns extends TaskColumns {
+  /** Absent if no input is lent. The blocks have an empty text in the place of a lent input. */
+  readonly lent?: LentColumns | undefined
   readonly blocks: readonly BlockShape[]
+}
+
+interface LentColumns {
+  readonly objects: readonly string[]
+  /** For each row: the index of its object or -1, the position of its input there, and the size of that input. */
+  readonly lenders: readonly number[]
+  readonly positions: readonly number[]
+  readonly bytes: readonly number[]
 }
 
 /** Moves the tasks into new pages of the ledger, and yields the data of their znodes. */
@@ -47,7 +46,7 @@ export function* packTasks(
     const [inputs, inputBytes]: [string[], number[]] = [[], []]
     let bytes = 0
     for (const row of rows.slice(start, start + MAX_PAGE_ROWS)) {
-      const [input, key, details] = [tasks.inputOf(row), tasks.orderKeys[row], tasks.details[row]]
+      const [input, key, details] = [tasks.ownInputOf(row), tasks.orderKeys[row], tasks.details[row]]
       const own = Buffer.byteLength(input)
       bytes += ROW_BYTES + own + jsonBytes(key?.text) + jsonBytes(details)
       if (inputs.length > 0 && bytes > BATCH_BYTES) break
@@ -56,20 +55,11 @@ export function* packTasks(
       packedBytes += own
     }
     const packed = rows.slice(start, (start += inputs.length))
-    const steps = (column: Float64Array): number[] =>
-      packed.map((row, at) => column[row]! - (at === 0 ? 0 : column[packed[at - 1]!]!))
-    const ifAny = <T>(column: T[]): T[] | undefined => (column.some(Boolean) ? column : undefined)
     const level = packedBytes > MAX_COMPRESSED_BYTES || isBrief ? 0 : 1
     const { shapes, body } = packInputs(inputs, inputBytes, level)
     const columns: Columns = {
-      ids: steps(tasks.ids),
-      tickets: steps(tasks.tickets),
-      addedAtMs: steps(tasks.addedAtMs),
-      kinds: packed.map(row => tasks.kinds[row]!.number),
-      inputBytes,
-      dueAtMs: ifAny(packed.map(row => tasks.dueAtMs[row]!)),
-      orderKeys: ifAny(packed.map(row => tasks.orderKeys[row]?.text ?? null)),
-      details: ifAny(packed.map(row => tasks.details[row] ?? null)),
+      ...columnsOf(tasks, packed, inputBytes),
+      lent: tasks.loans.size === 0 ? undefined : lentColumnsOf(tasks, packed),
       blocks: shapes,
     }
     const data = encodeBody(columns, body)
@@ -93,38 +83,38 @@ export function restorePage(
   path: string,
 ): void {
   const { header, body } = splitHeader<Columns>(data, path)
-  const { ids, tickets, kinds, dueAtMs, orderKeys, details } = header
+  const { ids, lent } = header
   const page = new Page(
     number,
     ids.length,
     new PackedInputs(header.inputBytes, header.blocks, ownCopyOf(body)),
     data!.length,
   )
-  const isGone = isGoneIn(goneRows)
-  let [id, ticket, addedAtMs] = [0, 0, 0]
-  for (let at = 0; at < ids.length; at++) {
-    id += ids[at]!
-    ticket += tickets[at]!
-    addedAtMs += header.addedAtMs[at]!
-    if (isGone(at)) continue
-    const kind = ledger.catalogue.kinds.get(kinds[at]!)!
-    const rare = details?.[at] ?? undefined
-    const task = {
-      id: id as TaskId,
-      ticket: ticket as Ticket,
-      kind,
-      addedAtMs,
-      dueAtMs: dueAtMs?.[at] ?? 0,
-      orderKey: orderKeys?.[at] ?? undefined,
-      details: rare,
-    }
-    const row = ledger.tasks.addFromPage(task, page, at)
-    if (rare === undefined) continue
+  const { tasks, catalogue } = ledger
+  const kindOf = (kind: number): KindEntry => catalogue.kinds.get(kind)!
+  visitTasks(header, { kindOf, isGone: isGoneIn(goneRows) }, (task, at) => {
+    const row = tasks.addFromPage(task, page, at, lent?.bytes[at])
+    const object = lent?.objects[lent.lenders[at]!]
+    if (object !== undefined)
+      tasks.loans.add(row, tasks.loans.open(object, ledger.atMs), lent!.positions[at]!)
+    if (task.details === undefined) return
     ledger.indexKeys(row)
     ledger.family.index(row)
-    if (rare.shelf !== undefined) ledger.shelves.add(row)
-  }
+    if (task.details.shelf !== undefined) ledger.shelves.add(row)
+  })
   ledger.pages.push(page)
+}
+
+function lentColumnsOf(tasks: TaskTable, rows: readonly Row[]): LentColumns | undefined {
+  const loans = rows.map(row => tasks.loans.of(row))
+  const used = [...new Set(loans)].filter(loan => loan !== undefined)
+  if (used.length === 0) return undefined
+  return {
+    objects: used.map(({ object }) => object),
+    lenders: loans.map(loan => (loan === undefined ? -1 : used.indexOf(loan))),
+    positions: rows.map((row, at) => (loans[at] === undefined ? 0 : tasks.loans.positionOf(row))),
+    bytes: rows.map((row, at) => (loans[at] === undefined ? 0 : tasks.inputBytesOf(row))),
+  }
 }
 
 function jsonBytes(value: unknown): number {

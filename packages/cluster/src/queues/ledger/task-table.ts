@@ -7,6 +7,7 @@ import type { KindEntry, OrderKey } from './catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Column, type Row } from './columns.ts'
 import type { History } from './history.ts'
 import type { Journal } from './journal.ts'
+import { Loans } from './loans.ts'
 import { BlockCache } from './packed-inputs.ts'
 import type { Page } from './page.ts'
 import { RowIndex } from './row-index.ts'
@@ -98,11 +99,12 @@ export class TaskTable {
   readonly kinds: (KindEntry | undefined)[] = []
   readonly orderKeys: (OrderKey | undefined)[] = []
   readonly details: (Details | undefined)[] = []
+  readonly loans = new Loans()
   count = 0
   bytes = 0
   /** The size of the tasks that have left a page since the last fold. */
   unpagedBytes = 0
-  /** The input, or the page that has it. */
+  /** The input, or the page that has it. Both are empty for a lent input. */
   readonly #inputs: (string | Page)[] = []
   /** The position of each task in its page. */
   #positions: Uint16Array = new Uint16Array(FIRST_CAPACITY)
@@ -140,6 +142,12 @@ export class TaskTable {
     return this.details[row]?.place ?? this.tickets[row]!
   }
 
+  /** Whether an earlier attempt of a debounced task has begun. The task then has another ticket, or a journal. */
+  hasBegun(row: Row): boolean {
+    const { place, isUntried, journal } = this.details[row] ?? {}
+    return (place !== undefined && isUntried !== true) || journal !== undefined
+  }
+
   fieldsOf(row: Row): TaskFields {
     return {
       id: this.ids[row]!,
@@ -156,9 +164,22 @@ export class TaskTable {
     return this.details[row]?.options ?? this.kinds[row]!.kind
   }
 
+  /** Returns an empty text for an input whose loan is unread. */
   inputOf(row: Row): string {
+    const loan = this.loans.of(row)
+    return loan === undefined
+      ? this.ownInputOf(row)
+      : (loan.content?.inputAt(this.loans.positionOf(row)) ?? '')
+  }
+
+  /** Returns an empty text for a lent input. */
+  ownInputOf(row: Row): string {
     const input = this.#inputs[row]!
     return typeof input === 'string' ? input : input.inputs.at(this.#positions[row]!, this.#cache)
+  }
+
+  inputBytesOf(row: Row): number {
+    return this.#sizes[row]! - TASK_BYTES - textBytes(this.orderKeys[row]?.text) - bytesOf(this.details[row])
   }
 
   sizeOf(row: Row): number {
@@ -180,20 +201,23 @@ export class TaskTable {
     this.kinds.length = this.orderKeys.length = this.details.length = this.#inputs.length = capacity
   }
 
-  add(task: TaskFields, input: string): Row {
-    const row = this.#insert(task, Buffer.byteLength(input))
+  /** The caller must add the row to its loan, if it has `lentBytes`. */
+  add(task: TaskFields, input: string, lentBytes = 0): Row {
+    const row = this.#insert(task, lentBytes || Buffer.byteLength(input))
     this.#inputs[row] = input
     this.#loose.push(row)
     return row
   }
 
-  addFromPage(task: TaskFields, page: Page, at: number): Row {
-    const row = this.#insert(task, page.inputs.bytesAt(at))
+  /** Like `add`. */
+  addFromPage(task: TaskFields, page: Page, at: number, lentBytes = 0): Row {
+    const row = this.#insert(task, lentBytes || page.inputs.bytesAt(at))
     this.moveTo(row, page, at)
     return row
   }
 
   remove(row: Row): void {
+    this.loans.remove(row)
     this.#leavePage(row)
     this.#byId.remove(row)
     this.#byTicket.remove(row)
@@ -213,11 +237,18 @@ export class TaskTable {
   /** Takes the task out of its page, so that the next fold writes it again. */
   unpage(row: Row): void {
     if (typeof this.#inputs[row] === 'string') return
-    const input = this.inputOf(row)
+    const input = this.ownInputOf(row)
     this.#leavePage(row)
     this.#inputs[row] = input
     this.#loose.push(row)
     this.unpagedBytes += this.#sizes[row]!
+  }
+
+  /** Copies a lent input into the ledger. */
+  keepInput(row: Row, input: string): void {
+    this.unpage(row)
+    this.#inputs[row] = input
+    this.loans.remove(row)
   }
 
   /** Each change of a task goes through here, so that the next fold writes the task again. */
@@ -236,8 +267,9 @@ export class TaskTable {
       this.kinds[row]!.queue.bytes += (large.inputBytes ?? 0) - (details.inputBytes ?? 0)
       Object.assign(details, large)
     })
-    this.#resize(row, this.#sizes[row]! - Buffer.byteLength(this.inputOf(row)) + Buffer.byteLength(input))
+    this.#resize(row, this.#sizes[row]! - this.inputBytesOf(row) + Buffer.byteLength(input))
     this.#inputs[row] = input
+    this.loans.remove(row)
   }
 
   /** Call this inside `change`. The kind must belong to the same queue. */

@@ -16,7 +16,7 @@ export const Phase = {
   none: 0,
   /** The commit with its last change. */
   unwritten: 1,
-  /** An earlier task with its order key, a shelf with an earlier task of its line, or the shelf of its errand. */
+  /** An earlier task with its order key, a shelf with an earlier task of its line, the shelf of its errand, or its lent input. */
   behind: 2,
   delayed: 3,
   /** Its turn. */
@@ -40,6 +40,8 @@ export interface Track {
   /** How many tasks are in each phase. */
   readonly phases: Int32Array
   readonly suspects: Set<Row>
+  /** Some tasks wait for the first read of their loan. */
+  awaitsInputs: boolean
 }
 
 /** Knows what each task of the ledger waits for. Nothing here is stored: a new leader derives it from the ledger. */
@@ -52,6 +54,8 @@ export class Scheduler {
   /** See `QueuePorts.leadMs`. */
   readonly leadMs: () => number
   readonly #tasks: TaskTable
+  /** See `QueueState.reportedAtMs`. */
+  readonly #reportedAtMs: number
   /** Only in these queues does each order key have a line of its own. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
@@ -62,12 +66,17 @@ export class Scheduler {
   /** A task needs its track about ten times, and its neighbours mostly have the same. */
   #lastTrack: Track | undefined
 
-  constructor({ tasks, shelves }: Pick<Ledger, 'tasks' | 'shelves'>, leadMs: () => number) {
+  constructor(
+    { tasks, shelves }: Pick<Ledger, 'tasks' | 'shelves'>,
+    leadMs: () => number,
+    reportedAtMs: number,
+  ) {
     this.leadMs = leadMs
+    this.#reportedAtMs = reportedAtMs
     this.#tasks = tasks
     this.turns = new Turns(row => tasks.optionsOf(row).priority ?? 0)
     this.order = new OrderKeys(tasks)
-    this.shelfWaits = new ShelfWaits(tasks, shelves)
+    this.shelfWaits = new ShelfWaits(tasks, shelves, row => this.keyOf(row))
     this.timers = new RowTimers((a, b) => tasks.tickets[a]! < tasks.tickets[b]!)
   }
 
@@ -132,6 +141,7 @@ export class Scheduler {
       lane: this.turns.openLane(kind),
       phases: new Int32Array(Phase.shelved + 1),
       suspects: new Set<Row>(),
+      awaitsInputs: false,
     }
     this.tracks.set(kind, track)
     if (hasKeyLimits(kind.queue)) this.#withKeyLimits.add(kind.queue)
@@ -177,8 +187,26 @@ export class Scheduler {
       this.place(row, nowMs)
   }
 
+  /** See `ShelfWaits.isIndexing`. */
+  indexShelves(nowMs: number): void {
+    this.shelfWaits.index()
+    if (this.shelfWaits.isIndexing) return
+    const isFirstOfKey = (row: Row): boolean => this.#tasks.orderKeys[row]?.head === row
+    this.reconsiderBehind(this.#rowsInOrder(isFirstOfKey), nowMs)
+    this.shelfWaits.review()
+  }
+
+  /** No task of these kinds starts, unless the store is down. */
+  awaitInputs(kinds: ReadonlySet<KindEntry>): void {
+    for (const [kind, track] of this.tracks) {
+      if (track.awaitsInputs) this.turns.changed.add(track.lane)
+      track.awaitsInputs = kinds.has(kind)
+    }
+  }
+
   /** The shelves that lines must wait for have changed. */
   reviewLines(nowMs: number): void {
+    for (const { awaitsInputs, lane } of this.tracks.values()) if (awaitsInputs) this.turns.changed.add(lane)
     const { orderKeys } = this.#tasks
     const isMoved = (row: Row): boolean =>
       orderKeys[row] === undefined &&
@@ -240,19 +268,23 @@ export class Scheduler {
     }
     const startsAtMs = Math.max(dueAtMs, this.order.keptUntilMs(row))
     if (startsAtMs > nowMs) return this.#wait(row, Phase.delayed, startsAtMs)
+    if (tasks.loans.isUnread(row)) return this.#wait(row, Phase.behind, Infinity)
     const { lane, suspects } = this.#trackOf(row)
-    const isSuspected = details !== undefined && isSuspect(tasks.optionsOf(row), details)
-    if (!isSuspected && this.shelfWaits.holdsForLine(row)) return this.#wait(row, Phase.behind, Infinity)
-    this.#wait(row, isSuspected ? Phase.suspect : Phase.ready, Infinity)
-    if (!isSuspected) return this.turns.push(lane, this.keyOf(row), row)
-    suspects.add(row)
-    this.turns.changed.add(lane)
+    if (details !== undefined && isSuspect(tasks.optionsOf(row), details)) {
+      this.#wait(row, Phase.suspect, Infinity)
+      suspects.add(row)
+      return void this.turns.changed.add(lane)
+    }
+    if (this.shelfWaits.holdsForLine(row)) return this.#wait(row, Phase.behind, Infinity)
+    this.#wait(row, Phase.ready, this.#isOutdated(row) ? this.#reportedAtMs : Infinity)
+    this.turns.push(lane, this.keyOf(row), row)
   }
 
   /** Lets a task pass the shelves of its line, because others cannot go on without it. */
   passShelves(row: Row): void {
-    const { orderKeys, details } = this.#tasks
+    const { orderKeys, details, loans } = this.#tasks
     if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return
+    if (loans.isUnread(row)) return
     this.#set(row, Phase.ready)
     this.turns.push(this.#trackOf(row).lane, this.keyOf(row), row)
   }
@@ -275,7 +307,7 @@ export class Scheduler {
   }
 
   validate(): void {
-    const { kinds, orderKeys } = this.#tasks
+    const { kinds, orderKeys, loans } = this.#tasks
     for (const [kind, { phases }] of this.tracks)
       assert(phases.reduce((sum, count) => sum + count) === kind.tasks, `each task of ${kind.id} has a phase`)
     for (let row = FIRST_ROW; row < kinds.length; row++) {
@@ -284,7 +316,9 @@ export class Scheduler {
         kinds[row] === undefined ||
         orderKeys[row] === undefined ||
         phase === Phase.unwritten ||
-        phase >= Phase.dead
+        phase >= Phase.dead ||
+        (phase === Phase.running && this.shelfWaits.isIndexing) ||
+        (phase === Phase.behind && loans.isUnread(row))
       )
         continue
       assert(this.#waitsForOthers(row) === (phase === Phase.behind), 'only the first task of a key goes on')
@@ -299,6 +333,17 @@ export class Scheduler {
   #waitsForOthers(row: Row): boolean {
     const isErrand = this.#tasks.details[row]?.errand !== undefined
     return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isErrand
+  }
+
+  /** Whether a later task has the same debounce key. It replaces this one, unless a worker reports that it has this one. */
+  #isOutdated(row: Row): boolean {
+    const tasks = this.#tasks
+    const key = tasks.details[row]?.debounceKey
+    return (
+      key !== undefined &&
+      !tasks.hasBegun(row) &&
+      (tasks.kinds[row]!.queue.debounceKeys.get(key) ?? row) !== row
+    )
   }
 
   #grow(): void {

@@ -4,6 +4,10 @@ import { linePrint, orderPrint } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
+import { ALL_ORDER_KEYS, NEW_ORDER_KEYS } from './turns.ts'
+
+/** About ten milliseconds of work. */
+const INDEX_STEPS = 32
 
 /** Knows which tasks wait behind a shelf, and which shelves have a task that could go on. */
 export class ShelfWaits {
@@ -15,19 +19,43 @@ export class ShelfWaits {
   isStoreDown = false
   readonly #tasks: TaskTable
   readonly #shelves: Shelves
+  readonly #keyOf: (row: Row) => string | undefined
   /** For each row, the row of the shelf that it has last waited for, plus 1. */
   #awaited: Int32Array = new Int32Array(0)
+  /** The first place on the inherited shelves with order keys, until these keys are indexed. Any later task may be behind one. */
+  #unknownFrom: number | undefined
 
-  constructor(tasks: TaskTable, shelves: Shelves) {
+  /** `keyOf` returns the key of a task's line. */
+  constructor(tasks: TaskTable, shelves: Shelves, keyOf: (row: Row) => string | undefined) {
+    this.#keyOf = keyOf
     this.#tasks = tasks
     this.#shelves = shelves
+    for (const { mostKeys, summary } of shelves.values())
+      if (mostKeys.orders > 0) this.#unknownFrom = Math.min(this.#unknownFrom ?? Infinity, summary.firstPlace)
+  }
+
+  /** Indexing millions of order keys at once would block a new leader for seconds. */
+  get isIndexing(): boolean {
+    return this.#unknownFrom !== undefined
+  }
+
+  /** Whether only that index can tell if a shelf has an earlier task with this task's order key. */
+  isUndecided(row: Row): boolean {
+    const tasks = this.#tasks
+    return this.isIndexing && tasks.orderKeys[row] !== undefined && tasks.placeOf(row) >= this.#unknownFrom!
+  }
+
+  /** Goes on with that index. After its end, the tasks with order keys that are behind need a new place, and a `review`. */
+  index(): void {
+    if (this.#shelves.indexOrders(INDEX_STEPS)) this.#unknownFrom = undefined
   }
 
   /** Whether the first task of an order key in the ledger must wait. */
   holdsForOrder(row: Row): boolean {
     const [{ queue }, key] = [this.#tasks.kinds[row]!, this.#tasks.orderKeys[row]]
     if (key === undefined || queue.shelvedBytes === 0) return false
-    const { orders } = this.#shelves.indexes
+    if (this.isIndexing) return this.isUndecided(row)
+    const { orders } = this.#shelves
     const print = orderPrint(queue, key.text)
     if (!this.#hold(row, orders.before(print, 0, this.#tasks.placeOf(row)))) return false
     this.want(orders.first(print))
@@ -37,15 +65,15 @@ export class ShelfWaits {
   /** Whether the task's queue has shelves, but none with the task's order key. */
   overtakes(row: Row): boolean {
     const [{ queue }, key] = [this.#tasks.kinds[row]!, this.#tasks.orderKeys[row]]
-    if (key === undefined || queue.shelvedBytes === 0) return false
-    return this.#shelves.indexes.orders.first(orderPrint(queue, key.text)) === NONE
+    if (key === undefined || queue.shelvedBytes === 0 || this.isIndexing) return false
+    return this.#shelves.orders.first(orderPrint(queue, key.text)) === NONE
   }
 
   /** Returns the shelf with the first task of this task's order key. */
   firstOfOrder(row: Row): Shelf | undefined {
     if (!this.holdsForOrder(row)) return undefined
     const print = orderPrint(this.#tasks.kinds[row]!.queue, this.#tasks.orderKeys[row]!.text)
-    return this.#shelves.at(this.#shelves.indexes.orders.first(print))
+    return this.#shelves.at(this.#shelves.orders.first(print))
   }
 
   /** Whether a task that is due must wait, so that it overtakes no task of its line. */
@@ -61,15 +89,18 @@ export class ShelfWaits {
   touch(row: Row, isStart = false): void {
     const tasks = this.#tasks
     const kind = tasks.kinds[row]!
-    if (tasks.orderKeys[row] !== undefined || tasks.details[row]?.state !== undefined) return
+    const key = this.#keyOf(row)
+    // A task with an order key may share its line with other tasks, unless that line is only for order keys.
+    if (tasks.details[row]?.state !== undefined || key === ALL_ORDER_KEYS || key === NEW_ORDER_KEYS) return
     if (!this.touched.has(kind)) this.touched.set(kind, new Map())
-    const [keys, key] = [this.touched.get(kind)!, tasks.details[row]?.key]
+    const keys = this.touched.get(kind)!
     if (isStart || !keys.has(key)) keys.set(key, isStart)
   }
 
   /** The ledger has no further live task with this order key. */
   onKeyEmpty({ queue }: KindEntry, orderKey: string): void {
-    if (queue.shelvedBytes > 0) this.want(this.#shelves.indexes.orders.first(orderPrint(queue, orderKey)))
+    if (queue.shelvedBytes > 0 && !this.isIndexing)
+      this.want(this.#shelves.orders.first(orderPrint(queue, orderKey)))
   }
 
   /** Other shelves return at their time. */
@@ -96,8 +127,8 @@ export class ShelfWaits {
         present.add(orderPrint(kind.queue, key.text))
     }
     for (const [kind, keys] of this.touched) for (const key of keys.keys()) present.add(linePrint(kind, key))
-    const { orders, lines } = this.#shelves.indexes
-    for (const index of [orders, lines])
+    const { lines } = this.#shelves.indexes
+    for (const index of this.isIndexing ? [lines] : [this.#shelves.orders, lines])
       index.visitFirsts((print, row) => void (present.has(print) || this.want(row)))
   }
 

@@ -1,7 +1,8 @@
 import type { QueueState } from '../decide/queue-state.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
+import { ShelfObject } from '../ledger/shelf-object.ts'
 import type { ShelfState } from '../ledger/shelf.ts'
-import { describeShelved, encodeShelved } from '../ledger/shelved-tasks.ts'
+import { describeShelved } from '../ledger/shelved-tasks.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Demand } from './demand.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
@@ -10,6 +11,8 @@ import { findSurplus, shelfStateOf, type Survey } from './surplus.ts'
 const MAX_WRITES = 4
 /** A shelf begins to return this long before its first task is due. */
 const LEAD_MS = 1_000
+/** Beside shelves, new tasks leave when the ledger has this many times the size of a front. */
+const TAIL_FRONTS = 3
 
 /** Tasks that are to leave together. Each change of a task gives it a new ticket or a new size. */
 interface Departure {
@@ -30,6 +33,8 @@ export class Departures {
   #hasShelved = false
   /** The size of the tasks that the last survey could not move. */
   #restBytes = 0
+  /** The next ticket at the last survey. */
+  #surveyedTicket = 0
 
   constructor(state: QueueState, demand: Demand, limits: ShelfLimits) {
     this.#state = state
@@ -50,7 +55,9 @@ export class Departures {
 
   /** When `advance` must be called. Until then, a worker may still report a task from an earlier leader. */
   get wakeAtMs(): number {
-    return this.#writes === 0 && this.roomBytes < 0 ? this.#state.reportedAtMs : Infinity
+    return this.#writes === 0 && (this.roomBytes < 0 || this.#hasLongTail)
+      ? this.#state.reportedAtMs
+      : Infinity
   }
 
   advance(mayShelve: boolean): void {
@@ -69,21 +76,31 @@ export class Departures {
     return this.#state.tasks.bytes - this.#state.ledger.shelves.rowBytes
   }
 
+  /** New tasks behind shelves wait for long, and would only prolong a takeover. */
+  get #hasLongTail(): boolean {
+    const { ledger, tasks } = this.#state
+    if (ledger.shelves.size === 0) return false
+    const newShare = (ledger.nextTicket - this.#surveyedTicket) / (tasks.count - ledger.shelves.size)
+    return this.#bytes > TAIL_FRONTS * this.#limits.frontBytes && newShare > 0.5
+  }
+
   get #survey(): Survey {
     const { tasks, scheduler, pins, ports } = this.#state
     return { tasks, scheduler, pins, limits: this.#limits, nowMs: ports.now() }
   }
 
   #plan(): void {
-    const { tasks } = this.#state
-    this.#planned = findSurplus(this.#survey, busy => this.#demand.shareFront(busy)).map(
-      ({ state, rows }) => ({
-        state,
-        rows,
-        tickets: rows.map(row => tasks.tickets[row]!),
-        sizes: rows.map(row => tasks.sizeOf(row)),
-      }),
-    )
+    const { tasks, ledger } = this.#state
+    // While there is room, tasks that have returned stay. Otherwise they would go back and forth.
+    const fromPlace = this.roomBytes < 0 ? 0 : this.#surveyedTicket
+    this.#surveyedTicket = ledger.nextTicket
+    const bundles = findSurplus(this.#survey, busy => this.#demand.shareFront(busy), fromPlace)
+    this.#planned = bundles.map(({ state, rows }) => ({
+      state,
+      rows,
+      tickets: rows.map(row => tasks.tickets[row]!),
+      sizes: rows.map(row => tasks.sizeOf(row)),
+    }))
     this.#restBytes = this.#bytes
     for (const { sizes } of this.#planned) for (const size of sizes) this.#restBytes -= size
   }
@@ -112,7 +129,7 @@ export class Departures {
       this.#hasShelved = true
     }
     this.#writes++
-    this.#state.effects.push({ type: 'writeObject', data: encodeShelved(this.#state.tasks, rows), done })
+    this.#state.effects.push({ type: 'writeObject', data: ShelfObject.encode(this.#state.tasks, rows), done })
   }
 }
 

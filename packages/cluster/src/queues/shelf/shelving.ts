@@ -1,21 +1,21 @@
-import { NewerFormatError } from '@conclave/core'
 import type { Found } from '../../objects/term-objects.ts'
 import { CHANGED } from '../../store/damage.ts'
-import { formatTaskId } from '../../tasks/task-id.ts'
 import type { QueueState } from '../decide/queue-state.ts'
 import { runErrands } from '../decide/run-errands.ts'
 import type { Row } from '../ledger/columns.ts'
+import { LOAN_MS } from '../ledger/fold.ts'
+import { isGoneIn } from '../ledger/page.ts'
+import { ShelfObject } from '../ledger/shelf-object.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import { decodeShelved, type ReturnRecord, type ShelvedTask } from '../ledger/shelved-tasks.ts'
-import { CorruptQueueError } from '../model/errors.ts'
+import { goneRowsOf, type ShelfContent } from '../ledger/shelved-tasks.ts'
 import { RESERVE } from '../model/limits.ts'
 import { Demand } from './demand.ts'
 import { Departures } from './departures.ts'
+import { LoanReader } from './loan-reader.ts'
+import { LOOK_AGAIN_MS, lostError, unlessDamaged } from './lost-objects.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
 
 const MAX_READS = 4
-/** How often the leader looks again for an object that is missing or damaged. */
-const LOOK_AGAIN_MS = 60_000
 
 /** See `TermObjects`. */
 export interface StoreState {
@@ -29,6 +29,7 @@ export interface StoreState {
 export class Shelving {
   /** The size of the tasks that have returned since the last fold. */
   returnedBytes = 0
+  readonly loans: LoanReader
   readonly #state: QueueState
   readonly #limits: ShelfLimits
   readonly #demand: Demand
@@ -45,6 +46,7 @@ export class Shelving {
     this.#limits = limits
     this.#demand = new Demand(state.ledger.shelves, state.scheduler, limits)
     this.#departures = new Departures(state, this.#demand, limits)
+    this.loans = new LoanReader(state)
     state.scheduler.shelfWaits.review()
   }
 
@@ -63,11 +65,23 @@ export class Shelving {
 
   /** Whether tasks are on their way to the store or back. */
   get isBusy(): boolean {
-    return this.#returning.size > 0 || this.#departures.isMoving
+    const { isIndexing } = this.#state.scheduler.shelfWaits
+    return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
   }
 
   get wakeAtMs(): number {
-    return this.#mayShelve ? this.#departures.wakeAtMs : Infinity
+    if (this.#state.scheduler.shelfWaits.isIndexing) return 0
+    return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
+  }
+
+  /** When a fold must close loans. They take memory, and a takeover must read them. */
+  get foldAtMs(): number {
+    const { loans } = this.#state.tasks
+    if (loans.size === 0) return Infinity
+    if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
+    let atMs = Infinity
+    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + 2 * LOAN_MS)
+    return atMs
   }
 
   /** Returns what is wrong with the object of a shelf, if the leader has tried to read it. */
@@ -107,34 +121,31 @@ export class Shelving {
   drop(shelf: Shelf): void {
     const state = this.#state
     const waiting = this.#unshelve(shelf)
-    if (shelf.isLive)
-      for (const id of shelf.ids()) {
-        const message = `task ${formatTaskId(id)} was lost with an object of the store`
-        state.announce(
-          id,
-          'failed',
-          JSON.stringify({ name: 'TaskNotFoundError', message, code: 'TASK_NOT_FOUND' }),
-        )
-      }
+    if (shelf.isLive) for (const id of shelf.ids()) state.announce(id, 'failed', lostError(id))
     state.scheduler.reconsiderBehind(waiting, state.ports.now())
     // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
     if (shelf.isLive) state.scheduler.shelfWaits.review()
+    state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
     this.#finish(shelf)
   }
 
   /** Begins the reads and writes that are due. */
   advance(): void {
     this.#departures.advance(this.#mayShelve)
+    this.loans.advance(MAX_READS)
     if (this.#state.ledger.shelves.size === 0) return
     this.#demand.update()
     // The servers must keep up with the tasks that return.
     if (this.#state.isCongested || this.#state.fill >= RESERVE) return
-    for (let shelf; this.#returning.size < MAX_READS && (shelf = this.#next()) !== undefined;)
+    for (
+      let shelf;
+      this.#returning.size + this.loans.reads < MAX_READS && (shelf = this.#next()) !== undefined;
+    )
       this.#read(shelf)
   }
 
   get #mayShelve(): boolean {
-    return this.#store.isOpen && !this.#store.isClosing
+    return this.#store.isOpen && !this.#store.isClosing && !this.#state.scheduler.shelfWaits.isIndexing
   }
 
   #next(): Shelf | undefined {
@@ -163,26 +174,23 @@ export class Shelving {
     const done = (found: Found): void => {
       this.#returning.delete(shelf)
       if (!this.#state.ledger.shelves.has(shelf)) return
-      const tasks = 'data' in found ? tasksOf(shelf, found.data) : found.problem
-      if (typeof tasks === 'string') this.#lose(shelf, tasks)
-      else this.#return(shelf, tasks)
+      const content = contentOf(shelf, found)
+      if (typeof content === 'string') this.#lose(shelf, content)
+      else this.#return(shelf, content)
     }
     this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done })
   }
 
-  #return(shelf: Shelf, returning: readonly ShelvedTask[]): void {
+  #return(shelf: Shelf, { object, goneRows }: ShelfContent): void {
     const state = this.#state
     const { tasks, log, scheduler, ports } = state
     const waiting = this.#unshelve(shelf)
-    const rows = returning.map(([record, input]) => {
-      // A damaged log may have given the kind another number.
-      const own =
-        record[2] === shelf.kind.number ? record : (record as readonly unknown[]).with(2, shelf.kind.number)
-      log.write(own as ReturnRecord, input)
-      const row = tasks.rowOf(record[1])
-      state.markUnwritten(row)
-      return row
-    })
+    // A damaged log may have given the kind another number than the object has.
+    log.write(['return', shelf.summary.object, shelf.kind.number, goneRows], object.header)
+    tasks.loans.named(shelf.summary.object)!.content = object
+    const isGone = isGoneIn(goneRows)
+    const rows = object.ids.filter((_, at) => !isGone(at)).map(id => tasks.rowOf(id))
+    for (const row of rows) state.markUnwritten(row)
     scheduler.enterAmong(rows, waiting, ports.now())
     this.returnedBytes += shelf.summary.bytes
     this.#finish(shelf)
@@ -201,7 +209,6 @@ export class Shelving {
   #finish(shelf: Shelf): void {
     this.#demand.urgent.delete(shelf)
     this.#problems.delete(shelf)
-    this.#state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
     runErrands(this.#state, shelf)
     this.#answer(shelf)
   }
@@ -227,12 +234,12 @@ export class Shelving {
   }
 }
 
-/** Returns the tasks, or what is wrong with the object. */
-export function tasksOf(shelf: Shelf, data: Buffer): ShelvedTask[] | string {
-  try {
-    return decodeShelved(shelf, data)
-  } catch (error) {
-    if (error instanceof CorruptQueueError || error instanceof NewerFormatError) return CHANGED
-    throw error
-  }
+/** Returns the content, or what is wrong with the object. */
+export function contentOf(shelf: Shelf, found: Found): ShelfContent | string {
+  if ('problem' in found) return found.problem
+  const content = unlessDamaged(() => {
+    const object = new ShelfObject(shelf.summary.object, found.data)
+    return { object, goneRows: goneRowsOf(shelf, object) }
+  })
+  return content ?? CHANGED
 }

@@ -39,8 +39,15 @@ export function shelfStateOf(
   return phase === Phase.dead ? 'dead' : phase === Phase.remembered ? 'remembered' : undefined
 }
 
-/** Within each kind, the bundles that will be needed last come last. `frontOf` gets the number of kinds that have many tasks. */
-export function findSurplus(survey: Survey, frontOf: (kinds: ReadonlySet<KindEntry>) => number): Bundle[] {
+/**
+ * Within each kind, the bundles that will be needed last come last. `frontOf` gets the kinds that have many tasks. Tasks before
+ * `fromPlace` stay.
+ */
+export function findSurplus(
+  survey: Survey,
+  frontOf: (kinds: ReadonlySet<KindEntry>) => number,
+  fromPlace: number,
+): Bundle[] {
   const { tasks, limits } = survey
   const byKind = new Map<KindEntry, Record<ShelfState, Row[]> & { bytes: number }>()
   for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
@@ -56,10 +63,11 @@ export function findSurplus(survey: Survey, frontOf: (kinds: ReadonlySet<KindEnt
   const frontBytes = frontOf(new Set(busy.map(([kind]) => kind)))
   const byTime = (a: Row, b: Row): number =>
     tasks.dueAtMs[a]! - tasks.dueAtMs[b]! || tasks.placeOf(a) - tasks.placeOf(b)
+  const mayLeave = (row: Row): boolean => tasks.placeOf(row) >= fromPlace
   return [...byKind].flatMap(([kind, rows]) => [
-    ...bundle(survey, 'waiting', beyondFront(survey, kind, rows.waiting, frontBytes)),
+    ...bundle(survey, 'waiting', beyondFront(survey, kind, rows.waiting, frontBytes).filter(mayLeave)),
     ...(['delayed', 'dead', 'remembered'] as const).flatMap(state =>
-      bundle(survey, state, rows[state].sort(byTime)),
+      bundle(survey, state, rows[state].filter(mayLeave).sort(byTime)),
     ),
   ])
 }

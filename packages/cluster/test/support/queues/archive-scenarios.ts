@@ -17,7 +17,6 @@ const ARCHIVE = { ...ARCHIVE_LIMITS, pages: 1, bundleBytes: 400, blockRows: 4, s
 export async function startArchiveWorld(seed = 1): Promise<QueueWorld> {
   const foldLimits = { commits: 4, bytes: 1e6, ageMs: FOLD_AGE_MS, shelves: SHELF_LIMITS, archive: ARCHIVE }
   const world = await QueueWorld.start({ seed, foldLimits })
-  world.auditor.store = world.store
   await world.openStore()
   const producer = await world.addProducer()
   await addSleeper(world)

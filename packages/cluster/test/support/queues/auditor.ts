@@ -10,6 +10,7 @@ import { OutcomeArchive } from '../../../src/queues/keep/outcome-archive.ts'
 import { QueueStore } from '../../../src/queues/keep/queue-store.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import { decodeRecords } from '../../../src/queues/ledger/records.ts'
+import { ShelfObject } from '../../../src/queues/ledger/shelf-object.ts'
 import { decodeLines } from '../../../src/queues/model/stored-lines.ts'
 import { MISSING } from '../../../src/store/damage.ts'
 import type { Term } from '../../../src/store/duty.ts'
@@ -27,6 +28,8 @@ export class Auditor {
   readonly #history: History
   readonly #ended: number[] = []
   readonly #commits = new Set<string>()
+  /** Its own ledger has no loans. */
+  readonly #inputs = new Map<number, string>()
   #changes = 0
 
   constructor(zk: ZooKeeper, layout: ClusterLayout, history: History) {
@@ -62,6 +65,10 @@ export class Auditor {
     const store = new QueueStore(term)
     const load = async () => {
       const { ledger } = await store.load()
+      for (const loan of ledger.tasks.loans.values()) {
+        const found = await this.readObject(loan.object)
+        if ('data' in found) loan.content = new ShelfObject(loan.object, found.data)
+      }
       const archive = new OutcomeArchive(store, term, ledger.outcomePages)
       archive.stored = this.#storedOutcomes(ledger)
       return { ledger, packed: await archive.find(this.#ended) }
@@ -143,6 +150,12 @@ export class Auditor {
       if (record[0] === 'end' || record[0] === 'duplicate') this.#ended.push(record[1])
       // The ledger changes the records that it gets.
       this.ledger.apply(structuredClone(record), text)
+      if (record[0] === 'add' || (record[0] === 'change' && record[2].hasInput))
+        this.#inputs.set(record[1], text)
+      if (record[0] !== 'return') continue
+      const { tasks } = this.ledger
+      for (const row of tasks.loans.rowsOf(tasks.loans.named(record[1])!))
+        tasks.keepInput(row, this.#inputs.get(tasks.ids[row]!)!)
     }
   }
 }

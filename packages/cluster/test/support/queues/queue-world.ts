@@ -71,6 +71,7 @@ export class QueueWorld implements AsyncDisposable {
   }
 
   openStore(): Promise<void> {
+    this.auditor.store = this.store
     return this.passing(this.store.setUp({ zk: this.zk, layout: this.layout, platform: this.zk.platform }))
   }
 

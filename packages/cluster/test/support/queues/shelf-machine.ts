@@ -21,7 +21,7 @@ export const SMALL_SHELVES: ShelfLimits = {
   shelfBytes: 2_000,
   soonMs: 60_000,
 }
-const INPUT = JSON.stringify('x'.repeat(102))
+export const INPUT = JSON.stringify('x'.repeat(102))
 
 type Request = Extract<QueueEffect, { type: 'readObject' | 'writeObject' }>
 
@@ -33,7 +33,7 @@ export class ShelfMachine {
   readonly objects = new Map<string, Buffer>()
   /** The requests that the store has not answered. */
   requests: Request[] = []
-  readonly counts = { reads: 0, writes: 0, returned: 0 }
+  readonly counts = { reads: 0, writes: 0, returned: 0, loggedInputs: 0 }
   readonly lost: string[] = []
   /** Whether the store answers at once. */
   isPrompt = true
@@ -55,6 +55,12 @@ export class ShelfMachine {
 
   /** Loads what is durable, and waits until the workers have reported. No outcome is lost. */
   takeOver(): void {
+    this.load()
+    this.pass(10_000)
+  }
+
+  /** The first moment of a takeover. */
+  load(): void {
     if (this.#frames > 0) this.pass(OUTCOME_WAIT_MS)
     const ledger = (this.ledger = new Ledger())
     const first = this.#fold?.generation ?? 0
@@ -73,7 +79,6 @@ export class ShelfMachine {
     this.#backlogs = []
     this.requests = []
     this.setStore({})
-    this.pass(10_000)
   }
 
   setStore(state: Partial<QueueMachine['shelving']['store']>): void {
@@ -86,7 +91,7 @@ export class ShelfMachine {
     do {
       this.machine.advance(() => new Map())
       this.flush()
-    } while (this.machine.nextDueAtMs <= this.nowMs)
+    } while (this.machine.nextDueAtMs <= this.nowMs || this.machine.shelving.wakeAtMs === 0)
   }
 
   /** Adds tasks in frames of ten. */
@@ -115,14 +120,17 @@ export class ShelfMachine {
       const index = backlog.readyCount() > 0 ? backlog.next() : undefined
       if (index === undefined) continue
       const attempt = backlog.start(index)
-      const id = parseTaskId(this.machine.inputsOf([index as Ticket]).lines[0]!.split('\t')[0]!)!
+      const [name, input] = this.machine.inputsOf([index as Ticket]).lines[0]!.split('\t')
+      if (input !== INPUT) throw new Error(`task ${name} has the input '${input}'`)
       this.flush()
+      // The worker reports to whichever leader there is.
       const end = (end: 'succeeded' | 'failed' = 'succeeded'): void => {
         const json = end === 'succeeded' ? '1' : JSON.stringify({ name: 'Error', message: 'no' })
-        backlog.settle({ index, attempt, runMs: 5, end, json }, { workerId: 'w', isInFlight: () => false })
+        const own = this.#backlogs.find(({ spec }) => spec.id === backlog.spec.id)!
+        own.settle({ index, attempt, runMs: 5, end, json }, { workerId: 'w', isInFlight: () => false })
         this.flush()
       }
-      return { id, end }
+      return { id: parseTaskId(name!)!, end }
     }
     this.flush()
     return undefined
@@ -179,7 +187,9 @@ export class ShelfMachine {
   #perform(effect: QueueEffect): void {
     if (effect.type === 'commit') {
       this.#log.push(effect.commit)
-      this.counts.returned += effect.commit.lines.filter(line => line.startsWith('["return"')).length
+      for (const [record, text] of decodeRecords(effect.commit.lines))
+        if (record[0] === 'return') this.counts.returned += JSON.parse(text).ids.length
+      this.counts.loggedInputs += effect.commit.lines.filter(line => line.endsWith(INPUT)).length
       this.machine.committed(1n)
     } else if (effect.type === 'fold') {
       this.#fold = effect.fold
@@ -188,6 +198,7 @@ export class ShelfMachine {
     } else if (effect.type === 'readObject' || effect.type === 'writeObject') this.requests.push(effect)
     else if (effect.type === 'removeObjects') for (const name of effect.names) this.objects.delete(name)
     else if (effect.type === 'shelfLost') this.lost.push(effect.shelf.summary.object)
+    else if (effect.type === 'loanLost') this.lost.push(effect.loan.object)
     else if (effect.type === 'durable') effect.resolve()
     else if (effect.type === 'dispatch' && effect.event.type === 'backlogAdded')
       this.#backlogs.push(effect.event.backlog as KindBacklog)

@@ -1,5 +1,6 @@
 import { messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
+import { LOAN_MS } from '../../../src/queues/ledger/fold.ts'
 import { between, choose } from '../seeds.ts'
 import type { Rules } from './checker.ts'
 import { replaceNode } from './faults.ts'
@@ -78,7 +79,7 @@ export async function killShelverAtStep(step: number): Promise<boolean> {
 /** A late write of a dead leader stays until the next term. Then the store has exactly what the ledger names. */
 async function finishWithStore(world: QueueWorld, rules: Rules): Promise<void> {
   await finish(world, rules)
-  await world.advance(10_000)
+  await world.advance(2 * LOAN_MS)
   replaceNode(world, world.leader!)
   const named = (): string =>
     Array.from(world.auditor.ledger.shelves.values(), ({ summary }) => summary.object)

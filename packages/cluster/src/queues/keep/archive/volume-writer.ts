@@ -19,6 +19,8 @@ import type { VolumeReader } from './volume-reader.ts'
 
 /** How many blocks of an index are on their way to the store. */
 const BLOCKS_IN_FLIGHT = 4
+/** The index of keys has a row for each outcome, and few questions read it. Larger blocks save requests in each move and merge. */
+const KEY_BLOCK_FACTOR = 4
 
 export interface OpenVolume {
   readonly volume: Volume
@@ -103,7 +105,7 @@ export class VolumeWriter {
     const tables = sources.map(({ blocks }) => blocks(index))
     const merge = mergeIndexes(
       sources.map(({ positions }) => positions),
-      this.#limits.blockRows,
+      this.#limits.blockRows * (index === 'keys' ? KEY_BLOCK_FACTOR : 1),
     )
     const blocks: Promise<BlockEntry>[] = []
     let step = merge.next()
