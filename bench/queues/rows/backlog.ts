@@ -60,7 +60,7 @@ export async function measureBacklog(system: Conclave, settings: Settings, backl
   }
   const newKeyMs = keys === undefined ? undefined : await producer.call('runWithNewKey', 'deliver')
   const firstLeaderMb = peakMegabytesOf(firstLeader)
-  const takeoverMs = await measureTakeover(stage)
+  const takeover = await measureTakeover(stage)
   await drain(stage, drained / 2)
   const { dead } = await producer.call('stats')
   if (dead > 0) throw new Error(`${dead} tasks of the backlog have failed`)
@@ -74,16 +74,20 @@ export async function measureBacklog(system: Conclave, settings: Settings, backl
   printLine('peak of the data in the servers, MB', [serverBytes.peak() / 1e6])
   printLine('peak memory of the first leader, MB', [firstLeaderMb])
   printLine('peak memory of the next leader, MB', [peakMegabytesOf((await deployment.pids()).leader)])
-  printLine('from the kill to the result of a new task, ms', [takeoverMs])
+  printLine('from the kill to the next outcome, ms', [takeover.outcomeMs])
+  printLine('from the kill to the result of a new task, ms', [takeover.newTaskMs])
   if (newKeyMs !== undefined) printLine('a task of a new key, from add to result, ms', [newKeyMs])
 }
 
-/** Only the next leader can give the new task its outcome. Its key takes turns with the backlog. */
-async function measureTakeover({ deployment, producer }: ConclaveStage): Promise<number> {
+/** An outcome counts only if it follows the next leader's first answer. The key of the new task takes turns with the backlog. */
+async function measureTakeover(stage: ConclaveStage): Promise<Record<'outcomeMs' | 'newTaskMs', number>> {
   const killedAtMs = performance.now()
-  await deployment.killLeader()
-  await producer.call('runWithNewKey', 'deliver')
-  return performance.now() - killedAtMs
+  await stage.deployment.killLeader()
+  const inherited = await liveTasks(stage)
+  await eventually(async () => (await liveTasks(stage)) < inherited, { everyMs: 20, what: 'an outcome' })
+  const outcomeMs = performance.now() - killedAtMs
+  await stage.producer.call('runWithNewKey', 'deliver')
+  return { outcomeMs, newTaskMs: performance.now() - killedAtMs }
 }
 
 async function fill(stage: ConclaveStage, backlog: Backlog): Promise<Measured<number>> {
