@@ -103,7 +103,7 @@ const lines = (text: string): unknown[] =>
 
 /** The output must be one sentence without a stack. */
 function expectOneSentence(stderr: string, sentence: RegExp): void {
-  expect(stderr.trim().split('\n')).toHaveLength(1)
+  expect(stderr.trim().split('\n'), stderr).toHaveLength(1)
   expect(stderr).toMatch(sentence)
   expect(stderr).not.toMatch(/\n\s+at /)
 }

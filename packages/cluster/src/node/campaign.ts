@@ -219,7 +219,10 @@ export class Campaign {
       }
       // If every leader fails, the backoff keeps leaders from changing too quickly.
       if (failure === undefined) backoff.reset()
-      else await Promise.all([this.#restoreCluster(), sleep(platform.clock, backoff.nextDelayMs(), signal)])
+      else {
+        const pause = sleep(platform.clock, backoff.nextDelayMs(), signal)
+        await Promise.all([this.#restoreCluster(signal), pause])
+      }
     }
   }
 
@@ -262,13 +265,15 @@ export class Campaign {
   }
 
   /** A term fails if the servers have lost their data. The next term needs the znodes of an empty cluster. */
-  async #restoreCluster(): Promise<void> {
+  async #restoreCluster(signal: AbortSignal): Promise<void> {
     const { zk, options, clusterId } = this.#parts
     const { layout } = options
     try {
       await ensureCluster(zk, layout)
       await Promise.all([clusterKeys(zk, layout), settleIdentity({ zk, layout }, clusterId)])
     } catch (error) {
+      // A leaving node closes its session without waiting for the campaign.
+      if (signal.aborted) return
       this.#logger.log('warn', 'the znodes of the cluster cannot be checked', { reason: messageOf(error) })
     }
   }
