@@ -163,8 +163,8 @@ listen web
       const offers = (ids: string) => curator.line(line => (line === `offers ${ids}` ? line : undefined))
       await offers('curator,pg%2Fp1')
       await toEureka('apps/WEB', 'POST', eurekaInstance('late', 81))
-      await toEureka('apps/WEB/pg%2Fp1/status?value=DOWN', 'PUT')
-      await offers('curator,late')
+      // Curator may print its line before Eureka's answer arrives.
+      await Promise.all([offers('curator,late'), toEureka('apps/WEB/pg%2Fp1/status?value=DOWN', 'PUT')])
       expect(await (await toEureka('apps/WEB/curator')).json()).toMatchObject({
         instance: { status: 'UP', port: { $: 1 } },
       })

@@ -95,7 +95,8 @@ export class TestProcess {
 
   /**
    * Waits for a line of standard output for which `parse` returns a value, and resolves to that value. If the
-   * process ends first, rejects with its standard error.
+   * process ends first, rejects with its standard error. Earlier lines do not count, so call this before the
+   * action that causes the line.
    */
   line<T>(parse: (line: string) => T | undefined): Promise<T> {
     return new Promise((resolve, reject) => {
