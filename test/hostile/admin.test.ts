@@ -143,19 +143,16 @@ test('hostile client - full access to / does not allow snapshot and restore', as
   expect([status, body.slice(0, 4)]).toEqual([200, 'ZKSN'])
 })
 
-/** Resolves to the result of some work. A bystander keeps sending requests meanwhile. */
+/**
+ * Resolves to the result of some work. A bystander keeps sending requests meanwhile. Their number depends on the scheduler,
+ * so the server's `large-answers.test.ts` shows that these answers yield.
+ */
 async function besideOthers<Result>(work: () => Promise<Result>): Promise<Result> {
   await using bystander = await RawSession.connect(server.endpoint)
-  let answerCount = 0
   let isDone = false
   const working = work().finally(() => (isDone = true))
-  while (!isDone) {
-    expect((await bystander.call(ping, undefined)).errorCode).toBe(0)
-    answerCount++
-  }
-  const result = await working
-  expect(answerCount).toBeGreaterThan(10)
-  return result
+  while (!isDone) expect((await bystander.call(ping, undefined)).errorCode).toBe(0)
+  return working
 }
 
 test('hostile client - admin commands list 200,000 watches and 150,000 ephemeral znodes while other clients are served', async () => {

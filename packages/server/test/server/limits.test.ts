@@ -252,6 +252,25 @@ test('sessions - many ephemeral znodes are deleted in several transactions of li
   expect(after.pzxid - before.pzxid).toBe(5n)
 })
 
+test('sessions - other clients are served between those transactions', async () => {
+  await using running = await startServer({ platform: { clock: slowClock() } })
+  const owner = await RawSession.connect(running.server.endpoint, { timeoutMs: 40_000 })
+  await using other = await RawSession.connect(running.server.endpoint, { timeoutMs: 40_000 })
+  await make(owner, '/crowd')
+  const count = 40 * MAX_DELETED_AT_ONCE
+  for (let k = 0; k < 8; k++) await makeMany(owner, count / 8, i => `/crowd/${k}-${i}`)
+  const closing = owner.call(closeSession, undefined)
+  // A reply waits for the disk, so the reads do not wait for each other.
+  const reads = []
+  for (let turn = 0; turn < 10; turn++) {
+    reads.push(other.call(exists, { path: '/crowd', watch: false }))
+    await new Promise(resolve => setImmediate(resolve))
+  }
+  const seen = (await Promise.all(reads)).map(({ response }) => response!.stat.numChildren)
+  expect(seen.filter(left => left > 0 && left < count)).not.toEqual([])
+  expect((await closing).errorCode).toBe(0)
+})
+
 test.each([
   { was: 'being closed when the server died', isClosing: true },
   { was: 'alive when the server died', isClosing: false },
