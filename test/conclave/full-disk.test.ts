@@ -41,7 +41,8 @@ test('full disk of the server - nodes, adds, jobs and locks wait and go on, and 
   const called = cluster.call('echo', 2, { durable: true, timeoutMs: 120_000 })
   const submitted = cluster.submit('echo', [3])
   const locked = new Lock(cluster.zk, '/lock').acquire()
-  const status = new TestProcess(process.execPath, [program, 'status', '--connect', connect])
+  const patient = ['--connect', connect, '--session-timeout', '40s']
+  const status = new TestProcess(process.execPath, [program, 'status', ...patient])
   onTestFinished(async () => void (await status.kill()))
   await eventually(() => status.stderr.includes(`${connect} (it refuses writes; its disk may be full)`))
   const doctor = new TestProcess(process.execPath, [program, 'doctor', '--json', '--connect', connect])

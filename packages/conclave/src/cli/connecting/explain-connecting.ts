@@ -24,14 +24,16 @@ interface Obstacle {
  * which servers these are, and why.
  */
 export function explainConnecting<T>({ connect, tls }: Servers, connecting: Promise<T>): Promise<T> {
-  return explainWait(connecting, async () => {
+  const findReason = async (): Promise<string | undefined> => {
     const target = resolveTarget(connect)
     const servers =
       target instanceof EmbeddedEngine
         ? await target.list()
         : await serversOf(target, tls, AbortSignal.timeout(ANSWER_TIMEOUT_MS))
     return describeObstacles(await Promise.all(servers.map(findObstacle)))
-  })
+  }
+  // A server that starts, or that is slow for a moment, soon has another reason.
+  return explainWait(connecting, findReason, { isRepeated: true })
 }
 
 async function findObstacle(asked: Asked): Promise<Obstacle> {

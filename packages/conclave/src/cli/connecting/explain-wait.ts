@@ -5,19 +5,30 @@ import { duration, sayAt } from '../terminal/output.ts'
 /** After this time, in milliseconds, the user learns the reason for the wait. */
 const PATIENCE_MS = 1_000
 
+interface ExplainOptions {
+  /** Default: `PATIENCE_MS`. */
+  readonly patienceMs?: number
+  /** Looks again at that interval while there is a reason, and prints each change. */
+  readonly isRepeated?: boolean
+}
+
 /** Settles like the promise. If that takes long and `findReason` finds a reason, prints the reason. */
 export async function explainWait<T>(
   wait: Promise<T>,
   findReason: () => Promise<string | undefined>,
-  patienceMs: number = PATIENCE_MS,
+  { patienceMs = PATIENCE_MS, isRepeated = false }: ExplainOptions = {},
 ): Promise<T> {
   let isOver = false
+  let told: string | undefined
   const explain = async (): Promise<void> => {
     // If the reason cannot be read, the wait itself reports the problem.
     const reason = await findReason().catch(() => undefined)
-    if (!isOver && reason !== undefined) sayAt('warn', `Waiting: ${reason}.`)
+    if (isOver || reason === undefined) return
+    if (reason !== told) sayAt('warn', `Waiting: ${reason}.`)
+    told = reason
+    if (isRepeated) timer = nodeClock.setTimer(patienceMs, () => void explain())
   }
-  const timer = nodeClock.setTimer(patienceMs, () => void explain())
+  let timer = nodeClock.setTimer(patienceMs, () => void explain())
   try {
     return await wait
   } finally {

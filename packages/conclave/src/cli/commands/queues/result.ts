@@ -64,7 +64,7 @@ export async function printResults(tasks: readonly QueuedTask[], options: Result
     }
   }
   try {
-    await explainWait(printAll(), () => whyWaiting(tasks[next]!, options), STALL_MS)
+    await explainWait(printAll(), () => whyWaiting(tasks[next]!, options), { patienceMs: STALL_MS })
   } finally {
     await output.end()
   }
