@@ -185,6 +185,9 @@ describe('programs under a lease', () => {
     const second = conclave(server.connectString, ...args, 'cat done')
     expect(await impatient.ended).toEqual({ code: 124, signal: null })
     expect(impatient.stdout).toBe('')
+    await eventually(() => second.stderr.includes(' sh holds /deploy'), {
+      what: 'the second program in line',
+    })
     const locks = conclave(server.connectString, 'locks', '/deploy')
     await locks.ended
     expect(locks.stdout).toMatch(
