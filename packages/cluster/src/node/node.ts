@@ -66,6 +66,8 @@ export async function startNode<Tasks>(resolved: ResolvedJoin): Promise<ClusterN
 
 /** Where a node that listens on every address reaches itself. */
 const LOOPBACK = '127.0.0.1'
+/** How long a node that closes during its start waits for its disk. */
+const DISK_PATIENCE_MS = 5_000
 
 class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   readonly #options: ResolvedJoin
@@ -76,6 +78,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   readonly #hurry = new AbortController()
   readonly #closed: Deferred<void> = deferred<void>()
   readonly #health: NodeHealth
+  /** The check of the folder for large values, while it runs. */
+  #folderCheck: Promise<string> | undefined
   #zk: ZooKeeper | undefined
   #cluster: ConnectedCluster<Tasks> | undefined
   #worker: Worker | undefined
@@ -183,7 +187,9 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
 
   async #join(): Promise<void> {
     const { connect, layout, session, logger, platform, nodeId } = this.#options
-    const folder = await usableFolder(platform.disk, this.#options.valuesFolder)
+    this.#folderCheck = usableFolder(platform.disk, this.#options.valuesFolder)
+    const folder = await this.#folderCheck
+    this.#folderCheck = undefined
     const zk = await ZooKeeper.connect(connect, session)
     this.#zk = zk
     this.#cluster = new ConnectedCluster<Tasks>(
@@ -355,6 +361,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       // The end of the session also removes the registration and the candidate.
       await this.#zk?.close()
       await this.#campaign?.ended
+      await this.#awaitFolderCheck()
       // A failure to listen has ended the start.
       await this.#probes?.then(probes => probes.close()).catch(() => {})
       if (this.#failure === undefined) this.#closed.resolve()
@@ -372,6 +379,17 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     if (typeof shutdown === 'function')
       await this.#within("the program's own shutdown", async () => shutdown())
     await this.close()
+  }
+
+  /** The check writes a file, which would stay if the process exited now. */
+  async #awaitFolderCheck(): Promise<void> {
+    const check = this.#folderCheck
+    if (check === undefined) return
+    const limit = { timeoutMs: DISK_PATIENCE_MS }
+    // A failure of the check has ended the start.
+    await limited(this.#options.platform.clock, 'the disk', limit, signal => orAborted(check, signal)).catch(
+      () => {},
+    )
   }
 
   /** Resolves when the work is done, or after the drain timeout. */
