@@ -6,13 +6,12 @@ import { fileURLToPath } from 'node:url'
 import {
   EmbeddedServerProcess,
   eventually,
-  freePort,
   killAtExit,
   TemporaryFolder,
   TestProcess,
 } from '@conclave/testing'
 import { defaultDataFolder, EmbeddedEngine, ZooKeeper } from 'conclave'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
@@ -337,23 +336,6 @@ describe('conclave - servers', () => {
       others.join('\n'),
       /no ZooKeeper server could be reached: .*ECONNREFUSED.*check that the servers run/,
     )
-  })
-
-  test('an unreachable server - a new reason is told, and each reason only once', async () => {
-    const port = await freePort()
-    const args = ['status', '--connect', `127.0.0.1:${port}`, '--session-timeout', '2m']
-    const status = new TestProcess(process.execPath, [program, ...args])
-    onTestFinished(async () => void (await status.kill()))
-    const line = (reason: string) => `Waiting: cannot connect yet to 127.0.0.1:${port} (${reason}).\n`
-    await eventually(() => status.stderr.includes(line('ECONNREFUSED')))
-    let looks = 0
-    const silent = createServer(socket =>
-      socket.on('error', () => {}).on('data', word => String(word) === 'srvr' && looks++),
-    ).listen(port, '127.0.0.1')
-    onTestFinished(() => void silent.close())
-    await eventually(() => looks >= 3)
-    await status.kill()
-    expect(status.stderr).toBe(line('ECONNREFUSED') + line('no answer'))
   })
 
   test('an invalid connect string', async () => {

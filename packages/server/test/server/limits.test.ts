@@ -252,7 +252,7 @@ test('sessions - many ephemeral znodes are deleted in several transactions of li
   expect(after.pzxid - before.pzxid).toBe(5n)
 })
 
-test('sessions - other clients are served between those transactions', async () => {
+test('sessions - other clients are served while a session with many znodes ends', async () => {
   await using running = await startServer({ platform: { clock: slowClock() } })
   const owner = await RawSession.connect(running.server.endpoint, { timeoutMs: 40_000 })
   await using other = await RawSession.connect(running.server.endpoint, { timeoutMs: 40_000 })

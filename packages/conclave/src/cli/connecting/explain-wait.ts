@@ -8,7 +8,7 @@ const PATIENCE_MS = 1_000
 interface ExplainOptions {
   /** Default: `PATIENCE_MS`. */
   readonly patienceMs?: number
-  /** Looks again at that interval while there is a reason, and prints each change. */
+  /** Looks again every `patienceMs` while there is a reason, and prints each change. */
   readonly isRepeated?: boolean
 }
 

@@ -1,0 +1,23 @@
+import { createServer } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { eventually, freePort, TestProcess } from '@conclave/testing'
+import { expect, onTestFinished, test } from 'vitest'
+
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+
+test('a command that waits for a server - tells a new reason, and does not repeat it', async () => {
+  const port = await freePort()
+  const args = ['status', '--connect', `127.0.0.1:${port}`, '--session-timeout', '2m']
+  const status = new TestProcess(process.execPath, [program, ...args])
+  onTestFinished(async () => void (await status.kill()))
+  const line = (reason: string) => `Waiting: cannot connect yet to 127.0.0.1:${port} (${reason}).\n`
+  await eventually(() => status.stderr.includes(line('ECONNREFUSED')))
+  let looks = 0
+  const silent = createServer(socket =>
+    socket.on('error', () => {}).on('data', word => String(word) === 'srvr' && looks++),
+  ).listen(port, '127.0.0.1')
+  onTestFinished(() => void silent.close())
+  await eventually(() => looks >= 3)
+  await status.kill()
+  expect(status.stderr).toBe(line('ECONNREFUSED') + line('no answer'))
+})
