@@ -2,14 +2,12 @@ import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
 import { deferred, orAborted, sleep } from '@conclave/core'
 import { CandidateLine } from '../members/candidate-line.ts'
-import { applyFenced } from '../store/apply-fenced.ts'
 import { CHANGED, MISSING } from '../store/damage.ts'
 import type { Duty, Term } from '../store/duty.ts'
-import { awaitBackups } from '../store/restoring.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import { listAll } from './checked-store.ts'
 import { LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
-import { HoldKeeper } from './hold-keeper.ts'
+import { ObjectDeleter } from './object-deleter.ts'
 import { decodeObject, encodeObject } from './object-frame.ts'
 import { pageObjectOf, PAGES, termOfObject } from './object-names.ts'
 import { Retries, SLOW_MS } from './retries.ts'
@@ -21,8 +19,6 @@ import { below } from './store-url.ts'
 import type { Found, TermObjects } from './term-objects.ts'
 import { ValueSweep, type SweptValues } from './value-sweep.ts'
 
-/** S3 deletes this many objects in one request. */
-const DELETES_PER_REQUEST = 1_000
 /** Parsing the list of a large store takes seconds, and would delay the first outcomes after a takeover. */
 export const FIRST_SWEEP_MS = 3_000
 
@@ -44,10 +40,9 @@ export class TermStore implements TermObjects, Duty {
   readonly #retries: Retries
   readonly #closing = new AbortController()
   readonly #listeners: (() => void)[] = []
-  readonly #unnamed: string[] = []
   /** Resolves after the first look at the setting. */
   readonly #started = deferred()
-  readonly #holds: HoldKeeper | undefined
+  readonly #deleter: ObjectDeleter | undefined
   #setting: PresentSetting | undefined
   #upkeep: StoreUpkeep | undefined
   /** Aborts when the setting changes. */
@@ -57,7 +52,6 @@ export class TermStore implements TermObjects, Duty {
   #hasOldNode: boolean | undefined
   #isFollowing = false
   #isFollowingNodes = false
-  #isDeleting = false
   #written = 0
   #writesInFlight = 0
   #told: Partial<Pick<TermObjects, 'isOpen' | 'isClosing' | 'trouble' | 'obstacle'>> = {}
@@ -67,9 +61,16 @@ export class TermStore implements TermObjects, Duty {
     this.#onEmpty = onEmpty
     this.#options = options
     this.#retries = new Retries(options.platform, () => this.#tell())
-    this.#holds =
+    this.#deleter =
       options.store &&
-      new HoldKeeper(options, options.store, names => this.remove(names), this.#closing.signal)
+      new ObjectDeleter({
+        term: options,
+        store: options.store,
+        retries: this.#retries,
+        signal: this.#closing.signal,
+        untilSettled: signal => this.#untilSetting(isSettled, signal),
+        onDeleted: () => this.#finishClosing(),
+      })
     setMaxListeners(0, this.#closing.signal)
   }
 
@@ -150,20 +151,13 @@ export class TermStore implements TermObjects, Duty {
   }
 
   remove(names: readonly string[]): void {
-    for (const name of names) this.#unnamed.push(name)
-    if (this.#isDeleting || this.#unnamed.length === 0) return
-    this.#isDeleting = true
-    this.#run(async () => {
-      while (this.#unnamed.length > 0) await this.#delete(this.#unnamed.splice(0), this.#closing.signal)
-      this.#isDeleting = false
-      this.#finishClosing()
-    })
+    this.#deleter?.removePages(names)
   }
 
   sweep(named: ReadonlySet<string>): void {
     const { store, firstTicket, platform, sweepAfterMs = FIRST_SWEEP_MS } = this.#options
     if (store === undefined) return
-    this.#holds!.markUsed(named)
+    this.#deleter!.markUsed(named)
     this.#run(async () => {
       const { signal } = this.#closing
       const list = async (): Promise<readonly string[]> => {
@@ -181,26 +175,6 @@ export class TermStore implements TermObjects, Duty {
     return place === undefined ? name : below(this.#options.store!.locationOf(place), name)
   }
 
-  /** All deletes of the leader pass through here. The decision to delete must come before the call. Returns the held objects. */
-  async #delete(names: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
-    const held = new Set(names)
-    const { zk, layout, lease, store } = this.#options
-    for (let at = 0; at < names.length; at += DELETES_PER_REQUEST) {
-      const some = names.slice(at, at + DELETES_PER_REQUEST)
-      await this.#retries.run(async () => {
-        // During a move, the copy would bring the objects back.
-        const setting = await this.#untilSetting(isSettled, signal)
-        await applyFenced(zk, lease.check, [])
-        await awaitBackups(zk, layout, signal)
-        const due = await this.#holds!.screen(some, setting, signal)
-        if (due.length > 0)
-          await store!.request(REQUEST_MS, signal, limit => store!.open(setting).delete(due, limit))
-        for (const name of due) held.delete(name)
-      }, signal)
-    }
-    return held
-  }
-
   async #readSetting(store: ClusterStore, watch: Watcher): Promise<PresentSetting | undefined> {
     const { zk, logger } = this.#options
     const path = await untilAnswered(zk, () => healSetting(this.#options), this.#closing.signal)
@@ -214,7 +188,7 @@ export class TermStore implements TermObjects, Duty {
       const look = (): Promise<unknown> =>
         createStoreHold(this.#options).then(() => zk.exists(layout.storeHold, { watch }))
       await this.#retries.run(() => untilAnswered(zk, look, this.#closing.signal), this.#closing.signal)
-      this.#holds!.review()
+      this.#deleter!.review()
     })
   }
 
@@ -264,15 +238,12 @@ export class TermStore implements TermObjects, Duty {
     const upkeep = (this.#upkeep = new StoreUpkeep(parts, setting, signal))
     this.#run(() => upkeep.run(), signal)
     if (values !== undefined && isSettled(setting)) {
-      const remove = async (names: readonly string[], limit: AbortSignal): Promise<ReadonlySet<string>> => {
-        const held = await this.#delete(names, limit)
-        this.#finishClosing()
-        return held
-      }
-      const markUsed = (names: readonly string[]): void => this.#holds!.markUsed(names)
+      const remove = (names: readonly string[], limit: AbortSignal): Promise<ReadonlySet<string>> =>
+        this.#deleter!.removeValues(names, limit)
+      const markUsed = (names: readonly string[]): void => this.#deleter!.markUsed(names)
       this.#run(() => new ValueSweep({ ...parts, values, remove, markUsed }, setting!, signal).run(), signal)
     }
-    this.#holds!.review()
+    this.#deleter!.review()
     this.#finishClosing()
     this.#tell()
     this.#started.resolve()
