@@ -1,4 +1,5 @@
 import { isOver } from '../jobs/job-record.ts'
+import type { SubmittedJob } from '../jobs/job-submission.ts'
 import { StoredJob, type JobSource } from '../jobs/job.ts'
 import { AuditTrail } from './audit-trail.ts'
 
@@ -7,11 +8,7 @@ export class AuditedJob<Output> extends StoredJob<Output> {
   readonly #trail: AuditTrail
   readonly #isSubmitter: boolean
 
-  constructor(
-    source: JobSource,
-    job: { readonly jobId: string; readonly taskCount: number },
-    isSubmitter: boolean,
-  ) {
+  constructor(source: JobSource, job: SubmittedJob, isSubmitter: boolean) {
     super(source, job)
     this.#trail = new AuditTrail(source.zk, source.layout, source.logger)
     this.#isSubmitter = isSubmitter

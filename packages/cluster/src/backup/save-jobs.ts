@@ -1,5 +1,6 @@
 import { parentPath, baseName } from '@conclave/protocol'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
+import { isMark } from '../store/deletion.ts'
 import type { Cut } from './save-queues.ts'
 import type { Znode, ZnodeCopier } from './znode-copier.ts'
 
@@ -37,6 +38,8 @@ async function saveJob(copier: ZnodeCopier, jobPath: string, { znode: job, zxid 
   const saved = [jobPath]
   await copier.save(jobPath, job)
   for await (const [path, znode] of copier.walk(await copier.list(jobPath))) {
+    // A removal that began before a restore must not reach the restored job.
+    if (isMark(path)) continue
     if (parentPath(path) === results && znode.stat.czxid > zxid) continue
     // A late checkpoint counts results that are left out. The tasks that a leader had begun are not to blame for a restore.
     const isVoid = path === begun || (path === results && znode.stat.mzxid > zxid)

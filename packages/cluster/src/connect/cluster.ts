@@ -296,8 +296,13 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
 
   async job<Output>(id: string): Promise<Job<Output>> {
     this.#lifecycle.assertOpen()
-    const { taskCount } = await new StoredJob(this.#source, { jobId: id, taskCount: 0 }).record()
-    return new AuditedJob(this.#source, { jobId: id, taskCount }, false)
+    const { taskCount, state, submittedAtMs } = await new StoredJob(this.#source, {
+      jobId: id,
+      taskCount: 0,
+    }).record()
+    // A submitter before 0.5.0 changes the time when its upload ends.
+    const job = { jobId: id, taskCount, submittedAtMs: state === 'uploading' ? undefined : submittedAtMs }
+    return new AuditedJob(this.#source, job, false)
   }
 
   get #source(): JobSource & StoreSource {

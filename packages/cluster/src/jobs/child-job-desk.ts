@@ -83,12 +83,12 @@ export class ChildJobDesk implements JobDesk {
   }
 
   async #submit(child: ChildJob, inputs: AsyncIterable<string>, signal: AbortSignal): Promise<JobAnswer> {
-    const { zk, platform } = this.#source
+    const { zk, layout, platform } = this.#source
     const { jobId, parentId, task, mayRetry } = child
     const { allowFailures, ...options } = child.options
     checkTaskName(task)
     const specification = { task, parentId, ...resolveJobOptions({ ...options, retentionMs: RETENTION_MS }) }
-    const stat = await untilAnswered(zk, () => this.#removeOwnRest(jobId), signal)
+    const stat = await untilAnswered(zk, () => zk.exists(layout.job(jobId)), signal)
     if (stat === null) await this.#budget.awaitRoom(DEFAULT_BUDGET_BYTES, signal)
     const { clock, random } = platform
     const context = { ...this.#source, clock, random, signal, budget: this.#budget }
@@ -101,17 +101,6 @@ export class ChildJobDesk implements JobDesk {
     const isGood = state === 'finished' && (end?.failed === 0 || allowFailures === true)
     if (isOver(state) && !isGood) await orAborted(job.retry(), signal)
     return {}
-  }
-
-  /**
-   * Removes an upload that this session could not tidy up. The leader would leave it for as long as the session lives. Returns
-   * `null` if there is no job then.
-   */
-  async #removeOwnRest(jobId: string): Promise<object | null> {
-    const { zk, layout } = this.#source
-    const submitter = await zk.exists(layout.submitter(jobId))
-    if (submitter?.ephemeralOwner === zk.session.sessionId) await zk.deleteRecursive(layout.job(jobId))
-    return zk.exists(layout.job(jobId))
   }
 
   #readSegment(jobId: string, number: number): Promise<JobAnswer> {

@@ -4,14 +4,23 @@ import type { DispatchEvent } from '../dispatch/dispatch-events.ts'
 import type { BacklogStore } from '../dispatch/dispatcher.ts'
 import { RosterKeeper } from '../store/roster-keeper.ts'
 import { DeposedError } from '../store/apply-fenced.ts'
+import { examineTree, type Examined, type IsMeant } from '../store/deletion.ts'
 import type { Duty, Term } from '../store/duty.ts'
 import type { Begun } from '../store/segment.ts'
 import { TermClock } from '../store/term-clock.ts'
+import { untilAnswered } from '../store/until-answered.ts'
 import { BegunWriter } from './begun-writer.ts'
 import type { JobBacklog } from './job-backlog.ts'
 import type { JobInputs } from './job-inputs.ts'
 import { loadJob } from './job-loading.ts'
-import { isAboutJob, isActive, isOver, type ActiveJobState, type JobRecord } from './job-record.ts'
+import {
+  decodeJobRecord,
+  isAboutJob,
+  isActive,
+  isOver,
+  type ActiveJobState,
+  type JobRecord,
+} from './job-record.ts'
 import { JobRemoval } from './job-removal.ts'
 import { JobWatcher, type WatchedJobRecord } from './job-watcher.ts'
 import type { JobWrite } from './job-write.ts'
@@ -27,9 +36,11 @@ const BACKLOG_STATES: Readonly<Record<ActiveJobState, BacklogState>> = {
 
 /** One run of a job, from its submission or retry to its end. */
 interface ActiveJob {
+  readonly czxid: bigint
   record: JobRecord
   state: BacklogState
   /** Set when the job is loaded. */
+  identity: Examined['identity']
   inputs?: JobInputs
   backlog?: JobBacklog
   begun?: BegunWriter
@@ -63,7 +74,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     this.#onChildJob = onChildJob
     this.#clock = new TermClock(term)
     this.#writer = new ResultWriter(zk, layout, platform.clock, lease.check)
-    this.#removal = new JobRemoval(term, this.#writer, path => this.#roster.release(path))
+    this.#removal = new JobRemoval(term, path => this.#roster.release(path))
     this.#roster = new RosterKeeper(term, { isWanted: hasRoster })
     this.#usage = new UsagePublisher(term)
     this.#watcher = new JobWatcher(zk, layout, logger, {
@@ -111,7 +122,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     const { zk, layout, logger, onFailure } = this.#term
     const jobs = new Map(writes.map(({ jobId }) => [jobId, this.#active.get(jobId)!]))
     try {
-      const refused = await this.#writer.write(writes, jobId => jobs.get(jobId)!.record)
+      const refused = await this.#writer.write(writes, jobId => jobs.get(jobId)!)
       // A repeated transaction does not tell its zxid, but its znodes do.
       const stats = await Promise.all(
         writes.flatMap(({ jobId, pages }) => {
@@ -121,7 +132,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
       )
       for (const { jobId, end } of writes) {
         if (this.#active.get(jobId) !== jobs.get(jobId)) continue
-        if (refused.has(jobId)) this.#onJobError(jobId, refused.get(jobId))
+        if (refused.has(jobId)) this.#onJobError(jobId, jobs.get(jobId)!, refused.get(jobId))
         else if (end !== undefined) this.#onEnded(jobId)
       }
       return stats.find(stat => stat !== null)?.mzxid
@@ -149,33 +160,41 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     if (isActive(record.state)) {
       this.#removal.keep(jobId)
       const state = BACKLOG_STATES[record.state]
-      if (known === undefined) return this.#takeUp(jobId, job, { record, state })
+      if (known === undefined)
+        return this.#takeUp(jobId, job, { czxid: stat.czxid, identity: [], record, state })
       Object.assign(known, { record, state })
       known.backlog?.change(state)
       this.#dispatch({ type: 'backlogChanged', backlogId: jobId })
     } else if (isOver(record.state)) {
       // A job that this leader has ended stays active until the reply to that write arrives.
       if (known?.inputs === undefined || record.state === 'failed') this.#forget(jobId)
-      this.#removal.removeAt(jobId, this.#clock.localTimeOf(stat.mtime) + record.retentionMs)
+      this.#removal.removeAt(jobId, stat, this.#clock.localTimeOf(stat.mtime) + record.retentionMs)
     } else if (record.state === 'removing') {
       this.#forget(jobId)
-      this.#removal.remove(jobId)
-    } else void this.#removal.removeIfAbandoned(jobId)
+      this.#removal.finish(jobId, stat)
+    } else void this.#removal.removeIfAbandoned(jobId, stat)
   }
 
   #takeUp(jobId: string, job: WatchedJobRecord, active: ActiveJob): void {
     this.#active.set(jobId, active)
     const loading = this.#load(jobId, job, active)
-      .catch((error: unknown) => this.#onJobError(jobId, error))
+      .catch((error: unknown) => this.#onJobError(jobId, active, error))
       .finally(() => this.#loading.delete(loading))
     this.#loading.add(loading)
   }
 
   async #load(jobId: string, job: WatchedJobRecord, active: ActiveJob): Promise<void> {
     const { zk, layout, logger, platform } = this.#term
-    if (job.record.distribution === 'fixed-leader' && !(await this.#claim(jobId))) return
-    const { inputs, ...loaded } = await loadJob({ zk, layout, clock: this.#clock }, jobId, job)
-    if (this.#isClosed || this.#active.get(jobId) !== active) return
+    if (job.record.distribution === 'fixed-leader' && !(await this.#claim(jobId, active))) return
+    const path = layout.job(jobId)
+    const isMeant: IsMeant = ({ data, stat }) =>
+      stat.czxid === active.czxid && decodeJobRecord(data, path).state !== 'removing'
+    const [tree, { inputs, ...loaded }] = await Promise.all([
+      untilAnswered(zk, () => examineTree(zk, path, isMeant)),
+      loadJob({ zk, layout, clock: this.#clock }, jobId, job),
+    ])
+    if (tree === undefined || this.#isClosed || this.#active.get(jobId) !== active) return
+    active.identity = tree.identity
     logger.log('info', 'job taken up', { jobId, tasks: loaded.ends.length })
     active.inputs = inputs
     const backlog = backlogOf(loaded, platform.clock.nowMs(), platform.random)
@@ -183,30 +202,32 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     active.begun = new BegunWriter(
       loaded.begun,
       index => !backlog.isRecorded(index),
-      lists => this.#writer.writeBegun(jobId, lists),
+      lists => this.#writer.writeBegun(jobId, active, lists),
     )
     backlog.change(active.state)
     this.#dispatch({ type: 'backlogAdded', backlog, writer: backlog, begun: loaded.begun })
   }
 
   /** Returns whether this node may lead a job with a fixed leader. Fails the job if another node has led it. */
-  async #claim(jobId: string): Promise<boolean> {
+  async #claim(jobId: string, active: ActiveJob): Promise<boolean> {
     const { nodeId } = this.#term
-    const leader = await this.#writer.claimJob(jobId, nodeId)
+    const leader = await this.#writer.claimJob(jobId, active.czxid, nodeId)
     if (leader === undefined || leader === nodeId) return leader !== undefined
-    this.#failJob(jobId, `its leader ${leader} leads no more, and no other node may lead this job`)
+    this.#failJob(jobId, active, `its leader ${leader} leads no more, and no other node may lead this job`)
     return false
   }
 
   #guard<T>(jobId: string, work: Promise<T>): Promise<T> {
-    work.catch((error: unknown) => this.#onJobError(jobId, error))
+    const active = this.#active.get(jobId)!
+    work.catch((error: unknown) => this.#onJobError(jobId, active, error))
     return work
   }
 
   /** An error that concerns a single job ends that job, but not the term. */
-  #onJobError(jobId: string, error: unknown): void {
+  #onJobError(jobId: string, active: ActiveJob, error: unknown): void {
+    if (isAboutJob(error) && this.#active.get(jobId) !== active) return
     if (error instanceof NewerFormatError) this.#leaveAlone(jobId, error.message)
-    else if (isAboutJob(error)) this.#failJob(jobId, error.message)
+    else if (isAboutJob(error)) this.#failJob(jobId, active, error.message)
     else this.#term.onFailure(error)
   }
 
@@ -215,10 +236,10 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     this.#term.logger.log('error', 'a job needs a newer leader', { jobId, reason })
   }
 
-  #failJob(jobId: string, reason: string): void {
+  #failJob(jobId: string, active: ActiveJob, reason: string): void {
     const { logger, onFailure } = this.#term
-    this.#forget(jobId)
-    this.#writer.failJob(jobId, reason).then(hasFailed => {
+    if (this.#active.get(jobId) === active) this.#forget(jobId)
+    this.#writer.failJob(jobId, active.czxid, reason).then(hasFailed => {
       if (hasFailed) logger.log('error', 'a job has failed', { jobId, reason })
     }, onFailure)
   }

@@ -1,58 +1,55 @@
+import type { Stat } from '@conclave/client'
 import { MAX_TIMER_MS, type Timer } from '@conclave/core'
+import { applyFenced } from '../store/apply-fenced.ts'
+import { deleteTree, withTree, type Apply, type Examined, type IsMeant } from '../store/deletion.ts'
 import type { Term } from '../store/duty.ts'
 import { awaitBackups } from '../store/restoring.ts'
 import { untilAnswered } from '../store/until-answered.ts'
-import { decodeJobRecord, encodeJobRecord, isAboutJob } from './job-record.ts'
-import type { ResultWriter } from './result-writer.ts'
+import { decodeJobRecord, isAboutJob } from './job-record.ts'
+import { condemnJob } from './remove-job.ts'
 
-/** Marks a job, which may still run. The leader then drops its tasks, and removes it. A backup may still need it for its task. */
-export async function beginRemoval(
-  { zk, layout, lease }: Pick<Term, 'zk' | 'layout' | 'lease'>,
-  jobId: string,
-): Promise<void> {
-  const path = layout.job(jobId)
+type Remover = Pick<Term, 'zk' | 'layout' | 'lease'>
+
+/** Begins to remove the job of a task that has ended. The job may still run, and a backup may still need it for its task. */
+export async function beginRemoval(term: Remover, jobId: string): Promise<void> {
+  const { zk, layout, lease } = term
+  const isChild: IsMeant = ({ data }) => decodeJobRecord(data, layout.job(jobId)).parentId !== undefined
   try {
     await awaitBackups(zk, layout, lease.signal)
-    await untilAnswered(zk, async () => {
-      const { data, stat } = await zk.getData(path)
-      const record = encodeJobRecord({ ...decodeJobRecord(data, path), state: 'removing' })
-      await zk.setData(path, record, { expectedVersion: stat.version })
-    })
+    await actOnJob(term, jobId, isChild, condemnJob)
   } catch (error) {
     if (!isAboutJob(error) && !lease.signal.aborted) throw error
   }
 }
 
-/** Removes the jobs whose retention has ended, and those whose submitter has died before they were complete. */
+/**
+ * Removes the jobs whose retention has ended, and those whose submitter has died before they were complete. Each method takes the
+ * `stat` of the record on which its decision rests, and does nothing once that record has changed.
+ */
 export class JobRemoval {
   readonly #term: Term
-  readonly #writer: ResultWriter
   readonly #release: (path: string) => Promise<void>
   /** By job id. */
   readonly #timers = new Map<string, Timer>()
   #isClosed = false
 
   /** `release` must resolve before a job is deleted. */
-  constructor(term: Term, writer: ResultWriter, release: (path: string) => Promise<void>) {
+  constructor(term: Term, release: (path: string) => Promise<void>) {
     this.#release = release
     this.#term = term
-    this.#writer = writer
   }
 
-  remove(jobId: string): void {
-    this.#release(this.#term.layout.job(jobId))
-      .then(() => this.#writer.removeJob(jobId))
-      .catch((error: unknown) => {
-        if (!isAboutJob(error)) return this.#term.onFailure(error)
-        this.#term.logger.log('error', 'a job cannot be removed', { jobId, reason: error.message })
-      })
+  /** Deletes a job whose state is `removing`. */
+  finish(jobId: string, stat: Stat): void {
+    void this.#release(this.#term.layout.job(jobId)).then(() => this.#act(jobId, stat, deleteTree))
   }
 
   /** Replaces an earlier time. */
-  removeAt(jobId: string, atMs: number): void {
+  removeAt(jobId: string, stat: Stat, atMs: number): void {
     const { clock } = this.#term.platform
     const leftMs = atMs - clock.nowMs()
-    const wait = (): void => (leftMs > MAX_TIMER_MS ? this.removeAt(jobId, atMs) : this.remove(jobId))
+    const wait = (): void =>
+      leftMs > MAX_TIMER_MS ? this.removeAt(jobId, stat, atMs) : this.#act(jobId, stat, condemnJob)
     this.keep(jobId)
     this.#timers.set(
       jobId,
@@ -66,17 +63,19 @@ export class JobRemoval {
     this.#timers.delete(jobId)
   }
 
-  async removeIfAbandoned(jobId: string): Promise<void> {
+  /** Takes a job whose state is `uploading`. Its submitter's znode also goes when the job is complete, but that changes the record. */
+  async removeIfAbandoned(jobId: string, stat: Stat): Promise<void> {
     const { zk, layout, onFailure } = this.#term
     if (this.#isClosed) return
+    const condemn = (): void => this.#act(jobId, stat, condemnJob)
     try {
       const submitter = await zk.exists(layout.submitter(jobId), {
-        watch: () => void this.removeIfAbandoned(jobId),
+        watch: ({ type }) => {
+          if (type === 'nodeDeleted') condemn()
+          else if (type === 'nodeDataChanged') void this.removeIfAbandoned(jobId, stat)
+        },
       })
-      if (submitter !== null || this.#isClosed) return
-      const { data } = await zk.getData(layout.job(jobId))
-      // The submitter's znode also disappears when the job is complete. The job's record distinguishes the two cases.
-      if (decodeJobRecord(data, layout.job(jobId)).state === 'uploading') this.remove(jobId)
+      if (submitter === null) condemn()
     } catch (error) {
       if (!isAboutJob(error)) onFailure(error)
     }
@@ -86,4 +85,20 @@ export class JobRemoval {
     this.#isClosed = true
     for (const timer of this.#timers.values()) timer.cancel()
   }
+
+  #act(jobId: string, { mzxid }: Stat, act: Act): void {
+    if (this.#isClosed) return
+    actOnJob(this.#term, jobId, ({ stat }) => stat.mzxid === mzxid, act).catch((error: unknown) => {
+      if (!isAboutJob(error)) return this.#term.onFailure(error)
+      this.#term.logger.log('error', 'a job cannot be removed', { jobId, reason: error.message })
+    })
+  }
+}
+
+type Act = (zk: Term['zk'], job: Examined, apply: Apply) => Promise<void>
+
+function actOnJob({ zk, layout, lease }: Remover, jobId: string, isMeant: IsMeant, act: Act): Promise<void> {
+  const apply: Apply = ops => applyFenced(zk, lease.check, ops)
+  const attempt = (): Promise<void> => withTree(zk, layout.job(jobId), isMeant, job => act(zk, job, apply))
+  return untilAnswered(zk, attempt)
 }

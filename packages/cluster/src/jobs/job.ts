@@ -1,5 +1,5 @@
 import { checkOptions, ConclaveError } from '@conclave/core'
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import type { ClusterLayout } from '../store/layout.ts'
 import { jobEvents, type EventsOptions, type EventsSource } from './job-events.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
@@ -12,15 +12,18 @@ import {
   CorruptJobError,
   decodeJobRecord,
   encodeJobRecord,
+  isActive,
   isOver,
   type JobRecord,
   type JobState,
 } from './job-record.ts'
+import type { SubmittedJob } from './job-submission.ts'
+import { intactRecordOf, removeJob } from './remove-job.ts'
 import { followResults, JobNotFoundError } from './result-reader.ts'
 import { inOrder, JobFailedError, RESULT_OPTIONS, resultsOf, toOutcome } from '../tasks/job-outcomes.ts'
 import type { ResultOptions, TaskOutcome, TaskResult } from '../tasks/job-outcomes.ts'
 import { readLending } from '../tasks/task-wait.ts'
-import { removeEntry } from '../store/roster.ts'
+import { replaceOps, withTree, type Examined, type IsMeant } from '../store/deletion.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 
 /** The job is in a state that does not allow this operation. Nothing was changed. */
@@ -31,7 +34,10 @@ export class JobStateError extends ConclaveError {
   }
 }
 
-/** A handle for a submitted job. The job does not depend on this object, and can be found again by its id. */
+/**
+ * A handle for a submitted job. The job does not depend on this object, and can be found again by its id. The handle never changes or
+ * removes a later job with the same id.
+ */
 export interface Job<Output> {
   /** Identifies the job in the cluster for as long as the job is kept. */
   readonly id: string
@@ -82,14 +88,16 @@ export class StoredJob<Output> implements Job<Output> {
   readonly #layout: ClusterLayout
   /** Connects only if the job has large results. */
   readonly #values: ValueClient
+  readonly #submittedAtMs: number | undefined
 
-  constructor(source: JobSource, job: { readonly jobId: string; readonly taskCount: number }) {
+  constructor(source: JobSource, job: SubmittedJob) {
     this.#source = source
     this.#zk = source.zk
     this.#layout = source.layout
     this.#values = new ValueClient(source)
     this.id = job.jobId
     this.taskCount = job.taskCount
+    this.#submittedAtMs = job.submittedAtMs
   }
 
   results(options: ResultOptions = {}): AsyncGenerator<TaskResult<Output>, void, undefined> {
@@ -143,7 +151,12 @@ export class StoredJob<Output> implements Job<Output> {
   }
 
   async record(): Promise<JobRecord> {
-    return (await this.#read()).record
+    const path = this.#layout.job(this.id)
+    try {
+      return decodeJobRecord((await this.#zk.getData(path)).data, path)
+    } catch (error) {
+      throw error instanceof NoNodeError ? new JobNotFoundError(this.id) : error
+    }
   }
 
   pause(): Promise<void> {
@@ -156,14 +169,14 @@ export class StoredJob<Output> implements Job<Output> {
 
   async retry(): Promise<void> {
     let hasTried = false
+    // The tasks that a leader had begun belong to the run that is over.
+    const clearBegun = { op: 'setData', path: this.#layout.begun(this.id), data: null } as const
     await this.#change(async record => {
       // This client has retried the job already, but the reply was lost. Or another client has.
-      if (!isOver(record.state) && hasTried) return undefined
+      if (isActive(record.state) && hasTried) return undefined
       hasTried = true
       if (!isOver(record.state)) throw new JobStateError(this.id, record.state, 'retry it when it is over')
       const { stat } = await this.#zk.getData(this.#layout.results(this.id))
-      // The tasks that a leader had begun belong to the run that is over.
-      await this.#zk.setData(this.#layout.begun(this.id), null)
       const outdated = {
         end: undefined,
         reason: undefined,
@@ -172,54 +185,38 @@ export class StoredJob<Output> implements Job<Output> {
         delayMs: undefined,
       }
       return { ...record, ...outdated, state: 'submitted', retriedFrom: stat.numChildren }
-    })
+    }, clearBegun)
   }
 
   cancel(): Promise<void> {
     return this.#change(record =>
-      isOver(record.state) || record.state === 'cancelling' ? undefined : { ...record, state: 'cancelling' },
+      isOver(record.state) || record.state === 'cancelling' || record.state === 'removing'
+        ? undefined
+        : { ...record, state: 'cancelling' },
     )
   }
 
-  /** Changes the record of the job, unless `change` returns `undefined`. */
-  #change(
-    change: (record: JobRecord) => JobRecord | undefined | Promise<JobRecord | undefined>,
-  ): Promise<void> {
-    return untilAnswered(this.#zk, async () => {
-      const { record, version } = await this.#read()
-      const changed = await change(record)
-      if (changed === undefined) return
-      const data = encodeJobRecord(changed)
-      await this.#zk.setData(this.#layout.job(this.id), data, { expectedVersion: version })
-    })
-  }
-
   remove(): Promise<void> {
-    return untilAnswered(this.#zk, () => this.#remove())
+    return removeJob(this.#source, this.id, this.#isMeant)
   }
 
-  async #remove(): Promise<void> {
-    const path = this.#layout.job(this.id)
-    try {
-      // Record the removal first. Then no leader starts a job that is half removed, and the leader can finish the
-      // removal if this process fails.
-      const { record } = await this.#read()
-      await this.#zk.setData(path, encodeJobRecord({ ...record, state: 'removing' }))
-    } catch (error) {
-      if (error instanceof JobNotFoundError || error instanceof NoNodeError) return
-      if (!(error instanceof CorruptJobError)) throw error
+  /** Changes the record of the job, unless `change` returns `undefined`. `ops` join that transaction. */
+  async #change(
+    change: (record: JobRecord) => JobRecord | undefined | Promise<JobRecord | undefined>,
+    ...ops: readonly TransactionOp[]
+  ): Promise<void> {
+    const [zk, path] = [this.#zk, this.#layout.job(this.id)]
+    const write = async (job: Examined): Promise<true> => {
+      const changed = await change(decodeJobRecord(job.data, path))
+      if (changed !== undefined) await zk.multi([...replaceOps(job, encodeJobRecord(changed)), ...ops])
+      return true
     }
-    await removeEntry({ zk: this.#zk, layout: this.#layout }, path)
-    await this.#zk.deleteRecursive(path)
+    const isFound = await untilAnswered(zk, () => withTree(zk, path, this.#isMeant, write))
+    if (isFound === undefined) throw new JobNotFoundError(this.id)
   }
 
-  async #read(): Promise<{ record: JobRecord; version: number }> {
-    const path = this.#layout.job(this.id)
-    try {
-      const { data, stat } = await this.#zk.getData(path)
-      return { record: decodeJobRecord(data, path), version: stat.version }
-    } catch (error) {
-      throw error instanceof NoNodeError ? new JobNotFoundError(this.id) : error
-    }
+  readonly #isMeant: IsMeant = job => {
+    const found = intactRecordOf(job, this.#layout.job(this.id))?.submittedAtMs
+    return found === undefined || found === (this.#submittedAtMs ?? found)
   }
 }

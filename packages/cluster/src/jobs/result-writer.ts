@@ -1,17 +1,18 @@
-import { codeOf, type Clock } from '@conclave/core'
+import type { Clock } from '@conclave/core'
 import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import type { JobWrite } from './job-write.ts'
 import { encodePage } from './failed-attempts.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { applyFenced } from '../store/apply-fenced.ts'
+import { replaceOps, withTree, type Examined } from '../store/deletion.ts'
 import { encodeCheckpoint } from './checkpoint.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isActive, type JobRecord } from './job-record.ts'
 import { encodeBegun, joinLines, type Begun } from '../store/segment.ts'
 
-/**
- * Large enough that a removal takes few round trips. Small enough that the request stays far below the server's limit.
- */
-const DELETES_PER_WRITE = 500
+/** A job that the leader has loaded. */
+export interface WrittenJob extends Pick<Examined, 'identity'> {
+  readonly record: JobRecord
+}
 
 /** Writes results. Each write is one transaction, which fails if the leader has been deposed. */
 export class ResultWriter {
@@ -34,17 +35,17 @@ export class ResultWriter {
    */
   async write(
     writes: readonly JobWrite[],
-    recordOf: (jobId: string) => JobRecord,
+    jobOf: (jobId: string) => WrittenJob,
   ): Promise<ReadonlyMap<string, MultiError>> {
     const refused = new Map<string, MultiError>()
     // Copy the records now: if a job is removed between two attempts, its record disappears.
-    const records = new Map(writes.map(({ jobId }) => [jobId, recordOf(jobId)]))
+    const jobs = new Map(writes.map(({ jobId }) => [jobId, { ...jobOf(jobId) }]))
     let left = writes
     while (left.length > 0) {
       const ops: { readonly op: TransactionOp; readonly jobId: string }[] = []
       for (const write of left) {
         const { jobId, end, segment } = write
-        for (const op of this.#opsOf(write, records.get(jobId)!)) ops.push({ op, jobId })
+        for (const op of this.#opsOf(write, jobs.get(jobId)!)) ops.push({ op, jobId })
         if (end !== undefined && segment === undefined) ops.push({ op: await this.#onlyOnce(jobId), jobId })
       }
       try {
@@ -61,16 +62,19 @@ export class ResultWriter {
   }
 
   /** Records the tasks that workers are about to begin. Throws `DeposedError`. */
-  async writeBegun(jobId: string, lists: readonly Begun[]): Promise<void> {
-    await this.#fenced([{ op: 'setData', path: this.#layout.begun(jobId), data: encodeBegun(lists) }])
+  async writeBegun(jobId: string, { identity }: WrittenJob, lists: readonly Begun[]): Promise<void> {
+    await this.#fenced([
+      ...identity,
+      { op: 'setData', path: this.#layout.begun(jobId), data: encodeBegun(lists) },
+    ])
   }
 
   /**
    * Marks a job as failed because no leader can continue it, so that readers learn why. Returns `false` if the job was
    * already over, or does not exist. Throws `DeposedError`.
    */
-  async failJob(jobId: string, reason: string): Promise<boolean> {
-    const failed = await this.#changeRecord(jobId, record => ({ ...record, state: 'failed', reason }))
+  async failJob(jobId: string, czxid: bigint, reason: string): Promise<boolean> {
+    const failed = await this.#changeRecord(jobId, czxid, record => ({ ...record, state: 'failed', reason }))
     return failed !== undefined
   }
 
@@ -78,62 +82,30 @@ export class ResultWriter {
    * Makes this node the job's fixed leader, unless another node has claimed the job. Returns the fixed leader's id, or
    * `undefined` if the job is over. Throws `DeposedError`.
    */
-  async claimJob(jobId: string, leader: string): Promise<string | undefined> {
-    return (await this.#changeRecord(jobId, record => ({ leader, ...record })))?.leader
+  async claimJob(jobId: string, czxid: bigint, leader: string): Promise<string | undefined> {
+    return (await this.#changeRecord(jobId, czxid, record => ({ leader, ...record })))?.leader
   }
 
   /** Changes the record of a job that is not over. Returns the new record, or `undefined` if there is no such job. */
   async #changeRecord(
     jobId: string,
+    czxid: bigint,
     change: (record: JobRecord) => JobRecord,
   ): Promise<JobRecord | undefined> {
     const path = this.#layout.job(jobId)
-    for (;;) {
-      try {
-        const { data, stat } = await this.#zk.getData(path)
-        const record = decodeJobRecord(data, path)
-        if (!isActive(record.state)) return undefined
-        const changed = change(record)
-        const write = { op: 'setData', path, data: encodeJobRecord(changed) } as const
-        await this.#fenced([{ ...write, expectedVersion: stat.version }])
-        return changed
-      } catch (error) {
-        if (codeOf(error) === 'BAD_VERSION') continue
-        if (isAboutJob(error)) return undefined
-        throw error
-      }
+    const write = async (job: Examined): Promise<JobRecord | undefined> => {
+      const record = decodeJobRecord(job.data, path)
+      if (!isActive(record.state)) return undefined
+      const changed = change(record)
+      await this.#fenced(replaceOps(job, encodeJobRecord(changed)))
+      return changed
     }
-  }
-
-  /** Removes a job and everything below it. Other processes may do the same at the same time. Throws `DeposedError`. */
-  async removeJob(jobId: string): Promise<void> {
-    const job = this.#layout.job(jobId)
-    // Segments have no children, unless another program has created some.
-    let depth = 1
-    while ((await this.#zk.exists(job)) !== null) {
-      try {
-        const paths = [...(await this.#below(job, depth)), job]
-        for (let at = 0; at < paths.length; at += DELETES_PER_WRITE) {
-          const deletes = paths
-            .slice(at, at + DELETES_PER_WRITE)
-            .map(path => ({ op: 'delete', path }) as const)
-          await this.#fenced(deletes)
-        }
-      } catch (error) {
-        // Other processes have changed the job meanwhile, so list it again.
-        if (codeOf(error) === 'NOT_EMPTY') depth++
-        else if (codeOf(error) !== 'NO_NODE') throw error
-      }
+    try {
+      return await withTree(this.#zk, path, ({ stat }) => stat.czxid === czxid, write)
+    } catch (error) {
+      if (isAboutJob(error)) return undefined
+      throw error
     }
-  }
-
-  /** Returns the descendants of a znode, down to `depth` further levels. Each path comes after its own descendants. */
-  async #below(path: string, depth: number): Promise<string[]> {
-    const { children } = await this.#zk.getChildren(path)
-    const paths = children.map(name => `${path}/${name}`)
-    if (depth === 0) return paths
-    const deeper = await Promise.all(paths.map(child => this.#below(child, depth - 1)))
-    return [...deeper.flat(), ...paths]
   }
 
   /**
@@ -150,8 +122,9 @@ export class ResultWriter {
     return applyFenced(this.#zk, this.#fence, ops)
   }
 
-  *#opsOf(write: JobWrite, job: JobRecord): Generator<TransactionOp> {
+  *#opsOf(write: JobWrite, job: WrittenJob): Generator<TransactionOp> {
     const { jobId, segment, checkpoint, pages, end } = write
+    yield* job.identity
     if (segment !== undefined) {
       const path = this.#layout.resultSegment(jobId, segment.number)
       yield { op: 'create', path, data: joinLines(segment.lines) }
@@ -165,7 +138,7 @@ export class ResultWriter {
     }
     if (end === undefined) return
     const { state, ...counts } = end
-    const record = { ...job, state, end: { ...counts, finishedAtMs: this.#clock.wallMs() } }
+    const record = { ...job.record, state, end: { ...counts, finishedAtMs: this.#clock.wallMs() } }
     yield { op: 'setData', path: this.#layout.job(jobId), data: encodeJobRecord(record) }
   }
 }

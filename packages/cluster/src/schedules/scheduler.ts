@@ -1,9 +1,10 @@
-import type { TransactionOp } from '@conclave/client'
+import { MultiError, NoNodeError, type TransactionOp } from '@conclave/client'
 import { deferred, messageOf, orAborted, type Logger, type Platform } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import { TreeCache, type CachedZnode } from '@conclave/recipes'
 import type { Office } from '../store/office.ts'
-import { applyOnce } from '../store/apply-once.ts'
+import { applyFenced } from '../store/apply-fenced.ts'
+import { examineLeaf, examineTree, replaceOps } from '../store/deletion.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isOver } from '../jobs/job-record.ts'
 import { wholeJobOps } from '../jobs/job-submission.ts'
 import { encodeInput } from '../tasks/job-input.ts'
@@ -106,18 +107,23 @@ export class Scheduler {
     const name = baseName(znode.path)
     const lookAtMs = (await this.#awaitJob(name, schedule)) ?? (await this.#awaitTask(name, schedule))
     if (lookAtMs !== undefined) return lookAtMs
-    await this.#submit(znode, schedule, new Date(plan.timeMs))
-    // The cache reports the change of the schedule, which wakes the scheduler.
+    await this.#submit(znode, schedule, new Date(plan.timeMs)).catch((error: unknown) => {
+      if (!(error instanceof MultiError) || error.code !== 'BAD_VERSION') throw error
+    })
+    // The cache reports each change of the schedule or its folder, which wakes the scheduler.
     return Infinity
   }
 
   async #submit({ path, stat }: CachedZnode, schedule: StoredSchedule, time: Date): Promise<void> {
     const { zk, layout, network, platform, lease, logger } = this.#options
     const { task, input, options, queue } = schedule
+    const present = await examineLeaf(zk, path).catch((error: unknown) => {
+      if (!(error instanceof NoNodeError)) throw error
+    })
+    if (present?.stat.mzxid !== stat.mzxid) return
     const apply = (run: readonly TransactionOp[], lastJobId?: string, lastTaskId?: string): Promise<void> => {
       const data = encodeSchedule({ ...schedule, after: time.toISOString(), lastJobId, lastTaskId })
-      const record = { op: 'setData', path, data, expectedVersion: stat.version } as const
-      return applyOnce(zk, [lease.check, record, ...run], { isFence: index => index === 0 })
+      return applyFenced(zk, lease.check, [...replaceOps(present, data), ...run])
     }
     if (queue !== undefined) {
       const { taskId, op } = await this.#queueRuns.prepare(queue, schedule, this.#closing.signal)
@@ -144,8 +150,9 @@ export class Scheduler {
       if (record.task === task || record.state !== 'submitted') return Infinity
       if (this.#obsolete.observe(name, jobId, isJobStalled?.(jobId) === true)) {
         const cancelling = encodeJobRecord({ ...record, state: 'cancelling' })
-        const cancel = { op: 'setData', path, data: cancelling, expectedVersion: stat.version } as const
-        await applyOnce(zk, [lease.check, cancel], { isFence: index => index === 0 })
+        const job = await examineTree(zk, path, present => present.stat.mzxid === stat.mzxid)
+        if (job === undefined) return Infinity
+        await applyFenced(zk, lease.check, replaceOps(job, cancelling))
         logger.log('warn', GIVEN_UP, { schedule: name, jobId, task: record.task })
       }
       return platform.clock.wallMs() + STALL_MS

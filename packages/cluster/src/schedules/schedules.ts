@@ -1,4 +1,4 @@
-import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { MultiError, NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, UsageError, type Logger } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
@@ -11,6 +11,7 @@ import { deleteWithEntry } from '../store/roster.ts'
 import { MAX_VALUE_BYTES } from '../store/segment.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { keepCopy } from '../store/damage.ts'
+import { examineLeaf, replaceOps, type Examined } from '../store/deletion.ts'
 import { decodeRecord } from '../store/record-format.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import { MAX_INLINE_BYTES } from '../values/value-reference.ts'
@@ -139,8 +140,8 @@ export class Schedules {
           return await this.#change(name, replace)
         } catch (error) {
           // Programs declare their schedules when they start, so a damaged record must not stop them.
-          if (error instanceof CorruptScheduleError) await this.#setAside(name)
-          else if (!(error instanceof ScheduleNotFoundError)) throw error
+          if (error instanceof CorruptScheduleError) await this.#setAside(name).catch(unlessNotFound)
+          else unlessNotFound(error)
         }
       }
     })
@@ -181,28 +182,31 @@ export class Schedules {
 
   /** Removes a schedule. A run that has begun continues. Throws `ScheduleNotFoundError`. */
   async remove(name: string): Promise<void> {
-    const path = this.#pathOf(name)
-    let mayBeRemoved = false
+    await this.#remove(name, await untilAnswered(this.#zk, () => this.#examine(name)))
+  }
+
+  /** Leaves a later schedule of the same name alone. */
+  async #remove(name: string, { stat: { czxid } }: Examined): Promise<void> {
     await untilAnswered(this.#zk, async () => {
-      try {
-        // A corrupt schedule can be removed, but a schedule of a newer version cannot.
-        const { data, stat } = await this.#zk.getData(path)
-        decodeRecord(data, path)
-        await deleteWithEntry({ zk: this.#zk, layout: this.#layout }, path, stat.version)
-      } catch (error) {
-        if (error instanceof NoNodeError && mayBeRemoved) return
-        mayBeRemoved = true
-        throw error instanceof NoNodeError ? new ScheduleNotFoundError(name) : error
-      }
-    })
+      const znode = await this.#examine(name)
+      if (znode.stat.czxid !== czxid) return
+      // A corrupt schedule can be removed, but a schedule of a newer version cannot.
+      decodeRecord(znode.data, znode.path)
+      await plainly(name, deleteWithEntry({ zk: this.#zk, layout: this.#layout }, znode))
+    }).catch(unlessNotFound)
     await this.#trail.record('schedule.remove', name)
   }
 
+  /** Another program may have replaced the damaged record meanwhile. */
   async #setAside(name: string): Promise<void> {
-    await keepCopy({ zk: this.#zk, layout: this.#layout }, this.#pathOf(name), undefined)
-    await this.remove(name).catch((error: unknown) => {
-      if (!(error instanceof ScheduleNotFoundError)) throw error
-    })
+    const znode = await this.#examine(name)
+    try {
+      decodeSchedule(znode.data, znode.path)
+    } catch (error) {
+      if (!(error instanceof CorruptScheduleError)) throw error
+      await keepCopy({ zk: this.#zk, layout: this.#layout }, znode.path, undefined)
+      await this.#remove(name, znode)
+    }
   }
 
   #nowMs(): number {
@@ -216,18 +220,13 @@ export class Schedules {
     return path
   }
 
-  async #read(name: string): Promise<{ readonly schedule: StoredSchedule; readonly version: number }> {
-    const path = this.#pathOf(name)
-    try {
-      const { data, stat } = await this.#zk.getData(path)
-      return { schedule: decodeSchedule(data, path), version: stat.version }
-    } catch (error) {
-      throw error instanceof NoNodeError ? new ScheduleNotFoundError(name) : error
-    }
+  #examine(name: string): Promise<Examined> {
+    return plainly(name, examineLeaf(this.#zk, this.#pathOf(name)))
   }
 
   async #infoOf(name: string): Promise<ScheduleInfo> {
-    const { schedule } = await this.#read(name)
+    const { data, path } = await this.#examine(name)
+    const schedule = decodeSchedule(data, path)
     const { hasDefaultZone: _, ...shown } = schedule
     return { name, ...shown, next: this.#nextOf(schedule) }
   }
@@ -242,12 +241,27 @@ export class Schedules {
   /** Resolves to whether it has written anything. */
   #change(name: string, change: (schedule: StoredSchedule) => StoredSchedule): Promise<boolean> {
     return untilAnswered(this.#zk, async () => {
-      const { schedule, version } = await this.#read(name)
+      const znode = await this.#examine(name)
+      const schedule = decodeSchedule(znode.data, znode.path)
       const data = encodeSchedule(change(schedule))
       // A needless write would make the leader's submission of a run fail, and delay that run.
       if (data.equals(encodeSchedule(schedule))) return false
-      await this.#zk.setData(this.#pathOf(name), data, { expectedVersion: version })
+      await plainly(name, this.#zk.multi(replaceOps(znode, data)))
       return true
     })
   }
+}
+
+/** Throws the error of the failed operation instead of a `MultiError`, and `ScheduleNotFoundError` for a missing znode. */
+async function plainly<T>(name: string, request: Promise<T>): Promise<T> {
+  try {
+    return await request
+  } catch (error) {
+    const plain = error instanceof MultiError ? error.cause : error
+    throw plain instanceof NoNodeError ? new ScheduleNotFoundError(name) : plain
+  }
+}
+
+function unlessNotFound(error: unknown): void {
+  if (!(error instanceof ScheduleNotFoundError)) throw error
 }

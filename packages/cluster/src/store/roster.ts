@@ -4,6 +4,7 @@
 import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { baseName, parentPath, type Stat } from '@conclave/protocol'
 import { LOST_SETTINGS, MISSING, type Damage } from './damage.ts'
+import { deleteLeafOps, type Examined } from './deletion.ts'
 import type { ClusterLayout } from './layout.ts'
 
 interface Source {
@@ -57,12 +58,9 @@ export async function removeEntry({ zk, layout }: Source, path: string, signal?:
 }
 
 /** Deletes a znode without children and its entry in one step, even if the leader is creating the entry. */
-export async function deleteWithEntry(
-  { zk, layout }: Source,
-  path: string,
-  expectedVersion: number,
-): Promise<void> {
-  const entry = layout.entryOf(path)
+export async function deleteWithEntry({ zk, layout }: Source, leaf: Examined): Promise<void> {
+  const entry = layout.entryOf(leaf.path)
+  const deletion = deleteLeafOps(leaf)
   for (;;) {
     // A transaction can only prove that a znode is absent by creating it.
     const paths = [layout.roster, parentPath(entry), entry]
@@ -70,16 +68,10 @@ export async function deleteWithEntry(
     const absent = paths[stats.indexOf(null)]
     const ops: TransactionOp[] = absent === undefined ? [] : [{ op: 'create', path: absent }]
     try {
-      await zk.multi([
-        { op: 'delete', path, expectedVersion },
-        ...ops,
-        { op: 'delete', path: absent ?? entry },
-      ])
+      await zk.multi([...deletion, ...ops, { op: 'delete', path: absent ?? entry }])
       return
     } catch (error) {
-      if (!(error instanceof MultiError)) throw error
-      // This throws the plain error.
-      if (error.index === 0) return zk.delete(path, { expectedVersion })
+      if (!(error instanceof MultiError) || error.index < deletion.length) throw error
       if (error.code !== 'NODE_EXISTS' && error.code !== 'NO_NODE') throw error
     }
   }

@@ -47,7 +47,7 @@ async function abandonedJob(coordination: SimulatedCoordination) {
   const lease = await coordination.passing(new LeaderElection(zk, layout.election).campaign())
   const writer = new ResultWriter(zk, layout, zk.platform.clock, lease.check)
   const written = leadUntil(ENDED)
-  for (const write of written) await writer.write([write], () => record)
+  for (const write of written) await writer.write([write], () => ({ record, identity: [] }))
   const summarized = written.findLast(({ checkpoint }) => checkpoint !== undefined)!.checkpoint!.segments
   const term = {
     zk,

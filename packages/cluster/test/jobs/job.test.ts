@@ -29,7 +29,8 @@ test('job - a removal is announced before anything is deleted', async () => {
   await storeJob(zk, layout, 'j')
   submitter.process.delay(100)
   const removing = new StoredJob(sourceOf(submitter.zk, layout), { jobId: 'j', taskCount: 1 }).remove()
-  await coordination.advance(350)
+  // The job has no mark yet, which costs two round trips.
+  await coordination.advance(750)
   expect((await new StoredJob(sourceOf(zk, layout), { jobId: 'j', taskCount: 1 }).record()).state).toBe(
     'removing',
   )

@@ -1,15 +1,17 @@
 import type { ZooKeeper } from '@conclave/client'
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import { expect, test } from 'vitest'
-import { decodeJobRecord, encodeJobRecord, type JobRecord } from '../../src/jobs/job-record.ts'
+import { decodeJobRecord, encodeJobRecord } from '../../src/jobs/job-record.ts'
 import { ResultWriter } from '../../src/jobs/result-writer.ts'
 import { DeposedError } from '../../src/store/apply-fenced.ts'
+import { examineTree } from '../../src/store/deletion.ts'
 import type { JobWrite } from '../../src/jobs/job-write.ts'
 import { SimulatedCoordination, type SimulatedClient } from '../support/simulated-coordination.ts'
 import { jobRecord, storeJob } from '../support/stored-jobs.ts'
 
 const record = jobRecord()
-const recordOf = (): JobRecord => record
+const job = { record, identity: [] }
+const recordOf = () => job
 
 interface Leader extends SimulatedClient {
   readonly lease: Lease
@@ -57,9 +59,9 @@ test('result writer - a deposed leader with a living session changes nothing', a
   await zk.delete(lease.path)
   const begun = { workerId: 'w', incarnation: 'i', items: [] }
   await expect(writer.write([resultOf('j', true)], recordOf)).rejects.toThrow(DeposedError)
-  await expect(writer.writeBegun('j', [begun])).rejects.toThrow(DeposedError)
-  await expect(writer.removeJob('j')).rejects.toThrow(DeposedError)
-  await expect(writer.failJob('j', 'no reason')).rejects.toThrow(DeposedError)
+  await expect(writer.writeBegun('j', job, [begun])).rejects.toThrow(DeposedError)
+  const { czxid } = (await zk.getData(coordination.layout.job('j'))).stat
+  await expect(writer.failJob('j', czxid, 'no reason')).rejects.toThrow(DeposedError)
   expect(await stored(coordination, zk, 'j')).toEqual({ results: 0, state: 'submitted', begun: 'null' })
 })
 
@@ -113,7 +115,7 @@ test('result writer - reports removed jobs, and writes the results of the others
     ['a', 'b', 'c', 'd'].map(jobId => resultOf(jobId, jobId < 'b')),
     jobId => {
       asked.push(jobId)
-      return record
+      return job
     },
   )
   expect([...refused.keys()]).toEqual(['b', 'd'])
@@ -123,43 +125,15 @@ test('result writer - reports removed jobs, and writes the results of the others
   expect(await stored(coordination, zk, 'c')).toMatchObject({ results: 1, state: 'submitted' })
 })
 
-test.each([
-  ['adds to', (zk: ZooKeeper, path: string) => zk.create(`${path}-more`)],
-  ['removes from', (zk: ZooKeeper, path: string) => zk.delete(path)],
-])('result writer - a job is removed though somebody %s it meanwhile', async (_what, change) => {
-  await using coordination = await SimulatedCoordination.start()
-  const { zk, process, writer } = await elect(coordination)
-  const other = await coordination.connect()
-  const { layout } = coordination
-  await storeJob(zk, coordination.layout, 'j')
-  await Promise.all(Array.from({ length: 600 }, (_, i) => zk.create(layout.resultSegment('j', i))))
-  process.delay(100)
-  const removing = writer.removeJob('j')
-  // By now all segments have been listed, and the first deletions are on their way.
-  await coordination.advance(650)
-  await change(other.zk, layout.resultSegment('j', 599))
-  await coordination.passing(removing)
-  expect(await other.zk.exists(layout.job('j'))).toBeNull()
-})
-
-test('result writer - removes a job with everything that others created below it', async () => {
-  await using coordination = await SimulatedCoordination.start()
-  const { zk, writer } = await elect(coordination)
-  const { layout } = coordination
-  await storeJob(zk, layout, 'j')
-  await zk.ensurePath(`${layout.resultSegment('j', 0)}/a/b/c/d`)
-  await coordination.passing(writer.removeJob('j'))
-  expect(await zk.exists(layout.job('j'))).toBeNull()
-})
-
 test('result writer - marks a job as failed despite concurrent changes, unless it is over', async () => {
   await using coordination = await SimulatedCoordination.start()
   const { zk, process, writer } = await elect(coordination)
   const other = await coordination.connect()
   const { layout } = coordination
   await storeJob(zk, layout, 'j')
+  const { czxid } = (await examineTree(zk, layout.job('j'), () => true))!.stat
   process.delay(100)
-  const failing = writer.failJob('j', 'a reason')
+  const failing = writer.failJob('j', czxid, 'a reason')
   // The leader has read the record, and its write is on its way.
   await coordination.advance(250)
   await other.zk.setData(layout.job('j'), encodeJobRecord(jobRecord({ state: 'cancelling' })))
@@ -168,6 +142,6 @@ test('result writer - marks a job as failed despite concurrent changes, unless i
     state: 'failed',
     reason: 'a reason',
   })
-  expect(await coordination.passing(writer.failJob('j', 'another reason'))).toBe(false)
-  expect(await coordination.passing(writer.failJob('none', 'a reason'))).toBe(false)
+  expect(await coordination.passing(writer.failJob('j', czxid, 'another reason'))).toBe(false)
+  expect(await coordination.passing(writer.failJob('none', czxid, 'a reason'))).toBe(false)
 })

@@ -48,7 +48,7 @@ export function endJob(state: QueueState, id: TaskId, jobId: string, outcome: [T
  */
 export function adoptJob(state: QueueState, id: TaskId, jobId: string): void {
   state.jobsOfTasks.set(id, (state.jobsOfTasks.get(id) ?? new Set<string>()).add(jobId))
-  if (state.ledger.find(id) === NONE) releaseJobs(state, id)
+  if (state.ledger.find(id) === NONE && state.ledger.shelves.withId(id) === undefined) releaseJobs(state, id)
 }
 
 /** The task has left the ledger in this group. */
