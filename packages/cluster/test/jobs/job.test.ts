@@ -34,7 +34,7 @@ test('job - a removal is announced before anything is deleted', async () => {
   expect((await new StoredJob(sourceOf(zk, layout), { jobId: 'j', taskCount: 1 }).record()).state).toBe(
     'removing',
   )
-  expect((await zk.getChildren(layout.job('j'))).children.length).toBe(3)
+  expect((await zk.getChildren(layout.job('j'))).children.length).toBe(4)
   await coordination.passing(removing)
   expect(await zk.exists(layout.job('j'))).toBeNull()
 })
