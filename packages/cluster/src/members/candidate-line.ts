@@ -4,6 +4,7 @@ import { isInOffice } from '@conclave/recipes'
 import type { ClusterLayout } from '../store/layout.ts'
 import { readPublishedToken } from '../store/term-tokens.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
+import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
 
 /** A candidate in the election of a cluster. */
 export interface LinePlace {
@@ -35,10 +36,19 @@ export class CandidateLine {
     return line
   }
 
-  /** Whether a candidate uses zxids as fencing tokens. */
+  /** Returns the candidate with the oldest release, if that is older than this release. It may lead at any moment. */
+  async oldestBefore(release: string): Promise<NodeRelease | undefined> {
+    if ((await this.#zk.exists(this.#path)) === null) return undefined
+    let oldest: NodeRelease | undefined
+    for (const { node } of await this.read())
+      if (node !== undefined && isBefore(releaseOf(node), oldest?.release ?? release))
+        oldest = { nodeId: node.nodeId, release: releaseOf(node) }
+    return oldest
+  }
+
+  /** Whether a candidate knows no store, and uses zxids as fencing tokens. */
   async hasOldNode(): Promise<boolean> {
-    if ((await this.#zk.exists(this.#path)) === null) return false
-    return (await this.read()).some(({ node }) => node !== undefined && node.countsTokens !== true)
+    return (await this.oldestBefore('0.4.0')) !== undefined
   }
 
   /** Returns the fencing token of the present leader or its stand-in, as of this call or later. */

@@ -10,6 +10,8 @@ import type { HostProcess } from './member-process.ts'
 export interface CandidateData {
   readonly nodeId: string
   readonly pid: number
+  /** Absent up to release 0.4.0. See `releaseOf`. */
+  readonly version?: string | undefined
   /** The address of the node's worker. */
   readonly endpoint: Endpoint
   /** Distinguishes this process from a later one with the same node id. */

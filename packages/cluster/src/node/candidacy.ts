@@ -7,6 +7,7 @@ import type { CandidateLine, LinePlace } from '../members/candidate-line.ts'
 import type { MemberProcess } from '../members/member-process.ts'
 import type { CandidateData } from '../members/observe-leader.ts'
 import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
+import { CONCLAVE_VERSION } from '../members/version.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { standIn, type OfficeWork } from '../store/office.ts'
 
@@ -25,7 +26,7 @@ export interface CandidacyOptions {
   readonly line: CandidateLine
   readonly deathWatch: DeathWatch
   /** The data that this node publishes to the other candidates. */
-  readonly self: Omit<CandidateData, 'entries' | 'allowsStandIn' | 'runsQueues' | 'countsTokens'>
+  readonly self: Omit<CandidateData, 'version' | 'entries' | 'allowsStandIn' | 'runsQueues' | 'countsTokens'>
   /** Does the work of the leader while this node stands in. */
   readonly standIn: OfficeWork
 }
@@ -58,6 +59,7 @@ export class Candidacy {
       priority,
       data: JSON.stringify({
         ...self,
+        version: CONCLAVE_VERSION,
         entries: 0,
         allowsStandIn: true,
         runsQueues: true,
