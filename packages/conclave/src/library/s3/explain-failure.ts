@@ -59,6 +59,15 @@ export function explainFailure(error: unknown, permission: Permission): string {
   return details === '' ? meaning : `${meaning} (${details})`
 }
 
+export function statusOf(error: unknown): number | undefined {
+  return (error as SdkFailure).$response?.statusCode
+}
+
+/** Whether the failure has a known cause that no other form of the request avoids, such as a wrong key or bucket. */
+export function isAboutAccess(error: unknown): boolean {
+  return MEANINGS.has((error as SdkFailure).name ?? '')
+}
+
 function meaningOf(code: string, status: number | undefined, permission: Permission): string {
   if (code === 'AccessDenied' || status === 403) {
     // Without `s3:ListBucket`, S3 also answers so for an object that does not exist.

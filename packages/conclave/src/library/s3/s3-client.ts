@@ -2,14 +2,18 @@
 
 import { createHash } from 'node:crypto'
 import {
+  DeleteObjectCommand,
   DeleteObjectsCommand,
   GetObjectCommand,
+  HeadObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
   type S3ClientConfig,
 } from '@aws-sdk/client-s3'
-import { NOT_S3 } from './explain-failure.ts'
+import { stampOfCredentialFiles } from './credential-files.ts'
+import { Dialects } from './dialects.ts'
+import { NOT_S3, statusOf } from './explain-failure.ts'
 import { checkEncryption, type S3Location } from './s3-location.ts'
 
 /** The parts of the SDK's HTTP request that this file uses. */
@@ -24,35 +28,58 @@ export interface KeyPage {
   readonly nextToken: string | undefined
 }
 
+/** `MD5` is the header `Content-MD5`. The others are headers `x-amz-checksum-*`. */
+type Checksum = 'none' | 'MD5' | 'CRC32' | 'SHA256'
+
+/** 1,000 objects must go within the time of one request, and leave some of the SDK's 50 connections to reads. */
+const SINGLE_DELETES_IN_FLIGHT = 25
 const CONNECT_TIMEOUT_MS = 10_000
 /** The SDK prints several lines about its future releases on Node.js 20. They would break logs in JSON. */
 const NO_VERSION_WARNING = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'
 
 /**
- * The four requests to a bucket. The SDK makes three attempts at each, with exponential backoff, after a broken connection,
+ * The requests to a bucket. The SDK makes three attempts at each, with exponential backoff, after a broken connection,
  * throttling, or an error of the server. Methods reject with the SDK's errors.
  */
 export class BucketClient {
-  readonly #client: S3Client
+  readonly #location: S3Location
+  readonly #config: S3ClientConfig
   readonly #bucket: string
+  readonly #puts = new Dialects<Checksum>(['none', 'MD5', 'CRC32', 'SHA256'])
+  readonly #deletes = new Dialects<Checksum | 'singly'>(['MD5', 'CRC32', 'SHA256', 'none', 'singly'])
+  #present: { readonly client: S3Client; readonly stamp: string } | undefined
 
   constructor(location: S3Location, idleTimeoutMs: number) {
+    this.#location = location
     this.#bucket = location.bucket
-    this.#client = withoutVersionWarning(() => new S3Client(configOf(location, idleTimeoutMs, process.env)))
-    // The SDK also takes an endpoint from its variables and files.
-    this.#client.middlewareStack.add(
-      next => args => {
-        checkEncryption(args.request as HttpRequest, location.allowHttp)
-        return next(args)
-      },
-      { step: 'build' },
-    )
+    this.#config = configOf(location, idleTimeoutMs, process.env)
   }
 
-  async put(key: string, data: Uint8Array, abortSignal: AbortSignal): Promise<void> {
-    const command = new PutObjectCommand({ Bucket: this.#bucket, Key: key, Body: data })
-    const { ETag } = await this.#client.send(command, { abortSignal })
-    if (ETag === undefined) throw failure(NOT_S3)
+  put(key: string, data: Uint8Array, abortSignal: AbortSignal): Promise<void> {
+    return this.#puts.send(async checksum => {
+      const command = new PutObjectCommand({
+        Bucket: this.#bucket,
+        Key: key,
+        Body: data,
+        ...algorithmOf(checksum),
+      })
+      command.middlewareStack.add(next => args => next(withChecksum(args, checksum)), {
+        step: 'build',
+        priority: 'low',
+      })
+      const { ETag } = await (await this.#client()).send(command, { abortSignal })
+      if (ETag === undefined) throw failure(NOT_S3)
+    })
+  }
+
+  async sizeOf(key: string, abortSignal: AbortSignal): Promise<number | undefined> {
+    const command = new HeadObjectCommand({ Bucket: this.#bucket, Key: key })
+    try {
+      return (await (await this.#client()).send(command, { abortSignal })).ContentLength
+    } catch (error) {
+      if (statusOf(error) === 404) return undefined
+      throw error
+    }
   }
 
   async get(key: string, abortSignal: AbortSignal): Promise<Uint8Array | undefined> {
@@ -69,7 +96,7 @@ export class BucketClient {
       { step: 'finalizeRequest', priority: 'low' },
     )
     try {
-      await this.#client.send(command, { abortSignal })
+      await (await this.#client()).send(command, { abortSignal })
       return data
     } catch (error) {
       // A missing bucket and a proxy's error page also have the status 404.
@@ -79,38 +106,88 @@ export class BucketClient {
   }
 
   /** Takes at most 1,000 keys. */
-  async delete(keys: readonly string[], abortSignal: AbortSignal): Promise<void> {
-    const Delete = { Objects: keys.map(Key => ({ Key })), Quiet: true }
-    const command = new DeleteObjectsCommand({ Bucket: this.#bucket, Delete })
-    // This request needs a checksum. The SDK sends a CRC-32, but many servers know only the MD5.
-    command.middlewareStack.add(
-      next => args => {
-        const { headers, body } = args.request as HttpRequest
-        delete headers['x-amz-checksum-crc32']
-        delete headers['x-amz-sdk-checksum-algorithm']
-        headers['content-md5'] = createHash('md5').update(body).digest('base64')
-        return next(args)
-      },
-      { step: 'build', priority: 'low' },
+  delete(keys: readonly string[], abortSignal: AbortSignal): Promise<void> {
+    return this.#deletes.send(form =>
+      form === 'singly'
+        ? this.#deleteSingly(keys, abortSignal)
+        : this.#deleteTogether(keys, form, abortSignal),
     )
-    // The status is 200 even if no key was deleted.
-    const { Errors = [] } = await this.#client.send(command, { abortSignal })
-    const refused = Errors.find(({ Code }) => Code !== 'NoSuchKey')
-    if (refused !== undefined) throw failure(refused.Code ?? NOT_S3)
   }
 
   /** A page can be empty although more pages follow. */
   async list(prefix: string, token: string | undefined, abortSignal: AbortSignal): Promise<KeyPage> {
     const input = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/', ContinuationToken: token }
-    const page = await this.#client.send(new ListObjectsV2Command(input), { abortSignal })
+    const page = await (await this.#client()).send(new ListObjectsV2Command(input), { abortSignal })
     const { Contents = [], IsTruncated, NextContinuationToken: next } = page
     if (IsTruncated === undefined || (IsTruncated && (!next || next === token))) throw failure(NOT_S3)
     return { keys: Contents.flatMap(({ Key }) => Key ?? []), nextToken: IsTruncated ? next : undefined }
   }
 
   close(): void {
-    this.#client.destroy()
+    this.#present?.client.destroy()
   }
+
+  async #deleteTogether(
+    keys: readonly string[],
+    checksum: Checksum,
+    abortSignal: AbortSignal,
+  ): Promise<void> {
+    const Delete = { Objects: keys.map(Key => ({ Key })), Quiet: true }
+    const command = new DeleteObjectsCommand({ Bucket: this.#bucket, Delete, ...algorithmOf(checksum) })
+    command.middlewareStack.add(next => args => next(withChecksum(args, checksum)), {
+      step: 'build',
+      priority: 'low',
+    })
+    // The status is 200 even if no key was deleted.
+    const { Errors = [] } = await (await this.#client()).send(command, { abortSignal })
+    const refused = Errors.find(({ Code }) => Code !== 'NoSuchKey')
+    if (refused !== undefined) throw failure(refused.Code ?? NOT_S3)
+  }
+
+  async #deleteSingly(keys: readonly string[], abortSignal: AbortSignal): Promise<void> {
+    const client = await this.#client()
+    const remove = (Key: string): Promise<unknown> =>
+      client
+        .send(new DeleteObjectCommand({ Bucket: this.#bucket, Key }), { abortSignal })
+        .catch((error: unknown) => {
+          if ((error as Error).name !== 'NoSuchKey') throw error
+        })
+    for (let at = 0; at < keys.length; at += SINGLE_DELETES_IN_FLIGHT)
+      await Promise.all(keys.slice(at, at + SINGLE_DELETES_IN_FLIGHT).map(remove))
+  }
+
+  /** A client of the SDK never reads its files again. So new files need a new client, which takes over the connections. */
+  async #client(): Promise<S3Client> {
+    const stamp = await stampOfCredentialFiles(process.env)
+    if (this.#present?.stamp === stamp) return this.#present.client
+    const requestHandler = this.#present?.client.config.requestHandler
+    const config = { ...this.#config, ...(requestHandler && { requestHandler }), ignoreCache: true }
+    const client = withoutVersionWarning(() => new S3Client(config))
+    // The SDK also takes an endpoint from its variables and files.
+    client.middlewareStack.add(
+      next => args => {
+        checkEncryption(args.request as HttpRequest, this.#location.allowHttp)
+        return next(args)
+      },
+      { step: 'build' },
+    )
+    this.#present = { client, stamp }
+    return client
+  }
+}
+
+function algorithmOf(checksum: Checksum): { readonly ChecksumAlgorithm: 'CRC32' | 'SHA256' } | undefined {
+  return checksum === 'none' || checksum === 'MD5' ? undefined : { ChecksumAlgorithm: checksum }
+}
+
+/** The SDK knows no MD5, and adds a CRC-32 to each `DeleteObjects`. */
+function withChecksum<Args extends { readonly request: unknown }>(args: Args, checksum: Checksum): Args {
+  if (algorithmOf(checksum) !== undefined) return args
+  const { headers, body } = args.request as HttpRequest
+  delete headers['x-amz-checksum-crc32']
+  delete headers['x-amz-sdk-checksum-algorithm']
+  if (checksum === 'MD5') headers['content-md5'] = createHash('md5').update(body).digest('base64')
+  return args
 }
 
 export function configOf(

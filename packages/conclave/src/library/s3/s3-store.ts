@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import type { ObjectStore } from '@conclave/cluster'
 import { ClosedError, messageOf, orAborted, UsageError } from '@conclave/core'
 import { explainFailure, type Permission } from './explain-failure.ts'
@@ -30,6 +31,10 @@ export class S3Store implements ObjectStore {
 
   get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#send('s3:GetObject', signal, (client, end) => client.get(this.#keyOf(name), end))
+  }
+
+  sizeOf(name: string, signal: AbortSignal): Promise<number | undefined> {
+    return this.#send('s3:GetObject', signal, (client, end) => client.sizeOf(this.#keyOf(name), end))
   }
 
   async delete(names: readonly string[], signal: AbortSignal): Promise<void> {
@@ -81,6 +86,7 @@ export class S3Store implements ObjectStore {
     signal.throwIfAborted()
     if (this.#isClosed) throw new ClosedError('the store')
     const request = new AbortController()
+    setMaxListeners(0, request.signal)
     const abort = (): void => request.abort(signal.reason)
     signal.addEventListener('abort', abort)
     this.#requests.add(request)

@@ -203,4 +203,39 @@ test('S3 - credentials also come from a profile, and their absence is named', as
   const { store, requests } = await storeWith([object()])
   await store.get('a', signal)
   expect(requests[0]!.headers.authorization).toContain('Credential=from-file/')
+
+  writeFileSync(file, '[shop]\naws_access_key_id = rotated\naws_secret_access_key = other\n')
+  await store.get('a', signal)
+  expect(requests[1]!.headers.authorization).toContain('Credential=rotated/')
+})
+
+test('S3 - tries each checksum for an upload, and remembers the right one', async () => {
+  const { store, requests } = await storeWith([...Array(3).fill(refusal(400, 'InvalidRequest')), object()])
+  await store.put('a', DATA, signal)
+  await store.put('b', DATA, signal)
+  expect(
+    requests.map(({ headers }) =>
+      Object.keys(headers)
+        .filter(name => /md5|amz-checksum/.test(name))
+        .join(),
+    ),
+  ).toEqual(['', 'content-md5', 'x-amz-checksum-crc32', 'x-amz-checksum-sha256', 'x-amz-checksum-sha256'])
+})
+
+test('S3 - a wrong key gets no other form of the request', async () => {
+  const { store, requests } = await storeWith([refusal(403, 'InvalidAccessKeyId')])
+  await expect(store.put('a', DATA, signal)).rejects.toThrow('does not accept the credentials')
+  expect(requests).toHaveLength(1)
+})
+
+test('S3 - without DeleteObjects, a single delete may find nothing, and names a missing permission', async () => {
+  const unknown = Array(4).fill(refusal(501, 'NotImplemented'))
+  const { store } = await storeWith([
+    ...unknown,
+    refusal(404, 'NoSuchKey'),
+    refusal(403, 'AccessDenied'),
+    ...unknown,
+  ])
+  await store.delete(['a'], signal)
+  await expect(store.delete(['a'], signal)).rejects.toThrow('need s3:DeleteObject (403 AccessDenied)')
 })
