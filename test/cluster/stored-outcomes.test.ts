@@ -53,6 +53,6 @@ test('stored outcomes - leave the servers, serve each kind of question, and retu
   await expect(cluster.task('999-1').result()).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' })
 
   await cluster.store.off()
-  await eventually(() => expect(objects()).toEqual([]))
+  await eventually(async () => (await cluster.store.get()).state === 'none')
   expect(await lengths()).toEqual([...tasks.keys()])
 })

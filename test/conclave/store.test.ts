@@ -61,8 +61,7 @@ test('store - keeps large values without any node, and beyond the loss of all di
     platform: hostWith(scene.path('store'), scene.path('none')),
   })
   expect((await elsewhere.task(task.id).result()) === LARGE).toBe(true)
-  const { location } = await cluster.store.get()
-  await eventually(() => readdirSync(join(location!, 'values')).every(name => name.startsWith('queues')))
+  await eventually(async () => (await cluster.store.get()).unused!.bytes > 4 * LARGE.length)
 })
 
 test('store - while it is away, a node takes over, a large add succeeds, and a stored input waits', async () => {

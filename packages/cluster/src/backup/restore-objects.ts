@@ -1,17 +1,15 @@
 import { abortAfter, ConclaveError, forShell, messageOf } from '@conclave/core'
-import { REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
+import { DELETES_PER_REQUEST, REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
-import { HELD, MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-names.ts'
+import { MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-names.ts'
+import { retire } from '../objects/retired-places.ts'
 import { isStoreNotFound, storeUnusable } from '../objects/store-errors.ts'
-import { readStoreHold } from '../objects/store-hold.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { splitName } from '../values/value-files.ts'
 import type { BackupReader } from './backup-reader.ts'
 
 const PAGES_IN_FLIGHT = 8
-/** S3 deletes this many objects in one request. */
-const DELETES_PER_REQUEST = 1_000
 
 /** Returns the URL of the store that gets the objects and large values of a backup, if any. It changes nothing. */
 export async function storeForRestore(
@@ -96,25 +94,20 @@ export class RestoredObjects implements AsyncDisposable {
   async adopt(): Promise<void> {
     // The write may succeed although its reply gets lost.
     this.#isAdopted = true
-    await this.#store.change(present => {
-      if (present?.isCopied === false && present.place?.id !== this.#place.id) this.#replaced = present.place
-      return { place: this.#place, earlier: [] }
+    await this.#store.change(async present => {
+      const setting = { place: this.#place, earlier: [] }
+      if (present?.place === undefined || present.place.id === this.#place.id) return setting
+      // After a failure, the place only stays for ever.
+      const old = await retire(this.#source, this.#store, present, this.#signal).catch(() => undefined)
+      if (old === undefined) return { ...setting, copiedFrom: [present.place] }
+      this.#replaced = old.bytes > 0 ? old.place : undefined
+      return { ...setting, retired: [...(present.retired ?? []), old] }
     }, this.#signal)
   }
 
-  /** Deletes the objects that the cluster had before. Resolves to their location if they stay, as for a snapshot that needs them. */
-  async removeReplaced(): Promise<string | undefined> {
-    const replaced = this.#replaced
-    if (replaced === undefined) return undefined
-    try {
-      if ((await readStoreHold(this.#source)) === undefined) {
-        await this.#clear(replaced, this.#signal)
-        return undefined
-      }
-    } catch {
-      // The restore is complete.
-    }
-    return this.#store.locationOf(replaced)
+  /** The location of the objects that the cluster had before. The leader deletes them like other unused objects. */
+  get replaced(): string | undefined {
+    return this.#replaced && this.#store.locationOf(this.#replaced)
   }
 
   /** Removes the objects of a restore that has failed, if the store answers. */
@@ -125,7 +118,7 @@ export class RestoredObjects implements AsyncDisposable {
 
   async #clear(place: StorePlace, signal: AbortSignal | undefined): Promise<void> {
     const objects = this.#objectsAt(place, signal)
-    const names = [...(await objects.list(PAGES)), ...(await objects.list(VALUES)), HELD, MARKER]
+    const names = [...(await objects.list(PAGES)), ...(await objects.list(VALUES)), MARKER]
     for (let at = 0; at < names.length; at += DELETES_PER_REQUEST)
       await objects.delete(names.slice(at, at + DELETES_PER_REQUEST))
   }

@@ -32,7 +32,7 @@ export interface RestoreOptions {
 export interface RestoreInfo extends BackupInfo {
   /** Present if no node ran, so the large values are in this folder. Start a node on this host. */
   readonly localFolder?: string | undefined
-  /** Present if the objects that the cluster had before are still in this part of the store, as for a held store. */
+  /** Present if the objects that the cluster had before are still in this part of the store. They go like other unused objects. */
   readonly keptStore?: string | undefined
   /** Whether the saved cluster was protected, and everybody can use the restored one. */
   readonly hasLostProtection: boolean
@@ -92,7 +92,7 @@ export async function restore(
   return {
     ...backup.info,
     localFolder: localValues === 0 ? undefined : localFolder,
-    keptStore: await objects?.removeReplaced(),
+    keptStore: objects?.replaced,
     hasLostProtection: backup.moment.isProtected && zk.acl === OPEN_ACL,
     ...(lockTokens !== undefined && { lockTokens }),
   }

@@ -1,36 +1,22 @@
-import { checkOptions, codeOf, messageOf, orAborted, UsageError } from '@conclave/core'
+import { checkOptions, codeOf, isCount, orAborted, UsageError } from '@conclave/core'
 import { DEFAULT_STORE_HOLD_MS } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { ensureWholeCluster } from '../store/access.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
-import { listAll } from '../objects/checked-store.ts'
-import { ANSWER_MS, LIST_MS, type ClusterStore, type SettingChange } from '../objects/cluster-store.ts'
-import { PAGES, VALUES } from '../objects/object-names.ts'
+import type { SettingChange } from '../objects/cluster-store.ts'
 import type { OpenS3 } from '../objects/object-store.ts'
 import { settingAt, settingOfCopy } from '../objects/setting-changes.ts'
 import { storeUnusable } from '../objects/store-errors.ts'
 import { holdStore } from '../objects/store-hold.ts'
-import { NO_STORE, type StorePlace } from '../objects/store-setting.ts'
+import { readKeeping, writeKeeping, type StoreKeeping } from '../objects/store-keeping.ts'
+import { NO_STORE, type StorePlace, type StoreSetting } from '../objects/store-setting.ts'
 import { checkedStoreUrl } from '../objects/store-url.ts'
+import { storeInfoOf, type StoreInfo } from './store-info.ts'
+import { isWholeStore } from './whole-store.ts'
 
 const MAX_HOLD_MS = 36_525 * 86_400_000
-
-/** The store of a cluster, as this process sees it. */
-export interface StoreInfo {
-  /** `moving`: the leader still copies objects from `movingFrom`. `closing`: the objects return, and then the state is `none`. */
-  readonly state: 'none' | 'open' | 'moving' | 'closing'
-  /** The folder, or the URL of S3. Absent without a store. */
-  readonly url?: string | undefined
-  /** The part of `url` that belongs to this cluster. */
-  readonly location?: string | undefined
-  readonly movingFrom: readonly string[]
-  /** How many objects are there. Absent without a store, and with `trouble`. */
-  readonly objects?: { readonly pages: number; readonly values: number } | undefined
-  /** Why this process cannot list the objects. */
-  readonly trouble?: string | undefined
-}
 
 /** The options of a change of the store. */
 export interface StoreChangeOptions {
@@ -61,6 +47,17 @@ export interface StoreControl {
     readonly forMs?: number | undefined
     readonly signal?: AbortSignal | undefined
   }): Promise<number>
+  /**
+   * Sets how long the store keeps unused objects, so that a snapshot of the servers restores whole. They stay at least 30 seconds.
+   * An absent option keeps its value. Resolves to both values. Throws `UsageError`.
+   *
+   * @example await cluster.store.keep({ forMs: 3 * 86_400_000 })
+   */
+  keep(options: {
+    readonly forMs?: number | undefined
+    readonly maxBytes?: number | undefined
+    readonly signal?: AbortSignal | undefined
+  }): Promise<StoreKeeping>
 }
 
 export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined): StoreControl {
@@ -89,13 +86,17 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
   return {
     async get(options = {}) {
       checkOptions('store.get', options, { signal: true })
-      return infoOf(store, options.signal)
+      return storeInfoOf(source, options.signal)
     },
     async set(text, options = {}) {
       const url = checkedStoreUrl(text, openS3)
       await change('store.set', { url }, options, async present => {
         const { abandon: abandons = false, signal } = options
-        const setting = await settingAt(store, url, present, { abandons, signal }).catch(explain(url, signal))
+        const isWhole = (moved: StoreSetting): Promise<boolean> =>
+          isWholeStore(source, present!, moved, signal)
+        const setting = await settingAt(store, url, present, { abandons, signal, isWhole }).catch(
+          explain(url, signal),
+        )
         if (setting !== undefined) await checkNodes(source, setting.place!, signal)
         return setting
       })
@@ -111,6 +112,21 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
       await new AuditTrail(zk, layout, logger).record('store.hold', layout.cluster, { forMs })
       return untilMs
     },
+    async keep(options = {}) {
+      checkOptions('store.keep', options, { forMs: true, maxBytes: true, signal: true })
+      const { forMs, maxBytes, signal } = options
+      if (forMs !== undefined && (typeof forMs !== 'number' || !(forMs >= 0 && forMs <= MAX_HOLD_MS)))
+        throw new UsageError('unused objects must stay between 0 and 100 years')
+      if (maxBytes !== undefined && !isCount(maxBytes))
+        throw new UsageError('maxBytes must be a whole number of at least 0')
+      const present = await untilAnswered(zk, () => readKeeping(source), signal)
+      if ((forMs ?? maxBytes) === undefined) return present
+      const keeping = { forMs: Math.ceil(forMs ?? present.forMs), maxBytes: maxBytes ?? present.maxBytes }
+      await untilAnswered(zk, () => ensureWholeCluster(zk, layout), signal)
+      await untilAnswered(zk, () => writeKeeping(source, keeping), signal)
+      await new AuditTrail(zk, layout, logger).record('store.keep', layout.cluster, keeping)
+      return keeping
+    },
     off: (options = {}) =>
       change('store.off', {}, options, async present => {
         const { abandon, signal } = options
@@ -119,27 +135,6 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
         const own = await settingOfCopy(store, present, signal).catch(explain(present.place.url, signal))
         return { ...own, isClosing: true }
       }),
-  }
-}
-
-async function infoOf(store: ClusterStore, signal: AbortSignal | undefined): Promise<StoreInfo> {
-  const setting = await store.read(signal)
-  if (setting?.place === undefined) return { state: 'none', movingFrom: [] }
-  const { place, earlier, isClosing, isCopied } = setting
-  const info: StoreInfo = {
-    state: isClosing === true ? 'closing' : earlier.length > 0 || isCopied ? 'moving' : 'open',
-    url: store.urlOf(place),
-    location: store.locationOf(place),
-    movingFrom: earlier.map(each => store.locationOf(each)),
-  }
-  const count = async (folder: string): Promise<number> =>
-    (await store.request(LIST_MS, signal, limit => listAll(store.open(setting), folder, limit))).length
-  try {
-    await store.request(ANSWER_MS, signal, async limit => store.at(place).check(limit))
-    return { ...info, objects: { pages: await count(PAGES), values: await count(VALUES) } }
-  } catch (error) {
-    signal?.throwIfAborted()
-    return { ...info, trouble: messageOf(error) }
   }
 }
 

@@ -1,6 +1,6 @@
 import { MARKER } from './object-names.ts'
 import type { ObjectStore } from './object-store.ts'
-import { storeNotFound } from './store-errors.ts'
+import { isStoreNotFound, storeNotFound } from './store-errors.ts'
 
 /** One place of a store. It uses the place, and calls an object missing, only if the cluster's marker is there. */
 export class CheckedStore implements ObjectStore {
@@ -43,6 +43,10 @@ export class CheckedStore implements ObjectStore {
     return this.#store.get(name, signal)
   }
 
+  async sizeOf(name: string, signal: AbortSignal): Promise<number | undefined> {
+    return this.#store.sizeOf?.(name, signal) ?? (await this.#store.get(name, signal))?.length
+  }
+
   async delete(names: readonly string[], signal: AbortSignal): Promise<void> {
     await this.checkOnce(signal)
     await this.#store.delete(names, signal)
@@ -58,14 +62,20 @@ export class CheckedStore implements ObjectStore {
   }
 }
 
-/** Reads from all places, and changes only the first place. */
-export function layered([first, ...earlier]: readonly [ObjectStore, ...ObjectStore[]]): ObjectStore {
+/** Reads from all places, and changes only the first place. The `unseen` places may be gone. */
+export function layered(
+  [first, ...earlier]: readonly [ObjectStore, ...ObjectStore[]],
+  unseen: readonly ObjectStore[],
+): ObjectStore {
   return {
     put: (name, data, signal) => first.put(name, data, signal),
     delete: (names, signal) => first.delete(names, signal),
     async get(name, signal) {
-      for (const store of [first, ...earlier]) {
-        const data = await store.get(name, signal)
+      for (const store of [first, ...earlier, ...unseen]) {
+        const data = await store.get(name, signal).catch((error: unknown) => {
+          if (unseen.includes(store) && isStoreNotFound(error)) return undefined
+          throw error
+        })
         if (data !== undefined) return data
       }
       return undefined

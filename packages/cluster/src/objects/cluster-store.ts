@@ -5,7 +5,7 @@
 import { setMaxListeners } from 'node:events'
 import { dirname } from 'node:path'
 import { MultiError, NoNodeError, type TransactionOp, type Watcher, type ZooKeeper } from '@conclave/client'
-import { ClosedError, codeOf, orAborted, type Platform } from '@conclave/core'
+import { ClosedError, codeOf, orAborted, type Clock, type Platform } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { DeposedError } from '../store/deposed-error.ts'
 import { birthOf } from '../store/identity.ts'
@@ -15,6 +15,7 @@ import { CheckedStore, layered } from './checked-store.ts'
 import { FolderStore } from './folder-store.ts'
 import type { ObjectStore, OpenS3 } from './object-store.ts'
 import { spareOp } from './spare-setting.ts'
+import { isStoreNotFound } from './store-errors.ts'
 import { StoreMeter } from './store-meter.ts'
 import {
   decodeSetting,
@@ -32,6 +33,8 @@ export const REQUEST_MS = 30_000
 export const LIST_MS = 600_000
 /** A list may take minutes, so a command's short request first shows whether the store answers at all. */
 export const ANSWER_MS = 10_000
+/** S3 deletes this many objects in one request. */
+export const DELETES_PER_REQUEST = 1_000
 
 const ID_BYTES = 8
 
@@ -42,6 +45,8 @@ export interface ClusterStoreOptions {
   readonly openS3?: OpenS3 | undefined
   /** The default store in the data folder of the embedded server. */
   readonly storeFolder?: string | undefined
+  /** For simulations, in which kept objects would hide a wrong delete. */
+  readonly deletesAtOnce?: boolean | undefined
 }
 
 /** Returns the next setting, or `undefined` to change nothing. It runs again if another process was faster. */
@@ -52,6 +57,8 @@ export type SettingChange = (
 /** A process's access to the store of its cluster. It sends no request by itself. */
 export class ClusterStore {
   readonly meter: StoreMeter
+  readonly clock: Clock
+  readonly deletesAtOnce: boolean
   /** The default store, if this process uses the embedded server. */
   readonly defaultUrl: string | undefined
   readonly #options: ClusterStoreOptions
@@ -64,6 +71,8 @@ export class ClusterStore {
   constructor(options: ClusterStoreOptions) {
     this.#options = options
     this.meter = new StoreMeter(options.platform.clock)
+    this.clock = options.platform.clock
+    this.deletesAtOnce = options.deletesAtOnce === true
     this.defaultUrl = options.storeFolder
     setMaxListeners(0, this.#closing.signal)
   }
@@ -93,13 +102,14 @@ export class ClusterStore {
       const { znode, birth } = await this.#load(signal)
       let present: PresentSetting | undefined
       try {
-        present = znode && this.#decode(znode, birth)
+        present = znode && (await this.#decode(znode, birth))
       } catch (error) {
         if (ignoresDamage !== true || codeOf(error) !== 'STORE_UNUSABLE') throw error
       }
       const setting = await next(present)
       if (setting === undefined) return true
-      const data = encodeSetting({ ...setting, birth, home: this.defaultUrl ?? present?.home })
+      const retired = setting.retired ?? present?.retired
+      const data = encodeSetting({ ...setting, retired, birth, home: this.defaultUrl ?? present?.home })
       const path = layout.store
       const op: TransactionOp =
         znode === undefined
@@ -171,7 +181,33 @@ export class ClusterStore {
   /** Returns all objects of a setting that has a place. Pass each call to `request`. Throws like `at`. */
   open(setting: StoreSetting): ObjectStore {
     const [first, ...earlier] = placesOf(setting).map(place => this.at(place))
-    return layered([first!, ...earlier])
+    return layered(
+      [first!, ...earlier],
+      (setting.unseen ?? []).map(place => this.at(place)),
+    )
+  }
+
+  /** Resolves to whether this host sees the place. Throws the other errors of the store. */
+  has(place: StorePlace, signal: AbortSignal | undefined, timeoutMs: number = REQUEST_MS): Promise<boolean> {
+    return this.request(timeoutMs, signal, async limit => {
+      try {
+        await this.at(place).check(limit)
+        return true
+      } catch (error) {
+        if (isStoreNotFound(error)) return false
+        throw error
+      }
+    })
+  }
+
+  /** Resolves to `Infinity` for a bucket, and if the system does not tell. */
+  async freeBytesAt(place: StorePlace, signal: AbortSignal): Promise<number> {
+    const location = this.locationOf(place)
+    if (isS3(location)) return Infinity
+    return orAborted(
+      this.#options.platform.disk.freeBytes(location).catch(() => Infinity),
+      signal,
+    )
   }
 
   /** Sends one request within a time limit, and counts it. */
@@ -216,12 +252,15 @@ export class ClusterStore {
     return { znode, birth }
   }
 
-  #decode({ data, version }: Znode, birth: string | undefined): PresentSetting {
+  async #decode({ data, version }: Znode, birth: string | undefined): Promise<PresentSetting> {
     const setting = decodeSetting(data, this.#options.layout.store)
     const { place, home = this.defaultUrl } = setting
     // A copy of a data folder has its own copy of the default store.
     const hasMoved = place?.isDefault !== true && home !== (this.defaultUrl ?? home)
-    return { ...setting, version, isCopied: place !== undefined && (setting.birth !== birth || hasMoved) }
+    // An original that has been stopped since the copy has made no later claim.
+    const hasOriginal =
+      hasMoved && (await this.#options.platform.disk.list(dirname(home!)).catch(() => [])).length > 0
+    return { ...setting, version, isCopied: place !== undefined && (setting.birth !== birth || hasOriginal) }
   }
 }
 

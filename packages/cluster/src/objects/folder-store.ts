@@ -40,16 +40,14 @@ export class FolderStore implements ObjectStore {
   }
 
   get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    return this.#inTurn(signal, async () => {
-      const file = await this.#unlessAbsent(this.#platform.disk.open(join(this.#root, name), 'read'))
-      if (file === undefined) return undefined
-      try {
-        const data = Buffer.allocUnsafe(await file.sizeBytes())
-        return data.subarray(0, await file.read(data, 0))
-      } finally {
-        await file.close()
-      }
+    return this.#reading(name, signal, async file => {
+      const data = Buffer.allocUnsafe(await file.sizeBytes())
+      return data.subarray(0, await file.read(data, 0))
     })
+  }
+
+  sizeOf(name: string, signal: AbortSignal): Promise<number | undefined> {
+    return this.#reading(name, signal, file => file.sizeBytes())
   }
 
   async delete(names: readonly string[], signal: AbortSignal): Promise<void> {
@@ -71,6 +69,17 @@ export class FolderStore implements ObjectStore {
   }
 
   close(): void {}
+
+  #reading<T>(
+    name: string,
+    signal: AbortSignal,
+    use: (file: DiskFile) => Promise<T>,
+  ): Promise<T | undefined> {
+    return this.#inTurn(signal, async () => {
+      const file = await this.#unlessAbsent(this.#platform.disk.open(join(this.#root, name), 'read'))
+      return file && use(file).finally(() => file.close())
+    })
+  }
 
   async #namesIn(folder: string, signal: AbortSignal): Promise<readonly string[]> {
     const { disk } = this.#platform

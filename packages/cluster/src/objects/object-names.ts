@@ -4,8 +4,10 @@ export const PAGES = 'pages'
 export const VALUES = 'values'
 /** The folder for the copies that a repair keeps. */
 export const SET_ASIDE = 'set-aside'
-/** An object with the times from which the objects of a held store may be deleted. */
+/** An object that lists the unused objects. */
 export const HELD = 'held'
+/** The folder for the claims of a place, and for the notes of its readers. */
+export const HISTORY = 'history'
 
 /** Returns the name of the page or the large value at this file or URL. */
 export function objectAt(location: string): string | undefined {

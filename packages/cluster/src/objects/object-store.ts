@@ -7,6 +7,8 @@ export interface ObjectStore {
   put(name: string, data: Uint8Array, signal: AbortSignal): Promise<void>
   /** Resolves to `undefined` if there is no such object. */
   get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined>
+  /** Resolves to the bytes of an object, or to `undefined` if there is none. Without this method, the cluster reads the object. */
+  sizeOf?(name: string, signal: AbortSignal): Promise<number | undefined>
   /** Some of the objects may be gone already. */
   delete(names: readonly string[], signal: AbortSignal): Promise<void>
   /** Yields the names of the objects directly in this folder, with the folder's name and a slash in front. */

@@ -1,6 +1,14 @@
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
-import { isStoreNotFound } from './store-errors.ts'
+import { beginReading } from './place-readers.ts'
 import { placesOf, type PresentSetting, type StorePlace, type StoreSetting } from './store-setting.ts'
+import { isS3 } from './store-url.ts'
+
+interface MoveOptions {
+  readonly abandons?: boolean
+  readonly signal?: AbortSignal | undefined
+  /** Resolves to whether the places of this setting have all objects that the cluster needs. */
+  readonly isWhole?: (setting: StoreSetting) => Promise<boolean>
+}
 
 /**
  * Returns the setting that has the store at this URL, or `undefined` if the present setting has. No object is lost, unless
@@ -10,31 +18,28 @@ export async function settingAt(
   store: ClusterStore,
   url: string,
   present: PresentSetting | undefined,
-  { abandons = false, signal }: { readonly abandons?: boolean; readonly signal?: AbortSignal | undefined },
+  { abandons = false, signal, isWhole }: MoveOptions,
 ): Promise<StoreSetting | undefined> {
-  const isThere = (place: StorePlace): Promise<boolean> =>
-    store.request(REQUEST_MS, signal, limit =>
-      store
-        .at(place)
-        .check(limit)
-        .then(() => true, falseIfNotFound),
-    )
+  const unseen = abandons ? undefined : present?.unseen
   const own = present?.isCopied === false ? present.place : undefined
   if (present === undefined || own === undefined) {
     const earlier = present === undefined || abandons ? [] : placesOf(present)
-    return { place: await store.prepare(url, signal), earlier }
+    return { place: await store.prepare(url, signal), earlier, unseen }
   }
   // This process need not see the folder of the nodes.
   if (store.urlOf(own) === url && !abandons)
-    return present.isClosing === true ? { place: own, earlier: present.earlier } : undefined
+    return present.isClosing === true ? { place: own, earlier: present.earlier, unseen } : undefined
   const same = store.placeAt(url, own.id)
-  if (!(await isThere(same)))
-    return { place: await store.prepare(url, signal), earlier: abandons ? [] : placesOf(present) }
+  if (!(await store.has(same, signal)))
+    return { place: await store.prepare(url, signal), earlier: abandons ? [] : placesOf(present), unseen }
   if (abandons) return { place: same, earlier: [] }
   // Somebody has moved the objects, or has copied them. A copy lacks what the cluster has written since.
-  const remains = await isThere(own).catch(() => true)
+  const remains = await store.has(own, signal).catch(() => true)
   const earlier = present.earlier.filter(place => store.locationOf(place) !== store.locationOf(same))
-  return { place: same, earlier: remains ? [own, ...earlier] : earlier }
+  const moved = { place: same, earlier, unseen }
+  if (remains || (await isWhole?.(moved)) === false) return { ...moved, earlier: [own, ...earlier] }
+  // Another host may have the folder, and may write there until the setting changes.
+  return isS3(own.url) ? moved : { ...moved, unseen: [own, ...(unseen ?? [])] }
 }
 
 /** Gives the copy of a cluster a place of its own beside that of the original. */
@@ -47,10 +52,7 @@ export async function settingOfCopy(
   // This host may have another folder of that name.
   await store.request(REQUEST_MS, signal, limit => store.at(original).checkOnce(limit))
   const place = await store.prepare(store.urlOf(original), signal)
-  return { place, earlier: placesOf(copied), isClosing: copied.isClosing }
-}
-
-function falseIfNotFound(error: unknown): false {
-  if (isStoreNotFound(error)) return false
-  throw error
+  const setting = { place, earlier: placesOf(copied), unseen: copied.unseen, isClosing: copied.isClosing }
+  await beginReading(store, setting, signal)
+  return setting
 }

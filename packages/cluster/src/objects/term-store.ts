@@ -52,7 +52,9 @@ export class TermStore implements TermObjects, Duty {
   #hasOldNode: boolean | undefined
   #isFollowing = false
   #isFollowingNodes = false
-  #written = 0
+  #nextPage: number | undefined
+  /** The pages that the ledger had when the term began. */
+  #named: ReadonlySet<string> | undefined
   #writesInFlight = 0
   #told: Partial<Pick<TermObjects, 'isOpen' | 'isClosing' | 'trouble' | 'obstacle'>> = {}
 
@@ -129,11 +131,14 @@ export class TermStore implements TermObjects, Duty {
   }
 
   async write(data: Uint8Array): Promise<string> {
-    const name = pageObjectOf(this.#options.firstTicket, this.#written++)
+    // A term of a copy of the cluster may have the same ticket.
+    this.#nextPage ??= Buffer.from(this.#options.platform.random.bytes(5)).readUIntBE(0, 5)
+    const name = pageObjectOf(this.#options.firstTicket, this.#nextPage++)
     this.#writesInFlight++
     try {
       const frame = await encodeObject(name, data)
       await this.#send(isOwn, (store, setting, limit) => store.open(setting).put(name, frame, limit))
+      this.#deleter!.markWritten()
       return name
     } finally {
       this.#writesInFlight--
@@ -157,6 +162,7 @@ export class TermStore implements TermObjects, Duty {
   sweep(named: ReadonlySet<string>): void {
     const { store, firstTicket, platform, sweepAfterMs = FIRST_SWEEP_MS } = this.#options
     if (store === undefined) return
+    this.#named = named
     this.#deleter!.markUsed(named)
     this.#run(async () => {
       const { signal } = this.#closing
@@ -234,7 +240,9 @@ export class TermStore implements TermObjects, Duty {
     this.#settingChange.resolve()
     this.#settingChange = deferred()
     const { storeUrl: wantedUrl, values } = this.#options
-    const parts = { term: this.#options, store, retries: this.#retries, wantedUrl }
+    const isUnused = (name: string): boolean => this.#deleter!.isUnused(name) || this.#isOrphan(name)
+    this.#deleter!.doubtValues()
+    const parts = { term: this.#options, store, retries: this.#retries, wantedUrl, isUnused }
     const upkeep = (this.#upkeep = new StoreUpkeep(parts, setting, signal))
     this.#run(() => upkeep.run(), signal)
     if (values !== undefined && isSettled(setting)) {
@@ -247,6 +255,12 @@ export class TermStore implements TermObjects, Duty {
     this.#finishClosing()
     this.#tell()
     this.#started.resolve()
+  }
+
+  /** It may also be the page of a later term, so this is no reason to delete it. */
+  #isOrphan(name: string): boolean {
+    const { firstTicket } = this.#options
+    return (termOfObject(name) ?? firstTicket) !== firstTicket && this.#named?.has(name) === false
   }
 
   #finishClosing(): void {

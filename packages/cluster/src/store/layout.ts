@@ -34,6 +34,9 @@ export const WORKERS_SERVICE = 'workers'
  *                        /store/values        each writer of a large value to the store touches it
  *                        /store-spare         a second copy of `store`
  *                        /store-hold          until when snapshots of the servers need the objects of the store
+ *                        /store-keeping       how long the store keeps unused objects
+ *                        /store-claims        the claims that this history has written to the store
+ *                        /value-marks/<name>  a mark that this history has left in a host's folder of large values
  *                        /identity            a copy of `values`, with the birth of the root
  *                        /counter             the next number for ids, tickets and fencing tokens
  *                        /leader-token        the fencing token of the elected leader
@@ -72,6 +75,9 @@ export class ClusterLayout {
   readonly storedValues: string
   readonly storeSpare: string
   readonly storeHold: string
+  readonly storeKeeping: string
+  readonly storeClaims: string
+  readonly valueMarks: string
   readonly identity: string
   readonly counter: string
   readonly leaderToken: string
@@ -109,6 +115,9 @@ export class ClusterLayout {
     this.storedValues = `${this.store}/values`
     this.storeSpare = `${this.root}/store-spare`
     this.storeHold = `${this.root}/${STORE_HOLD_NAME}`
+    this.storeKeeping = `${this.root}/store-keeping`
+    this.storeClaims = `${this.root}/store-claims`
+    this.valueMarks = `${this.root}/value-marks`
     this.identity = `${this.root}/identity`
     this.counter = `${this.root}/counter`
     this.leaderToken = `${this.root}/leader-token`

@@ -6,6 +6,7 @@ import { CandidateLine } from '../members/candidate-line.ts'
 import { listAll } from '../objects/checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
 import { valueObjectOf, VALUES } from '../objects/object-names.ts'
+import { PlaceHistory } from '../objects/place-history.ts'
 import type { PresentSetting } from '../objects/store-setting.ts'
 import { below } from '../objects/store-url.ts'
 import { CHANGED, MISSING } from '../store/damage.ts'
@@ -18,6 +19,8 @@ export const PUT_MS = 5_000
 const BYTES_PER_MS = 2_000
 /** After a failure, values go to the disks at once for this long. */
 export const REST_MS = 30_000
+/** A process that writes values claims the place at most this often. */
+const CLAIM_MS = 10_000
 
 export type Chunks = () => Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
@@ -34,6 +37,8 @@ export class StoredValues {
   readonly #layout: ClusterLayout
   readonly #store: ClusterStore
   readonly #line: CandidateLine
+  readonly #history: PlaceHistory
+  #claim: { readonly untilMs: number; readonly done: Promise<void> } | undefined
   #restsUntilMs = -Infinity
   /** The values of this host that the store has, for one version of the setting. */
   #known = { version: -1, names: new Set<string>() }
@@ -43,6 +48,7 @@ export class StoredValues {
     this.#layout = layout
     this.#store = store
     this.#line = new CandidateLine(zk, layout)
+    this.#history = new PlaceHistory({ zk, layout }, store)
   }
 
   /** Puts a value into the store. Calls `elsewhere` if the cluster has no store, or if this process cannot use it now. */
@@ -123,7 +129,7 @@ export class StoredValues {
   async #put(owner: string, chunks: Chunks, signal: AbortSignal | undefined): Promise<ValueKey | undefined> {
     const store = this.#store
     try {
-      const setting = await this.#openSetting(signal)
+      const setting = await this.#claimedSetting(signal)
       if (setting === undefined) return undefined
       const value = await concat(chunks())
       const hash = hashOf(value)
@@ -152,6 +158,23 @@ export class StoredValues {
       return true
     }
     return this.#soon(announce, signal).catch(() => false)
+  }
+
+  /** A copy of the cluster must not write to the place of its original, whose leader would sweep the value. */
+  async #claimedSetting(signal: AbortSignal | undefined): Promise<PresentSetting | undefined> {
+    const setting = await this.#openSetting(signal)
+    if (setting === undefined) return undefined
+    const claim = async (limit: AbortSignal): Promise<void> => {
+      if ((await this.#history.claim(setting, limit)).state === 'lost')
+        await this.#history.leave(setting, limit)
+    }
+    const nowMs = this.#store.clock.nowMs()
+    if (nowMs >= (this.#claim?.untilMs ?? -Infinity)) {
+      this.#claim = { untilMs: nowMs + CLAIM_MS, done: this.#soon(claim, undefined) }
+      this.#claim.done.catch(() => (this.#claim = undefined))
+    }
+    await orAborted(this.#claim!.done, signal)
+    return this.#openSetting(signal)
   }
 
   /** Resolves to `undefined` if no value may move to the store now. */

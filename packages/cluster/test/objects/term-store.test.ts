@@ -39,7 +39,7 @@ test('store - a later term reads a page, and names a missing or damaged one', as
   scene.memory.damage(names[2]!)
   const found = await scene.passing(Promise.all(names.map(name => next.read(name))))
   expect(found).toEqual([{ data: PAGE }, { problem: MISSING }, { problem: CHANGED }])
-  expect(next.describe(names[1]!)).toMatch(/^s3:\/\/memory\/test-[0-9a-f]{16}\/pages\/100-1$/)
+  expect(next.describe(names[1]!)).toMatch(/^s3:\/\/memory\/test-[0-9a-f]{16}\/pages\/100-\d+$/)
 })
 
 test('store - a store that has lost its marker is trouble, and no page counts as missing', async () => {
@@ -92,7 +92,7 @@ test('store - the end of the term rejects a request that waits', async () => {
   expect(scene.failures).toEqual([])
 })
 
-test('store - the sweep removes only unnamed pages of earlier terms, and then the leader is silent', async () => {
+test('store - the sweep removes only unnamed pages of earlier terms, and then the leader only looks for rivals', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
   const first = await scene.lead()
   const [named] = await scene.passing(Promise.all([first.write(PAGE), first.write(PAGE)]))
@@ -103,9 +103,10 @@ test('store - the sweep removes only unnamed pages of earlier terms, and then th
   expect(scene.memory.pages()).toHaveLength(3)
   await scene.until(() => scene.memory.pages().length === 2, 'the sweep')
   expect(scene.memory.pages()).toEqual([named, own])
+  await scene.advance(SWEEP_MS)
   scene.memory.requests.length = 0
   await scene.advance(2 * SWEEP_MS)
-  expect(scene.memory.requests).toEqual([])
+  expect(new Set(scene.memory.requests.map(({ type, names }) => `${type} ${names.join()}`))).toEqual(new Set(['get identity', 'list history']))
 })
 
 test('store - a deposed leader deletes nothing', async () => {
@@ -130,7 +131,7 @@ test('store - deletes wait for a backup, and go in batches', async () => {
   await scene.zk.delete(backup)
   await scene.until(() => scene.memory.pages().length === 0, 'the deletes')
   const deletes = scene.memory.requests.filter(({ type }) => type === 'delete')
-  expect(deletes.map(({ names }) => names.length)).toEqual([1, 1_000, 1])
+  expect(deletes.map(({ names }) => names.length)).toEqual([1_000, 2])
 })
 
 test('store - nothing moves there while a node of an earlier release is a candidate', async () => {
@@ -161,7 +162,7 @@ test('store - another place gets all objects, also one whose write was in flight
   await using scene = await StoreScene.start(MEMORY_URL)
   const term = await scene.lead()
   const early = await scene.passing(term.write(PAGE))
-  scene.memory.delayMs = ({ names }) => (names[0] === 'pages/100-1' ? 1_000 : 0)
+  scene.memory.delayMs = ({ names }) => (names[0]!.startsWith('pages/') && names[0] !== early ? 1_000 : 0)
   const late = term.write(PAGE)
   await scene.passing(scene.control.set('s3://other'))
   expect(await scene.passing(term.read(early))).toEqual({ data: PAGE })

@@ -282,7 +282,8 @@ describe('an add beside shelves', () => {
     const { world, queue, does, cold } = scene
     const { object } = scene.shelfOf(cold)!.summary
     await scene.skip(25 * HOUR_MS)
-    expect([scene.reads(), world.store.pages().includes(object)]).toEqual([0, false])
+    await world.until(() => world.store.pages().includes(object) && 'the shelf stays in the store')
+    expect(scene.reads()).toBe(0)
     expect(await scene.endOf(await does(queue.add('work', 'new', { id: 'i20' })))).toBe('new')
   })
 })

@@ -6,7 +6,7 @@ import { settingAt } from '../../src/objects/setting-changes.ts'
 export const MEMORY_URL = 's3://memory'
 
 export interface MemoryRequest {
-  readonly type: 'put' | 'get' | 'delete' | 'list'
+  readonly type: 'put' | 'get' | 'size' | 'delete' | 'list'
   /** Such as `pages/5-0`. A list names its folder. */
   readonly names: readonly string[]
 }
@@ -21,6 +21,8 @@ export class MemoryStore {
   readonly requests: MemoryRequest[] = []
   fail: Failure | ((request: MemoryRequest) => Failure) = false
   delayMs: number | ((request: MemoryRequest) => number) = 0
+  /** Whether later connections keep unused objects, as real clusters do. */
+  keepsUnused = false
   readonly #clock: Clock
 
   /** Pass a clock that outlives the simulated processes. */
@@ -41,6 +43,8 @@ export class MemoryStore {
           () => void objects.set(`${url}/${name}`, Buffer.from(data)),
         ),
       get: name => this.#serve({ type: 'get', names: [name] }, () => objects.get(`${url}/${name}`)),
+      sizeOf: name =>
+        this.#serve({ type: 'size', names: [name] }, () => objects.get(`${url}/${name}`)?.length),
       delete: names =>
         this.#serve({ type: 'delete', names }, () => names.forEach(name => objects.delete(`${url}/${name}`))),
       async *list(folder) {
@@ -52,7 +56,7 @@ export class MemoryStore {
 
   /** Returns the access of one process. Pass it to `Leader` as `store`. */
   connect(options: ClusterStoreOptions): ClusterStore {
-    return new ClusterStore({ ...options, openS3: this.open })
+    return new ClusterStore({ ...options, openS3: this.open, deletesAtOnce: !this.keepsUnused })
   }
 
   /** Gives the cluster this store. */

@@ -180,6 +180,7 @@ export {
   type StoreChangeOptions,
   type StoreControl,
   type StoreInfo,
+  type StoreKeeping,
   type WaitForOptions,
   type WorkerInfo,
   type WorkOptions,

@@ -62,7 +62,7 @@ async function restore(file: string, options: RestoreValues, command: Command): 
     say(`The large values are in ${info.localFolder}. Start a node on this host, as this user.`)
   if (info.keptStore !== undefined)
     say(
-      `The earlier objects stay in ${info.keptStore}. Delete them once no snapshot of the servers needs them.`,
+      `The earlier objects stay in ${info.keptStore} for snapshots of the servers. The leader deletes them later.`,
     )
   if (paused === true && info.hasQueues)
     say("The queues are paused. Start each with 'conclave queues resume'.")

@@ -1,17 +1,19 @@
-import type { StoreInfo } from '@conclave/cluster'
+import type { StoreInfo, StoreKeeping } from '@conclave/cluster'
 import { Command, Option } from 'commander'
 import { connectForCommand, withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
-import { longDuration, positive } from '../../input/quantities.ts'
+import { longDuration, positive, size } from '../../input/quantities.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { count, say, toJson } from '../../terminal/output.ts'
+import { count, duration, say, toJson } from '../../terminal/output.ts'
 import { shown } from '../../terminal/shown.ts'
+import { sizeOf } from '../../terminal/size.ts'
 
 interface StoreValues extends ClusterValues {
   readonly abandon?: true
   readonly for?: number
+  readonly maxSize?: number
   readonly end?: true
   readonly json?: true
 }
@@ -41,6 +43,15 @@ export function storeCommand(): Command {
         .description('let the objects return to the servers and the nodes, and then use no store')
         .option('--abandon', 'give up the objects at once, and lose their tasks')
         .action(off),
+    )
+    .addCommand(
+      subcommand('keep')
+        .description(
+          'set how long unused objects stay, so that a recent snapshot of the servers restores whole',
+        )
+        .option('--for <duration>', 'how long (at first: 1d)', text => longDuration(text))
+        .option('--max-size <size>', 'beyond this size, the oldest go earlier (at first: 100GiB)', size)
+        .action(keep),
     )
     .addCommand(
       subcommand('hold')
@@ -83,10 +94,20 @@ async function off(options: StoreValues, command: Command): Promise<void> {
   })
 }
 
+async function keep(options: StoreValues, command: Command): Promise<void> {
+  await withCluster(options, command, async (cluster, signal) => {
+    const keeping = await cluster.store.keep({ forMs: options.for, maxBytes: options.maxSize, signal })
+    say(`Cluster ${options.cluster} keeps unused objects ${describeKeeping(keeping)}.`)
+  })
+}
+
 async function hold(options: StoreValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     const untilMs = await cluster.store.hold({ forMs: options.end === true ? 0 : options.for, signal })
-    if (options.end === true) say(`Cluster ${options.cluster} deletes the objects that it no longer needs.`)
+    if (options.end === true)
+      say(
+        `Cluster ${options.cluster} deletes the objects that it no longer needs, after the time of 'conclave store keep'.`,
+      )
     else
       say(
         `Cluster ${options.cluster} keeps the present objects of its store until ${new Date(untilMs).toISOString()}.`,
@@ -95,16 +116,45 @@ async function hold(options: StoreValues, command: Command): Promise<void> {
 }
 
 function describe(cluster: string, info: StoreInfo): readonly string[] {
-  const { state, url, location, movingFrom, objects, trouble } = info
-  if (state === 'none') return [`Cluster ${cluster} has no store.`]
+  const { state, url, location, movingFrom, objects, trouble, copiedFrom = [] } = info
+  if (state === 'none') return [`Cluster ${cluster} has no store.`, ...describeUnused(info)]
   return [
     `Cluster ${cluster} ${state === 'closing' ? 'is leaving' : 'has'} the store ${url}.`,
     objects === undefined
       ? `This command cannot list it: ${trouble}`
       : `${location} has ${count(objects.pages, 'page')} and ${count(objects.values, 'large value')}.`,
-    ...movingFrom.map(place => `The leader is copying the objects of ${place}.`),
+    ...describeUnused(info),
+    ...movingFrom.map(
+      place => `The leader is copying the objects of ${place}. Do not delete that place yet.`,
+    ),
+    ...(movingFrom.length > 0 && trouble !== undefined
+      ? [
+          "The leader must see both places. If the old place is lost, 'conclave store set URL --abandon' gives up its objects.",
+        ]
+      : []),
+    ...copiedFrom.map(
+      place =>
+        `This cluster no longer needs ${place}. Its snapshots, its copies or its original may need that place.`,
+    ),
     ...(state === 'closing'
       ? ["The objects return as far as they fit. 'conclave store' tells when the cluster has no store."]
       : []),
   ]
+}
+
+function describeUnused({ unused, keeping, retired = [] }: StoreInfo): readonly string[] {
+  const places = retired.map(
+    ({ location, bytes }) =>
+      `${location} has ${sizeOf(bytes)} of unused objects. The leader deletes them later.`,
+  )
+  if (unused?.sinceMs === undefined || keeping === undefined) return places
+  return [
+    `It also has ${count(unused.objects, 'unused object')} with ${sizeOf(unused.bytes)}, the oldest since ${new Date(unused.sinceMs).toISOString()}.`,
+    `They stay ${describeKeeping(keeping)}.`,
+    ...places,
+  ]
+}
+
+function describeKeeping({ forMs, maxBytes }: StoreKeeping): string {
+  return `for ${duration(forMs)}, up to ${sizeOf(maxBytes)} and while the store has room`
 }

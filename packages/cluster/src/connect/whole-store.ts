@@ -1,0 +1,29 @@
+import { claimsAmong } from '../objects/claims.ts'
+import { CommandObjects } from '../objects/command-objects.ts'
+import { PAGES } from '../objects/object-names.ts'
+import { PlaceHistory } from '../objects/place-history.ts'
+import type { PresentSetting, StoreSetting } from '../objects/store-setting.ts'
+import { loadLedger } from '../queues/keep/ledger-loader.ts'
+import { namedObjects } from '../queues/keep/named-objects.ts'
+import { RecordReader } from '../queues/keep/record-reader.ts'
+import { untilAnswered } from '../store/until-answered.ts'
+import type { StoreSource } from '../values/store-source.ts'
+
+/** Tells a moved place from a copy by hand that lacks what the cluster has written since. */
+export async function isWholeStore(
+  source: StoreSource,
+  present: PresentSetting,
+  moved: StoreSetting,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  const { zk, layout, store } = source
+  if ((await untilAnswered(zk, () => zk.exists(layout.storedValues), signal)) !== null) {
+    const { names, claims } = await new PlaceHistory(source, store).look({ ...present, ...moved }, signal)
+    if (Math.max(0, ...claimsAmong(names).map(({ number }) => number)) < claims.confirmed) return false
+  }
+  const objects = new CommandObjects(store, moved, signal)
+  const { ledger } = await loadLedger(new RecordReader(zk, layout.queues, signal), {})
+  const { names } = await namedObjects(ledger, name => objects.find(name))
+  const listed = new Set(await objects.list(PAGES))
+  return [...names].every(name => listed.has(name))
+}

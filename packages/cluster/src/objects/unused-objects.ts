@@ -1,0 +1,164 @@
+import { isCount, parseJson } from '@conclave/core'
+import type { Readers } from './place-readers.ts'
+import type { StoreHold } from './store-hold.ts'
+import type { StoreKeeping } from './store-keeping.ts'
+
+/** A hold also covers the objects of the following hour, so that a copy of the servers' files can take that long. */
+export const COPY_MS = 3_600_000
+/** Bounds the leader's memory, and the list in the store. */
+export const MAX_UNUSED = 100_000
+/** The free space of a disk that no unused object may take. */
+export const RESERVE_BYTES: number = 256 * 2 ** 20
+
+/** An object, or a whole place, that only snapshots of the servers may need. */
+export interface Unused {
+  readonly sinceMs: number
+  readonly bytes: number
+  /** The end of the hold under which it has become unused, or 0. A later hold's snapshot cannot name it. */
+  readonly heldUntilMs: number
+}
+
+export interface KeepingRules extends StoreKeeping {
+  readonly nowMs: number
+  readonly hold: StoreHold | undefined
+  readonly readers: Readers
+  /** `Infinity` for a bucket. */
+  readonly freeBytes: number
+  /** No limit deletes anything that has been unused for a shorter time. */
+  readonly minMs: number
+}
+
+export type Limit = 'free space' | 'size' | 'number'
+
+/**
+ * Decides what goes now. `unused` has the oldest first. `early` names the limit for which something goes before its time. Unused objects
+ * take at most half of the space that a disk would have free without them, so the cluster has room until the next decision.
+ */
+export function dueAmong<T extends Unused>(
+  unused: readonly T[],
+  rules: KeepingRules,
+): { readonly due: readonly T[]; readonly early?: Limit | undefined } {
+  const { nowMs, hold, readers } = rules
+  if (readers === 'active') return { due: [] }
+  const isHeld = (each: T): boolean => hold !== undefined && each.heldUntilMs > nowMs
+  const kept = unused.filter(each => !isHeld(each))
+  const due: T[] = []
+  let bytes = kept.reduce((sum, each) => sum + each.bytes, 0)
+  let spareBytes = rules.freeBytes - RESERVE_BYTES
+  let early: Limit | undefined
+  const exceeded = (): Limit | undefined => {
+    if (bytes > spareBytes) return 'free space'
+    if (bytes > rules.maxBytes) return 'size'
+    return kept.length - due.length > MAX_UNUSED ? 'number' : undefined
+  }
+  for (const each of kept) {
+    // The clock of an earlier leader may have been ahead.
+    const ageMs = Math.max(0, nowMs - each.sinceMs)
+    if (ageMs < rules.minMs) return { due, early }
+    if (ageMs < rules.forMs || readers === 'stalled') {
+      if (exceeded() === undefined) break
+      early = exceeded()
+    }
+    due.push(each)
+    bytes -= each.bytes
+    spareBytes += each.bytes
+  }
+  for (const each of unused) {
+    if (spareBytes >= 0 || nowMs - each.sinceMs < rules.minMs) break
+    if (!isHeld(each)) continue
+    early = 'free space'
+    due.push(each)
+    spareBytes += each.bytes
+  }
+  return { due, early }
+}
+
+export interface UnusedObject extends Unused {
+  readonly name: string
+}
+
+/** Reads the object `HELD`. Release 0.4.0 reads and writes only the first two fields of each entry. */
+export function decodeUnused(data: Uint8Array | undefined): (Partial<Unused> & { readonly name: string })[] {
+  const value = parseJson(data ?? null)
+  return (Array.isArray(value) ? value : []).flatMap((entry: unknown) => {
+    const [name, heldUntilMs, sinceMs, bytes]: unknown[] = Array.isArray(entry) ? entry : []
+    if (typeof name !== 'string' || !isCount(heldUntilMs)) return []
+    return isCount(sinceMs) && isCount(bytes) ? { name, heldUntilMs, sinceMs, bytes } : { name, heldUntilMs }
+  })
+}
+
+/** The unused objects of one place. The list of an earlier term gives them their age, but only this term's word makes them unused. */
+export class UnusedObjects {
+  /** Counts the changes of `encode`. */
+  revision = 0
+  readonly #unused = new Map<string, UnusedObject>()
+  readonly #inherited: Map<string, Partial<Unused>>
+  /** The objects that existed when the snapshot of the hold at this time was complete. */
+  #covered: { readonly atMs: number; readonly names: ReadonlySet<string> } | undefined
+
+  /** Takes what `encode` has returned in an earlier term. Without that, the objects only stay longer. */
+  constructor(data: Uint8Array | undefined) {
+    this.#inherited = new Map(decodeUnused(data).map(entry => [entry.name, entry]))
+  }
+
+  get size(): number {
+    return this.#unused.size
+  }
+
+  has(name: string): boolean {
+    return this.#unused.has(name)
+  }
+
+  oldestFirst(): UnusedObject[] {
+    return [...this.#unused.values()].sort((a, b) => a.sinceMs - b.sinceMs)
+  }
+
+  inheritedBytesOf(name: string): number | undefined {
+    return this.#inherited.get(name)?.bytes
+  }
+
+  add(name: string, bytes: number, { hold, nowMs }: Pick<KeepingRules, 'hold' | 'nowMs'>): void {
+    const known = this.#unused.get(name) ?? this.#inherited.get(name)
+    const isCovered = this.#covered?.atMs !== hold?.atMs || this.#covered?.names.has(name) === true
+    const heldUntilMs = known?.heldUntilMs ?? (hold !== undefined && isCovered ? hold.untilMs : 0)
+    const sinceMs = Math.min(known?.sinceMs ?? Infinity, Math.floor(nowMs))
+    this.#inherited.delete(name)
+    this.#unused.set(name, { name, bytes, heldUntilMs, sinceMs })
+    if (sinceMs !== known?.sinceMs) this.revision++
+  }
+
+  /** These objects are deleted, or in use again. */
+  forget(names: Iterable<string>): void {
+    for (const name of names) if (this.#unused.delete(name) || this.#inherited.delete(name)) this.revision++
+  }
+
+  /** Drops the entries of earlier terms that this term has not confirmed. */
+  forgetInherited(): void {
+    this.forget(this.#inherited.keys())
+  }
+
+  /** These objects keep their age, but count as unused only after another `add`. */
+  doubt(matches: (name: string) => boolean): void {
+    for (const [name, entry] of this.#unused) {
+      if (!matches(name)) continue
+      this.#unused.delete(name)
+      this.#inherited.set(name, entry)
+    }
+  }
+
+  needsListing({ atMs }: StoreHold, nowMs: number): boolean {
+    return nowMs >= atMs + COPY_MS && this.#covered?.atMs !== atMs
+  }
+
+  /** Takes the names of all objects in the store. No snapshot of this hold names a later object. */
+  cover({ atMs }: StoreHold, names: readonly string[]): void {
+    this.#covered = { atMs, names: new Set(names) }
+  }
+
+  encode(): Buffer {
+    const entries = [...[...this.#inherited].slice(-MAX_UNUSED), ...this.#unused]
+    return Buffer.from(
+      JSON.stringify(entries.map(([name, each]) => [name, each.heldUntilMs, each.sinceMs, each.bytes])),
+    )
+  }
+}
