@@ -1,17 +1,20 @@
 import { messageOf, sleep } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { Term } from '../store/duty.ts'
-import { guardSweep } from '../store/restoring.ts'
-import { isQueuedOwner } from '../tasks/value-owner.ts'
 import { listAll } from './checked-store.ts'
 import { LIST_MS, type ClusterStore } from './cluster-store.ts'
 import { valueOfObject, VALUES } from './object-names.ts'
 import type { PresentSetting } from './store-setting.ts'
+import { UnusedValues, type ListedValue } from './unused-values.ts'
 
 export const SWEEP_MS = 60_000
-/** Somebody may submit a job with the id of a removed job. So a decision to delete must not wait for a store that is down. */
+/** Releases before 0.5.0 use the names of a job's values again. So a decision to delete must not wait for a store that is down. */
 const DECISION_MS = 10_000
-const OWNERS_PER_DECISION = 500
+const VALUES_PER_DECISION = 500
+
+interface ValueObject extends ListedValue {
+  readonly name: string
+}
 
 /** What the leader needs of its node's large values. */
 export interface SweptValues {
@@ -39,8 +42,8 @@ export class ValueSweep {
   readonly #parts: ValueSweepParts
   readonly #setting: PresentSetting
   readonly #signal: AbortSignal
-  /** The names of the objects, by owner. */
-  #objects = new Map<string, string[]>()
+  readonly #unused: UnusedValues<ValueObject>
+  #objects = new Set<ValueObject>()
   #listedAt: bigint | undefined
 
   /** `signal` aborts when the setting changes, or the term ends. */
@@ -48,6 +51,12 @@ export class ValueSweep {
     this.#parts = parts
     this.#setting = setting
     this.#signal = signal
+    this.#unused = new UnusedValues({
+      zk: parts.term.zk,
+      layout: parts.term.layout,
+      unusedOwners: owners => parts.values.unusedOwners(owners),
+      readTail: object => this.#read(object),
+    })
   }
 
   /** Rejects when the signal aborts. */
@@ -73,58 +82,48 @@ export class ValueSweep {
     const names = await store.request(LIST_MS, this.#signal, limit =>
       listAll(store.open(this.#setting), VALUES, limit),
     )
-    this.#objects = new Map()
+    this.#objects = new Set()
     for (const name of names) {
-      const owner = valueOfObject(name)?.owner
-      if (owner === undefined) continue
-      if (!this.#objects.has(owner)) this.#objects.set(owner, [])
-      this.#objects.get(owner)!.push(name)
+      const value = valueOfObject(name)
+      if (value !== undefined) this.#objects.add({ ...value, name })
     }
     this.#listedAt = writtenAt
   }
 
-  async #removeUnused(): Promise<void> {
-    const { term, values } = this.#parts
-    const { zk, layout } = term
-    const owners = [...this.#objects.keys()]
-    for (let at = 0; at < owners.length; at += OWNERS_PER_DECISION) {
-      const some = owners.slice(at, at + OWNERS_PER_DECISION)
-      const [queued, jobIds] = [some.filter(isQueuedOwner), some.filter(owner => !isQueuedOwner(owner))]
-      const mayRemove = await guardSweep(zk, layout)
-      // The queues may still be loading.
-      const ended = queued.length === 0 ? [] : await values.unusedOwners(queued).catch(() => [])
-      const jobs = await Promise.all(jobIds.map(id => zk.exists(layout.job(id))))
-      const unused = [...ended, ...jobIds.filter((_, i) => jobs[i] === null)]
-      const used = some.filter(owner => !unused.includes(owner))
-      this.#parts.markUsed(used.flatMap(owner => this.#objects.get(owner)!))
-      if (unused.length > 0 && (await mayRemove())) await this.#remove(unused)
-    }
+  /** Resolves to the unused objects. The store may keep them for some time. */
+  async #removeUnused(): Promise<ReadonlySet<ValueObject>> {
+    if (this.#objects.size === 0) return new Set()
+    const { used, unused, holds } = await this.#unused.among([...this.#objects])
+    this.#parts.markUsed(used.map(({ name }) => name))
+    for (let at = 0; at < unused.length && (await holds()); at += VALUES_PER_DECISION)
+      await this.#remove(unused.slice(at, at + VALUES_PER_DECISION))
+    return new Set(unused)
   }
 
   async #takeBack(): Promise<void> {
-    const { store, values } = this.#parts
-    await this.#removeUnused()
-    const taken: string[] = []
-    for (const [owner, names] of this.#objects) {
-      for (const name of names) {
-        const value = await store.request(LIST_MS, this.#signal, limit =>
-          store.open(this.#setting).get(name, limit),
-        )
-        if (value !== undefined) await values.takeBack(owner, value)
-      }
-      if (taken.push(owner) === OWNERS_PER_DECISION) await this.#remove(taken.splice(0))
+    const unused = await this.#removeUnused()
+    const taken: ValueObject[] = []
+    for (const object of this.#objects) {
+      if (unused.has(object)) continue
+      const value = await this.#read(object)
+      if (value !== undefined) await this.#parts.values.takeBack(object.owner, value)
+      if (taken.push(object) === VALUES_PER_DECISION) await this.#remove(taken.splice(0))
     }
     if (taken.length > 0) await this.#remove(taken)
   }
 
-  async #remove(owners: readonly string[]): Promise<void> {
+  #read({ name }: ValueObject): Promise<Uint8Array | undefined> {
+    const { store } = this.#parts
+    return store.request(LIST_MS, this.#signal, limit => store.open(this.#setting).get(name, limit))
+  }
+
+  async #remove(objects: readonly ValueObject[]): Promise<void> {
     const { term, remove } = this.#parts
-    const names = owners.flatMap(owner => this.#objects.get(owner) ?? [])
+    const names = objects.map(({ name }) => name)
     const limits = { timeoutMs: DECISION_MS, signal: this.#signal }
     const held = await limited(term.platform.clock, 'deleting large values', limits, limit =>
       remove(names, limit),
     )
-    for (const owner of owners)
-      if (!this.#objects.get(owner)?.some(name => held.has(name))) this.#objects.delete(owner)
+    for (const object of objects) if (!held.has(object.name)) this.#objects.delete(object)
   }
 }

@@ -212,6 +212,7 @@ export class Assignments {
     const next: AttemptSpec = {
       lane: message.isLent === true ? 'lent' : 'assigned',
       ownerId: jobId,
+      submittedAtMs: message.submittedAtMs,
       queue,
       task,
       timeoutMs,

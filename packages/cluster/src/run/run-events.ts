@@ -14,6 +14,8 @@ export interface AttemptSpec {
   readonly lane: Lane
   /** What the attempts belong to. The task finds it as `jobId` in its context. */
   readonly ownerId: string
+  /** Set for tasks of a job. It goes into the stamp of their large results. */
+  readonly submittedAtMs?: number | undefined
   /** Set for tasks of a queue. Their inputs are `QueuedInput`s. */
   readonly queue?: string | undefined
   readonly task: string

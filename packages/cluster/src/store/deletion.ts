@@ -6,12 +6,14 @@
 // 1. A znode with children has a mark: a child with a random name, which is deleted last. Each transaction checks the mark.
 // 2. A znode without children shares the generation of its folder. Each delete raises it, and each transaction checks it.
 // 3. Nothing can check the delete of a file or an object, so its name is never used again. A sweep lists the names first, and
-//    then asks for their owners.
+//    then asks for their owners. Only a restore brings names back, so a sweep also needs `guardSweep`.
 // 4. Only an answer proves that a thing is unused. An error or a timeout proves nothing.
 
 import { MultiError, NoNodeError, type Stat, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf, uuid } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
+import type { ClusterLayout } from './layout.ts'
+import { decodeLastRestore } from './restoring.ts'
 
 const MARK_PREFIX = 'mark-'
 /** A removal takes few round trips, and each request stays far below the server's limit. */
@@ -137,6 +139,29 @@ export function deleteLeafOps({ path, stat, identity }: Examined): TransactionOp
     { op: 'delete', path, expectedVersion: stat.version },
     { op: 'setData', path: parentPath(path), data: null },
   ]
+}
+
+/** Tells whether the decision of a sweep still holds. */
+export interface SweepGuard {
+  /** Resolves to `false` while a backup may need the value, and if a restore may have brought its owner back. */
+  readonly holds: () => Promise<boolean>
+  /** Fails a transaction after a restore has begun. */
+  readonly check: TransactionOp
+}
+
+/** Call this between the listing of a sweep and its questions. The server of this session then knows the owner of each listed name. */
+export async function guardSweep(zk: ZooKeeper, layout: ClusterLayout): Promise<SweepGuard> {
+  const [, { stat: before }] = await Promise.all([zk.sync(layout.root), zk.getData(layout.root)])
+  const holds = async (): Promise<boolean> => {
+    const [, root, backups] = await Promise.all([
+      zk.sync(layout.root),
+      zk.getData(layout.root),
+      zk.exists(layout.backups),
+    ])
+    const isSame = root.stat.mzxid === before.mzxid && !decodeLastRestore(root.data, layout.root).isRestoring
+    return isSame && (backups?.numChildren ?? 0) === 0
+  }
+  return { holds, check: { op: 'check', path: layout.root, expectedVersion: before.version } }
 }
 
 /** Lists down to `depth` levels below the children. Each path comes after its own descendants. */

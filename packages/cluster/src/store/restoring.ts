@@ -63,23 +63,6 @@ export function awaitBackups(zk: ZooKeeper, { backups }: ClusterLayout, signal: 
   return awaitCondition(zk, backups, hasNone, signal)
 }
 
-/**
- * Call this before a sweep decides which large values are unused. The returned function tells whether such a decision still holds:
- * no backup may need the value, and no restore may have brought its owner back.
- */
-export async function guardSweep(zk: ZooKeeper, layout: ClusterLayout): Promise<() => Promise<boolean>> {
-  const before = await zk.exists(layout.root)
-  return async () => {
-    const [, root, backups] = await Promise.all([
-      zk.sync(layout.root),
-      zk.getData(layout.root),
-      zk.exists(layout.backups),
-    ])
-    const isSame = root.stat.mzxid === before?.mzxid && !decodeLastRestore(root.data, layout.root).isRestoring
-    return isSame && (backups?.numChildren ?? 0) === 0
-  }
-}
-
 /** `isMet` sets its watcher on `path`. */
 async function awaitCondition(
   zk: ZooKeeper,

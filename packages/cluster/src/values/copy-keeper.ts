@@ -1,12 +1,11 @@
 import type { ZooKeeper } from '@conclave/client'
 import { MachineRunner, messageOf, shuffle, type Logger } from '@conclave/core'
+import { UnusedValues } from '../objects/unused-values.ts'
 import type { ClusterLayout } from '../store/layout.ts'
-import { guardSweep } from '../store/restoring.ts'
 import { CopiesMachine, type CopiesEffect, type CopiesEvent } from './copies-machine.ts'
-import { isQueuedOwner } from './queued-owner.ts'
 import type { StoredValues } from './stored-values.ts'
 import type { ValueClient } from './value-client.ts'
-import { splitName, type ValueFiles } from './value-files.ts'
+import { splitName, type ValueFile, type ValueFiles } from './value-files.ts'
 import { watchNodes } from './value-nodes.ts'
 import type { ValuePlace } from './value-reference.ts'
 import type { ValueStore } from './value-store.ts'
@@ -37,13 +36,23 @@ const FAILED: Readonly<Record<CopiesEffect['type'], CopiesEvent>> = {
 export class CopyKeeper {
   readonly #options: CopyKeeperOptions
   readonly #runner: MachineRunner<CopiesEvent, CopiesEffect>
+  readonly #unusedFiles: UnusedValues<ValueFile>
+  readonly #unusedOwners = async (owners: readonly string[]): Promise<readonly string[]> =>
+    (await this.#options.unusedOwners?.(owners)) ?? []
   readonly #onChange = (): void => this.#runner.step({ type: 'changed' })
   /** One node of each other host, by its membership. */
   #others: ReadonlyMap<string, ValuePlace> = new Map()
   #isClosed = false
 
   constructor(options: CopyKeeperOptions) {
+    const { zk, layout, files } = options
     this.#options = options
+    this.#unusedFiles = new UnusedValues({
+      zk,
+      layout,
+      unusedOwners: this.#unusedOwners,
+      readTail: file => files.readTail(file),
+    })
     this.#runner = new MachineRunner(new CopiesMachine(), options.zk.platform.clock, {
       run: effect => void this.#perform(effect),
       wakeEvent: () => ({ type: 'woke' }),
@@ -87,13 +96,7 @@ export class CopyKeeper {
   async #list(): Promise<CopiesEvent> {
     const { zk, layout, files, client, store, storedValues, self } = this.#options
     if (store === undefined) await watchNodes(zk, layout, this.#onChange)
-    const mayRemove = await guardSweep(zk, layout)
-    const unused = await this.#unusedOwners()
-    const isKept = async (id: string): Promise<boolean> =>
-      (isQueuedOwner(id) ? !unused.has(id) : (await zk.exists(layout.job(id))) !== null) ||
-      !(await mayRemove())
-    await files.sweep(isKept, async key => store?.delete(key))
-    await client.serverCopies.sweep(isKept)
+    await Promise.all([this.#sweepFiles(), client.serverCopies.sweep(this.#unusedOwners)])
     if (store !== undefined) return NOTHING
     const values = await (storedValues?.onlyOnDisks(files, { uploads: true }) ?? files.names())
     if (values.length === 0) return NOTHING
@@ -107,17 +110,11 @@ export class CopyKeeper {
     return { type: 'listed', values, nodeIds: [...this.#others.keys()] }
   }
 
-  /** Without an answer from a leader, all values of queues stay, and get their copies. */
-  async #unusedOwners(): Promise<ReadonlySet<string>> {
-    const { files, client, unusedOwners, logger } = this.#options
-    const onServers = (await client.serverCopies.owners()).filter(isQueuedOwner)
-    const owners = [...new Set([...(await files.queuedOwners()), ...onServers])]
-    try {
-      return new Set(owners.length === 0 ? [] : await unusedOwners?.(owners))
-    } catch (error) {
-      logger.log('debug', 'the large values of queues are not swept', { reason: messageOf(error) })
-      return new Set()
-    }
+  async #sweepFiles(): Promise<void> {
+    const { files, store } = this.#options
+    const listed = await files.files()
+    if (listed.length > 0)
+      await files.sweep(await this.#unusedFiles.among(listed), async key => store?.delete(key))
   }
 
   /** Returns the node that has the copy now. */

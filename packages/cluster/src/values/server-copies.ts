@@ -2,7 +2,10 @@ import { createHash } from 'node:crypto'
 import { unescape } from 'node:querystring'
 import { promisify } from 'node:util'
 import { deflateRaw, inflateRaw } from 'node:zlib'
-import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NodeExistsError, type ZooKeeper } from '@conclave/client'
+import { codeOf } from '@conclave/core'
+import { UnusedValues, type UnusedValuesOptions } from '../objects/unused-values.ts'
+import { deleteTree } from '../store/deletion.ts'
 import { CHANGED, type Damage } from '../store/damage.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { untilAnswered } from '../store/until-answered.ts'
@@ -31,10 +34,13 @@ export type CopyOutcome = 'kept' | 'full' | 'tooLarge'
 /** Keeps compressed copies of large values on the servers, for values that only one host has. */
 export class ServerCopies {
   readonly #zk: ZooKeeper
+  readonly #layout: ClusterLayout
   readonly #folder: string
+  #unused: UnusedValues<Copy> | undefined
 
   constructor({ zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout }) {
     this.#zk = zk
+    this.#layout = layout
     this.#folder = layout.valueCopies
   }
 
@@ -60,7 +66,10 @@ export class ServerCopies {
     const copies = await this.#list(signal)
     const isBegun = (await untilAnswered(this.#zk, () => this.#zk.exists(path), signal))?.numChildren !== 0
     if (!isBegun && bytesOf(copies) > maxBytes) {
-      await this.#remove(path)
+      // Another writer of the same value may have begun meanwhile.
+      await untilAnswered(this.#zk, () => this.#zk.delete(path)).catch((error: unknown) => {
+        if (codeOf(error) !== 'NOT_EMPTY') undefinedIfGone(error)
+      })
       return 'full'
     }
     for (let at = 0; at < data.length; at += PART_BYTES) {
@@ -115,14 +124,23 @@ export class ServerCopies {
     return this.#list(undefined)
   }
 
-  async owners(): Promise<string[]> {
-    return [...new Set((await this.#list(undefined)).map(({ owner }) => owner))]
-  }
-
-  /** Removes the copies whose owners are gone. */
-  async sweep(isKept: (owner: string) => boolean | Promise<boolean>): Promise<void> {
-    for (const { owner, path } of await this.#list(undefined))
-      if (!(await isKept(owner))) await this.#remove(path)
+  /** Removes the copies whose owners are gone. Resolves to whether it has removed any. */
+  async sweep(unusedOwners: UnusedValuesOptions<Copy>['unusedOwners']): Promise<boolean> {
+    const [zk, layout] = [this.#zk, this.#layout]
+    const copies = await this.#list(undefined)
+    if (copies.length === 0) return false
+    this.#unused ??= new UnusedValues({
+      zk,
+      layout,
+      unusedOwners,
+      readTail: copy => this.read(copy.owner, copy),
+    })
+    const { unused, holds, check } = await this.#unused.among(copies)
+    if (unused.length === 0 || !(await holds())) return false
+    const remove = async ({ path }: Copy): Promise<void> =>
+      deleteTree(zk, { ...(await zk.getData(path)), path, identity: [] }, ops => zk.multi([check, ...ops]))
+    for (const copy of unused) await remove(copy).catch(undefinedIfGone)
+    return true
   }
 
   async #list(signal: AbortSignal | undefined): Promise<Copy[]> {
@@ -135,10 +153,6 @@ export class ServerCopies {
       return { path, owner: unescape(owner), hash: hash!, storedBytes: Number(storedBytes) }
     })
   }
-
-  async #remove(path: string): Promise<void> {
-    await untilAnswered(this.#zk, () => this.#zk.deleteRecursive(path)).catch(undefinedIfGone)
-  }
 }
 
 function bytesOf(copies: readonly Copy[]): number {
@@ -146,6 +160,6 @@ function bytesOf(copies: readonly Copy[]): number {
 }
 
 function undefinedIfGone(error: unknown): undefined {
-  if (error instanceof NoNodeError) return undefined
+  if (codeOf(error) === 'NO_NODE') return undefined
   throw error
 }

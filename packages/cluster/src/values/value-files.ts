@@ -1,10 +1,21 @@
 import { createHash } from 'node:crypto'
 import { codeOf, ConclaveError, type Disk, type DiskFile } from '@conclave/core'
+import type { ListedValue, Verdict } from '../objects/unused-values.ts'
+import { STAMP_BYTES } from '../tasks/job-stamp.ts'
 import { isQueuedOwner, ownerNameOf, QUEUED_PREFIX } from './queued-owner.ts'
 import type { ValueKey } from './value-reference.ts'
 
 /** How much is read, sent and written at a time. */
 export const CHUNK_BYTES = 512 * 1024
+
+/** Ends the name of a file that a sweep is about to remove. */
+const SWEPT = /-swept-[\d-]+$/
+const FILES_PER_DECISION = 100
+
+/** A file in the folders of values. An unfinished or damaged file has no valid `hash`. */
+export interface ValueFile extends ListedValue {
+  readonly path: string
+}
 
 /** A node cannot store a large value, or does not have it. */
 export class ValueStorageError extends ConclaveError {
@@ -92,24 +103,55 @@ export class ValueFiles {
     return (await this.#list()).filter(name => HASH.test(splitName(name).hash))
   }
 
-  /** Returns the owners of the files of queues, also of unfinished files. */
-  async queuedOwners(): Promise<readonly string[]> {
-    return [...new Set((await this.#listQueued()).map(name => splitName(name).jobId))]
+  async files(): Promise<readonly ValueFile[]> {
+    return (await this.#list()).map(name => {
+      const { jobId: owner, hash } = splitName(name.replace(SWEPT, ''))
+      return { owner, hash, path: `${folderOf(this.#folder, owner)}/${ownerNameOf(name)}` }
+    })
   }
 
-  /** Removes the values of jobs that do not exist any more. Calls `forget` with a file's key in the store before it removes the file. */
+  async readTail({ owner, hash }: ListedValue): Promise<Uint8Array> {
+    let tail = Buffer.alloc(0)
+    for await (const chunk of this.chunks(owner, hash))
+      tail = Buffer.concat([tail, chunk.subarray(-STAMP_BYTES)]).subarray(-STAMP_BYTES)
+    return tail
+  }
+
+  /**
+   * Removes the unused files, and calls `forget` with the key of each in a `ValueStore` before. A restore may write a file of the
+   * same name while this process pauses. So each file first gets a name of its own, and goes only if the verdict holds after that.
+   */
   async sweep(
-    hasJob: (jobId: string) => Promise<boolean>,
+    { used, unused, holds }: Omit<Verdict<ValueFile>, 'check'>,
     forget: (key: string) => Promise<void> = () => Promise.resolve(),
   ): Promise<void> {
-    const isKept = new Map<string, boolean>()
-    for (const name of await this.#list()) {
-      const { jobId, hash } = splitName(name)
-      if (!isKept.has(jobId)) isKept.set(jobId, await hasJob(jobId))
-      if (isKept.get(jobId)!) continue
-      await forget(storeKeyOf(jobId, hash))
-      await removeIfPresent(this.#disk, `${folderOf(this.#folder, jobId)}/${ownerNameOf(name)}`)
+    // A process has died between the two steps.
+    const stranded = used.filter(({ path }) => SWEPT.test(path))
+    await this.#rename(stranded, '')
+    for (let at = 0; at < unused.length && (await holds()); at += FILES_PER_DECISION) {
+      const files = await this.#rename(unused.slice(at, at + FILES_PER_DECISION), `-swept-${uniqueSuffix()}`)
+      if (!(await holds().catch(() => false))) return void (await this.#rename(files, ''))
+      for (const { owner, hash, path } of files) {
+        await forget(storeKeyOf(owner, hash))
+        await this.#disk.remove(path).catch(unlessAbsent)
+      }
     }
+  }
+
+  async #rename(files: readonly ValueFile[], suffix: string): Promise<ValueFile[]> {
+    const renamed: ValueFile[] = []
+    for (const file of files) {
+      const path = file.path.replace(SWEPT, '') + suffix
+      try {
+        await this.#disk.rename(file.path, path)
+        renamed.push({ ...file, path })
+      } catch (error) {
+        // The id of a job can leave no room for the suffix.
+        if (codeOf(error) === 'ENAMETOOLONG') renamed.push(file)
+        else unlessAbsent(error)
+      }
+    }
+    return renamed
   }
 
   async #list(): Promise<readonly string[]> {
@@ -137,7 +179,7 @@ export class ValueWriter {
     this.#disk = disk
     this.#folder = folder
     this.#jobId = jobId
-    this.#unfinished = `${folderOf(folder, jobId)}/${ownerNameOf(jobId)}.${process.pid}-${process.hrtime.bigint()}`
+    this.#unfinished = `${folderOf(folder, jobId)}/${ownerNameOf(jobId)}.${uniqueSuffix()}`
   }
 
   /** Throws `ValueStorageError` if the disk is full. */
@@ -165,7 +207,7 @@ export class ValueWriter {
 
   async abandon(): Promise<void> {
     await this.#file?.close()
-    await removeIfPresent(this.#disk, this.#unfinished)
+    await this.#disk.remove(this.#unfinished).catch(unlessAbsent)
   }
 
   async #create(): Promise<DiskFile> {
@@ -187,12 +229,12 @@ function pathOf(folder: string, jobId: string, hash: string): string {
 }
 
 /** Other nodes of this host remove files, too. */
-async function removeIfPresent(disk: Disk, path: string): Promise<void> {
-  try {
-    await disk.remove(path)
-  } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error
-  }
+function unlessAbsent(error: unknown): void {
+  if (codeOf(error) !== 'ENOENT') throw error
+}
+
+function uniqueSuffix(): string {
+  return `${process.pid}-${process.hrtime.bigint()}`
 }
 
 /** The key of a value in a `ValueStore`. */

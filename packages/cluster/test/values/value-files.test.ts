@@ -17,9 +17,32 @@ test('values - can be read in chunks, and disappear with their job', async () =>
   ]
   expect(kept).toEqual(old)
   expect(kept.bytes).toBe(3 * CHUNK_BYTES)
-  await files.sweep(jobId => Promise.resolve(jobId === 'kept.job'))
+  const unused = (await files.files()).filter(({ owner }) => owner !== 'kept.job')
+  await files.sweep({ used: [], unused, holds: () => Promise.resolve(true) })
   expect(await textOf(files.chunks('kept.job', kept.hash))).toBe(text)
   await expect(textOf(files.chunks('old', old.hash))).rejects.toThrow(ValueStorageError)
+})
+
+test.each([
+  ['ends', () => Promise.resolve(false)],
+  ['cannot be checked', () => Promise.reject(new Error('no server'))],
+])('values - a file stays if the verdict of its sweep %s at the last moment', async (_what, later) => {
+  const files = new ValueFiles(new SimulatedDisk(), '/values')
+  const { hash } = await files.write('job', chunksOf('text'))
+  const answers = [() => Promise.resolve(true), later]
+  await files.sweep({ used: [], unused: await files.files(), holds: () => answers.shift()!() })
+  expect(await textOf(files.chunks('job', hash))).toBe('text')
+})
+
+test('values - a sweep brings back a needed file that another sweep has left half removed', async () => {
+  const files = new ValueFiles(new SimulatedDisk(), '/values')
+  const { hash } = await files.write('job', chunksOf('text'))
+  const holds = () => Promise.resolve(true)
+  const die = () => Promise.reject(new Error('dead'))
+  await expect(files.sweep({ used: [], unused: await files.files(), holds }, die)).rejects.toThrow('dead')
+  expect(await files.names()).toEqual([])
+  await files.sweep({ used: await files.files(), unused: [], holds })
+  expect(await textOf(files.chunks('job', hash))).toBe('text')
 })
 
 test('values - a full disk is reported, and nothing is left behind', async () => {

@@ -163,7 +163,7 @@ export class QueueMachine {
   }
 
   /** The producers whose last frame the ledger knows. Delete one when it can send no more frames. */
-  get producers(): Pick<Map<number, unknown>, 'has' | 'keys' | 'delete'> {
+  get producers(): Pick<Map<number, { readonly number: number }>, 'get' | 'has' | 'keys' | 'delete'> {
     return this.#state.ledger.producers
   }
 

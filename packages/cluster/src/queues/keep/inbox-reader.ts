@@ -46,6 +46,7 @@ export class InboxReader {
   readonly #taken = new Map<string, number>()
   /** The frames that are deleted, but that a listing in flight may still show. */
   #deleted: string[] = []
+  #hasNewerFrames = false
   #catchingUp: Promise<void> | undefined
   #reading: Promise<void> = Promise.resolve()
   #next: Promise<void> | undefined
@@ -79,6 +80,11 @@ export class InboxReader {
       return this.#read()
     })
     return (this.#reading = this.#next)
+  }
+
+  /** Whether frames stay in the inbox that only a newer leader can read. */
+  get hasNewerFrames(): boolean {
+    return this.#hasNewerFrames
   }
 
   /** Whether the producer's session is alive. */
@@ -177,6 +183,7 @@ export class InboxReader {
     } catch (error) {
       if (!(error instanceof CorruptQueueError || error instanceof NewerFormatError)) throw error
       this.#foreign.add(name)
+      this.#hasNewerFrames ||= error instanceof NewerFormatError
       logger.log('error', 'tasks stay in the inbox', { reason: messageOf(error) })
       if (error instanceof CorruptQueueError)
         this.#options.onDamage?.({ path, problem: CHANGED, lost: LOST.inbox })

@@ -3,9 +3,11 @@ import { LinkError } from '../../link/link.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
+import { isReference } from '../../values/value-reference.ts'
 import type { QueueMachine } from '../decide/queue-machine.ts'
 import type { Outcome } from '../ledger/outcome.ts'
 import type { Shelf } from '../ledger/shelf.ts'
+import type { ChangeAnswer } from '../model/control.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import {
   isCommand,
@@ -19,8 +21,15 @@ import type { ColdTasks, NameNotes } from './cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcome-archive.ts'
 import type { QuestionDesk } from './question-desk.ts'
+import type { ValueOwners } from './unused-owners.ts'
 
 type FrameMessage = Extract<ProducerMessage, { type: 'frame' }>
+
+const UPLOAD_GONE: ChangeAnswer = {
+  type: 'refused',
+  reason: 'the session that has stored its input has ended',
+  isUploadGone: true,
+}
 
 export interface ProducerLinksOptions {
   readonly machine: QueueMachine
@@ -32,7 +41,7 @@ export interface ProducerLinksOptions {
   readonly stalls: () => ReadonlyMap<string, string | undefined>
   /** Resolves when the changes so far are durable, and the workers have obeyed them. */
   readonly obeyed: () => Promise<void>
-  readonly unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>
+  readonly owners: ValueOwners
   /** The machine has effects. */
   readonly onChange: () => void
   readonly onFailure: (error: unknown) => void
@@ -109,9 +118,10 @@ export class ProducerLinks {
     switch (message.type) {
       case 'frame': {
         const isKnown = machine.producers.has(message.frame.producer)
-        const adding = isKnown
-          ? this.#addFrame(link, message, lines)
-          : this.#addFirstFrame(link, message, lines)
+        const adding =
+          isKnown && !lines.some(isReference)
+            ? this.#addFrame(link, message, lines)
+            : this.#checkAndAddFrame(link, message, lines)
         return adding && this.#later(adding)
       }
       case 'watch': {
@@ -125,7 +135,7 @@ export class ProducerLinks {
         return machine.subscribers.follow(link, message.queues)
       case 'request':
         return this.#later(
-          this.#answer(link, message.number, message.request).catch(
+          this.#checkAndAnswer(link, message.number, message.request).catch(
             this.#onUnavailable(link, { number: message.number }),
           ),
         )
@@ -145,12 +155,20 @@ export class ProducerLinks {
   }
 
   /** A producer without a znode may be one that the leader has forgotten, and its frame a repeat. */
-  async #addFirstFrame(link: number, message: FrameMessage, lines: readonly string[]): Promise<void> {
-    const { machine, inbox } = this.#options
-    const { frame } = message
-    const isRegistered = await inbox.isRegistered(frame.producer)
-    if (isRegistered || machine.producers.has(frame.producer)) await this.#addFrame(link, message, lines)
-    else machine.tell(link, { type: 'forgotten', number: frame.number })
+  async #checkAndAddFrame(link: number, message: FrameMessage, lines: readonly string[]): Promise<void> {
+    const { machine, inbox, owners } = this.#options
+    const { producer, number } = message.frame
+    const lastNumber = (): number | undefined => machine.producers.get(producer)?.number
+    const add = async (): Promise<boolean> => {
+      const isKnown =
+        lastNumber() !== undefined || (await inbox.isRegistered(producer)) || lastNumber() !== undefined
+      if (isKnown) await this.#addFrame(link, message, lines)
+      return isKnown
+    }
+    // A repeat only gets its answer again.
+    const references = number <= (lastNumber() ?? 0) ? [] : lines.filter(isReference)
+    const isAdded = await (references.length === 0 ? add() : owners.whileHeld(references, add))
+    if (isAdded !== true) machine.tell(link, { type: 'forgotten', number })
   }
 
   /** Another process may have added a task through the inbox a moment ago. */
@@ -190,6 +208,16 @@ export class ProducerLinks {
     })
   }
 
+  async #checkAndAnswer(link: number, number: number, request: Request): Promise<void> {
+    const { machine, owners } = this.#options
+    const input = request.type === 'change' ? request.changes.input : undefined
+    if (input === undefined || !isReference(input)) return this.#answer(link, number, request)
+    const isAnswered = await owners.whileHeld([input], () =>
+      this.#answer(link, number, request).then(() => true),
+    )
+    if (isAnswered !== true) machine.tell(link, { type: 'answer', number }, [JSON.stringify(UPLOAD_GONE)])
+  }
+
   async #answer(link: number, number: number, request: Request): Promise<void> {
     const { machine, inbox, cold } = this.#options
     const id = 'id' in request ? request.id : undefined
@@ -206,7 +234,7 @@ export class ProducerLinks {
   }
 
   #answerOf(link: number, request: Request): unknown {
-    const { machine, desk, stalls, obeyed, unusedOwners } = this.#options
+    const { machine, desk, stalls, obeyed, owners } = this.#options
     switch (request.type) {
       case 'inspect':
         return desk.inspect(request.id)
@@ -214,7 +242,7 @@ export class ProducerLinks {
       case 'listEnded':
         return desk.search({ ...request, filter: { state: request.state as Filter['state'] } })
       case 'unusedOwners':
-        return unusedOwners(request.owners)
+        return owners.unused(request.owners)
       case 'stats': {
         const reasons = stalls()
         return machine.inspection.stats(request.queue, backlogId => reasons.get(backlogId))

@@ -159,7 +159,7 @@ export class QueueService {
       cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
       stalls,
       obeyed,
-      unusedOwners: names => owners.unused(names),
+      owners,
       onChange,
       onFailure: term.onFailure,
     })

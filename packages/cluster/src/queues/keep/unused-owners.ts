@@ -2,6 +2,7 @@ import { applyFenced } from '../../store/apply-fenced.ts'
 import type { Term } from '../../store/duty.ts'
 import { parseTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { ownerNameOf, taskIdOfOwner } from '../../values/queued-owner.ts'
+import { decodeReference } from '../../values/value-reference.ts'
 import type { Inspection } from '../decide/inspection.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Located } from './archive/stored-outcomes.ts'
@@ -21,9 +22,26 @@ export class ValueOwners {
   readonly #sources: OwnerSources
   /** The packed outcomes of these owners last at least until then. Nodes ask each minute, and that must not cost reads. */
   readonly #keptUntilMs = new Map<number, number>()
+  /** The owners in each message that is on its way into the ledger. */
+  readonly #arriving = new Set<readonly string[]>()
 
   constructor(sources: OwnerSources) {
     this.#sources = sources
+  }
+
+  /**
+   * Calls `admit` if the uploads of these references still have their znodes, and counts them as used until it has settled. Otherwise
+   * resolves to `undefined`, because a sweep may delete such a value at any time.
+   */
+  async whileHeld<T>(references: readonly string[], admit: () => T | Promise<T>): Promise<T | undefined> {
+    const owners = references.map(reference => decodeReference(reference).owner!)
+    this.#arriving.add(owners)
+    try {
+      const uploads = new Set(await this.#sources.inbox.registered())
+      return owners.every(owner => uploads.has(ownerNameOf(owner))) ? await admit() : undefined
+    } finally {
+      this.#arriving.delete(owners)
+    }
   }
 
   /**
@@ -39,12 +57,14 @@ export class ValueOwners {
     await applyFenced(term.zk, term.lease.check, [])
     const ids = owners.map(owner => parseTaskId(taskIdOfOwner(owner) ?? ''))
     const needed = inspection.neededOwners()
+    for (const owner of [...this.#arriving].flat()) needed.add(owner)
+    const isUploaded = (owner: string): boolean => inbox.hasNewerFrames || uploads.has(ownerNameOf(owner))
     const hasEnded = (id: TaskId | undefined): id is TaskId =>
       id !== undefined && inspection.inspect(id) === undefined && ledger.shelves.withId(id) === undefined
     const expired = await this.#expiredAmong(ids.filter(hasEnded))
     return owners.filter((owner, at) => {
       const id = ids[at]
-      return !needed.has(owner) && (id === undefined ? !uploads.has(ownerNameOf(owner)) : expired.has(id))
+      return !needed.has(owner) && (id === undefined ? !isUploaded(owner) : expired.has(id))
     })
   }
 

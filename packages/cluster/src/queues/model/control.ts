@@ -28,7 +28,7 @@ export interface ChangeRequest {
 /** `unfit`: the task is in another state. `later`: the leader cannot tell yet whether a worker has the task. */
 export type ChangeAnswer =
   | { readonly type: 'applied' | 'unfit' | 'later' }
-  | { readonly type: 'refused' | 'full'; readonly reason: string }
+  | { readonly type: 'refused' | 'full'; readonly reason: string; readonly isUploadGone?: true }
 
 export type BulkAction = 'cancel' | 'retry' | 'discard' | 'runNow'
 

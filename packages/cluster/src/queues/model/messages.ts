@@ -175,7 +175,7 @@ export type KeeperMessage =
       readonly notes: readonly ItemStatus[]
       readonly isWatched?: boolean
     }
-  /** The leader has forgotten this producer, so it cannot tell whether the frame is a repeat. */
+  /** The znode of the producer or of an upload is gone. The leader does not apply the frame, and cannot tell whether it is a repeat. */
   | { readonly type: 'forgotten'; readonly number: number }
   /** Each line is the value of the outcome at its position. `statuses` is absent if all have succeeded. */
   | {

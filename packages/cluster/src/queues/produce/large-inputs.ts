@@ -1,9 +1,6 @@
-import { NodeExistsError } from '@conclave/client'
-import { ClosedError, orAborted, sleep, TimeoutError, UsageError, uuid } from '@conclave/core'
+import { ClosedError, orAborted, sleep, TimeoutError, UsageError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
-import { untilAnswered } from '../../store/until-answered.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
-import { inputOwnerOf, isQueuedOwner, ownerNameOf } from '../../values/queued-owner.ts'
 import { MAX_SERVER_COPY_BYTES, type ServerCopies } from '../../values/server-copies.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { chunksOf } from '../../values/value-files.ts'
@@ -12,7 +9,7 @@ import { InvalidInputError, QueueFullError } from '../model/errors.ts'
 import type { QueueSource } from './keeper-line.ts'
 import type { Entry } from './outbox.ts'
 import type { Producer } from './producer.ts'
-import { ensureQueues } from './registration.ts'
+import { Upload } from './upload.ts'
 
 /** How often an upload looks whether its add is over. */
 const CHECK_MS = 100
@@ -20,19 +17,9 @@ const ROOM_CHECK_MS = 500
 
 const SINGLE_HOST = `only one host can keep it, and the servers have ${MAX_SERVER_COPY_BYTES / 2 ** 20} MiB for all such values; add a host, or a store with 'conclave store set'`
 
-/** A large input, or the large value of an event, on its way into a queue. */
-interface Upload {
-  readonly owner: string
-  readonly what: Entry['what']
+/** A large input, or the large value of an event. */
+interface LargeInput extends Pick<Entry, 'what' | 'waitMs'> {
   readonly text: string
-  /** The session of the znode that keeps the nodes from sweeping the input. */
-  sessionId?: bigint
-}
-
-interface Protection {
-  readonly waitMs: number
-  readonly isStored: boolean
-  readonly isNeeded: () => boolean
 }
 
 /** Replaces large inputs with references, before the producer gets them. */
@@ -40,6 +27,8 @@ export class LargeInputs {
   readonly #source: QueueSource
   readonly #producer: Pick<Producer, 'push' | 'isSending'>
   readonly #signal: AbortSignal
+  /** The large entries that a leader may still apply. */
+  readonly #held = new Map<Entry, { readonly input: LargeInput; readonly upload: Upload }>()
   readonly #unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>
 
   /** `signal` aborts when the connection closes. */
@@ -57,68 +46,88 @@ export class LargeInputs {
 
   /** Resolves when the producer has the entry, or the entry has failed. */
   async forward(entry: Entry): Promise<void> {
-    const { what } = entry
-    const { clock, random } = this.#source.platform
+    const { what, waitMs, line: text } = entry
     if (entry.isOver) return
-    const upload = isLarge(entry.line)
-      ? { owner: inputOwnerOf(uuid(random)), what, text: entry.line }
-      : undefined
     try {
-      if (upload !== undefined) {
-        entry.line = await this.#store(upload, entry.waitMs)
-        if ('kind' in what) entry.what = { ...what, placing: { ...what.placing, inputOwner: upload.owner } }
-      }
+      if (isLarge(text)) await this.#upload(entry, { what, waitMs, text })
       this.#signal.throwIfAborted()
-      entry.atMs = clock.nowMs()
+      entry.atMs = this.#source.platform.clock.nowMs()
       this.#producer.push(entry)
     } catch (error) {
-      if (!entry.isOver)
-        entry.reject(this.#signal.aborted ? new ClosedError('the connection to the cluster') : error)
-      entry.isOver = true
+      this.#fail(entry, error)
     }
-    if (upload === undefined) return
-    const isNeeded = (): boolean => !entry.isOver || this.#producer.isSending(entry)
-    void this.#protect(upload, { waitMs: entry.waitMs, isStored: entry.line !== upload.text, isNeeded })
   }
 
-  /** Calls `use` with the text, or with its reference if it is large. The nodes keep the value until `use` has settled. */
+  /** Uploads the entries again whose uploads do not belong to this session. Returns no promise if there are none. */
+  renew(sessionId: bigint): Promise<void> | undefined {
+    if (this.#held.size === 0) return undefined
+    const stale = [...this.#held].filter(
+      ([{ isOver }, { upload }]) => !isOver && upload.sessionId !== sessionId,
+    )
+    const renewAll = async (): Promise<void> => {
+      for (const [entry, { input }] of stale)
+        if (!entry.isOver)
+          await this.#upload(entry, input).catch((error: unknown) => this.#fail(entry, error))
+    }
+    return stale.length === 0 ? undefined : renewAll()
+  }
+
+  /** The leader has not found the uploads of these entries. */
+  discard(entries: readonly Entry[]): void {
+    for (const entry of entries) this.#held.get(entry)?.upload.end()
+  }
+
+  /** Calls `use` with the text, or with its reference if it is large. Uploads it again if `use` resolves to `uploadGone`. */
   async withInput<T>(
     kind: TaskKind,
     text: string,
     waitMs: number,
-    use: (line: string) => Promise<T>,
+    use: (line: string) => Promise<T | 'uploadGone'>,
   ): Promise<T> {
-    if (!isLarge(text)) return use(text)
-    const owner = inputOwnerOf(uuid(this.#source.platform.random))
-    const upload = { owner, what: { kind, placing: undefined }, text }
-    let isOver = false
-    const line = await this.#store(upload, waitMs).catch((error: unknown) => {
-      void this.#protect(upload, { waitMs, isStored: false, isNeeded: () => false })
+    const input = { what: { kind, placing: undefined }, waitMs, text }
+    for (;;) {
+      const upload = isLarge(text) ? new Upload(this.#source) : undefined
+      try {
+        const answer = await use(upload === undefined ? text : await this.#store(upload, input))
+        if (answer !== 'uploadGone') return answer
+      } finally {
+        upload?.end()
+      }
+    }
+  }
+
+  async #upload(entry: Entry, input: LargeInput): Promise<void> {
+    const { what } = input
+    const upload = new Upload(this.#source)
+    try {
+      entry.line = await this.#store(upload, input)
+    } catch (error) {
+      upload.end()
       throw error
-    })
-    void this.#protect(upload, { waitMs, isStored: true, isNeeded: () => !isOver })
-    return use(line).finally(() => (isOver = true))
+    }
+    if ('kind' in what) entry.what = { ...what, placing: { ...what.placing, inputOwner: upload.owner } }
+    const earlier = this.#held.get(entry)
+    this.#held.set(entry, { input, upload })
+    if (earlier === undefined) void this.#endWhenOver(entry)
+    else earlier.upload.end()
+  }
+
+  #fail(entry: Entry, error: unknown): void {
+    if (!entry.isOver)
+      entry.reject(this.#signal.aborted ? new ClosedError('the connection to the cluster') : error)
+    entry.isOver = true
   }
 
   /** Returns the reference. */
-  async #store(upload: Upload, timeoutMs: number): Promise<string> {
-    const { zk, layout, platform, valueStore } = this.#source
-    const { owner, what, text } = upload
+  async #store(upload: Upload, { what, text, waitMs: timeoutMs }: LargeInput): Promise<string> {
+    const { platform, valueStore } = this.#source
+    const { owner } = upload
     const name = 'kind' in what ? `the input of '${what.kind.task}'` : 'the value of the event'
     const refusal = (cause: string): Error => {
       const reason = `has ${text.length} characters, and ${cause}`
       return 'kind' in what
         ? new InvalidInputError(what.kind.task, `it ${reason}`)
         : new UsageError(`${name} ${reason}`)
-    }
-    const claim = async (): Promise<void> => {
-      await ensureQueues(this.#source)
-      await zk
-        .create(layout.queues.producer(ownerNameOf(owner)), null, { mode: 'ephemeral' })
-        .catch((error: unknown) => {
-          if (!(error instanceof NodeExistsError)) throw error
-        })
-      upload.sessionId = zk.session.sessionId
     }
     let lack: string | undefined
     const chunks = (): Iterable<Uint8Array> => chunksOf(text)
@@ -145,7 +154,7 @@ export class LargeInputs {
     const limits = { timeoutMs: Number.isFinite(timeoutMs) ? timeoutMs : undefined, signal: this.#signal }
     const inTime = <T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> =>
       limited(platform.clock, `storing ${name}`, limits, signal => orAborted(step(signal), signal))
-    await inTime(signal => untilAnswered(zk, claim, signal))
+    await inTime(signal => upload.begin(signal))
     // The wait for a store that is down does not use up the time of the nodes.
     const reference = await client
       .keep(owner, chunks, () => inTime(copy), this.#signal)
@@ -160,30 +169,20 @@ export class LargeInputs {
 
   /** The nodes sweep only once a minute, which would limit the rate of large adds. Waits a little if nothing can go. */
   async #makeRoom(copies: ServerCopies, signal: AbortSignal): Promise<void> {
-    const owners = (await copies.owners()).filter(isQueuedOwner)
-    const unused = new Set(await this.#unusedOwners(owners).catch(() => []))
-    if (unused.size > 0) await copies.sweep(owner => !unused.has(owner))
-    else await sleep(this.#source.platform.clock, ROOM_CHECK_MS, signal)
+    if (!(await copies.sweep(this.#unusedOwners).catch(() => false)))
+      await sleep(this.#source.platform.clock, ROOM_CHECK_MS, signal)
     signal.throwIfAborted()
   }
 
   /** Keeps the znode of an upload until its add is durable, or can no longer arrive. */
-  async #protect(upload: Upload, { waitMs, isStored, isNeeded }: Protection): Promise<void> {
-    const { zk, layout, platform } = this.#source
+  async #endWhenOver(entry: Entry): Promise<void> {
     try {
-      do {
-        await sleep(platform.clock, CHECK_MS, this.#signal)
-        // The znode has gone with its session, so the nodes may have removed the input.
-        if (upload.sessionId !== zk.session.sessionId && isStored)
-          await this.#store(upload, waitMs).catch(() => {})
-      } while (isNeeded())
-      await untilAnswered(
-        zk,
-        () => zk.delete(layout.queues.producer(ownerNameOf(upload.owner))),
-        this.#signal,
-      )
+      do await sleep(this.#source.platform.clock, CHECK_MS, this.#signal)
+      while (!entry.isOver || this.#producer.isSending(entry))
+      this.#held.get(entry)!.upload.end()
     } catch {
-      // The znode ends with its session at the latest.
+      // The connection has closed, and the znode ends with its session.
     }
+    this.#held.delete(entry)
   }
 }

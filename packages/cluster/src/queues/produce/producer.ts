@@ -26,10 +26,17 @@ const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
 /** See `InboxAnswer` for the strings. */
 type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
 
+/** See `LargeInputs`. */
+interface Uploads {
+  renew(sessionId: bigint): Promise<void> | undefined
+  discard(entries: readonly Entry[]): void
+}
+
 /** Sends adds and commands, one frame at a time. The next frame has everything that was added meanwhile. */
 export class Producer {
   /** Set while a leader may not have read all frames of this producer from the inbox. */
   afterInbox: true | undefined
+  uploads: Uploads | undefined
   readonly #source: QueueSource
   readonly #line: () => Promise<KeeperLine>
   readonly #outcomes: OutcomeWatch
@@ -148,6 +155,9 @@ export class Producer {
     const registration = this.#registration!
     if (!registration.isUsable || (line.isOpen && measure !== undefined)) return
     if (line.isOutdated && registration.inboxFormat !== undefined) return
+    // The inbox takes a frame only while the producer's znode exists, so that check covers the uploads of the same session.
+    const renewing = this.uploads?.renew(registration.sessionId)
+    if (renewing !== undefined) return renewing
     const take = line.isOutdated
       ? refuseOwnId
       : measure && ((entry: Entry): string | undefined => measure.room.take(entry))
@@ -156,6 +166,13 @@ export class Producer {
     registration.use(batch.frame)
     for (const entry of batch.entries) entry.isSent = true
     let answer = await (measure === undefined ? this.#toLeader(line, batch) : this.#toInbox(batch, measure))
+    if (answer === 'forgotten' && measure === undefined) {
+      // No leader has seen this frame before, so none has applied it.
+      this.uploads?.discard(batch.entries)
+      registration.end()
+      this.#registration = undefined
+      answer = 'outdated'
+    }
     while (answer === undefined) answer = await this.#repeat(line, batch)
     signal.throwIfAborted()
     if (answer === 'outdated') {

@@ -64,6 +64,7 @@ export class QueueConnection {
     this.#producer = new Producer(source, () => this.#start(), this.#outcomes)
     const { signal } = this.#closing
     this.largeInputs = new LargeInputs(source, this.#producer, signal, owners => this.unusedOwners(owners))
+    this.#producer.uploads = this.largeInputs
     this.#order = new AddOrder(this.#producer, this.largeInputs, signal)
     this.#stalls = new StallWatch(
       source,

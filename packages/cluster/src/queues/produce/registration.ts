@@ -34,8 +34,9 @@ export async function ensureQueues({ zk, layout }: Pick<QueueSource, 'zk' | 'lay
 export class Registration {
   /** Once a frame in the inbox needs version 2, all later frames name it. An older leader must not apply them out of order. */
   inboxFormat: 2 | undefined
+  /** The session of the producer's znode. */
+  readonly sessionId: bigint
   readonly #source: QueueSource
-  readonly #sessionId: bigint
   /** The first id of the block. */
   readonly #producer: number
   readonly #blockIds: number
@@ -47,7 +48,7 @@ export class Registration {
     this.#source = source
     this.#producer = producer
     this.#blockIds = blockIds
-    this.#sessionId = source.zk.session.sessionId
+    this.sessionId = source.zk.session.sessionId
   }
 
   /** Tries until a server answers. `previous` is the registration that this one replaces. */
@@ -77,7 +78,7 @@ export class Registration {
 
   get hasZnode(): boolean {
     const { zk } = this.#source
-    return !this.#isLost && zk.state !== 'lost' && zk.session.sessionId === this.#sessionId
+    return !this.#isLost && zk.state !== 'lost' && zk.session.sessionId === this.sessionId
   }
 
   /** Whether the servers have lost the queues. No leader may then get a frame with this producer's number. */

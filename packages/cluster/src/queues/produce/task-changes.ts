@@ -94,7 +94,7 @@ export async function requestChange(
     fromStep,
     by: currentActor(),
   } as const
-  const ask = async (input?: string): Promise<boolean> => {
+  const ask = async (input?: string): Promise<boolean | 'uploadGone'> => {
     const request = {
       ...head,
       changes: { delayMs: changes.delayMs, atMs, priority: changes.priority, input },
@@ -102,13 +102,14 @@ export async function requestChange(
     for (;;) {
       const answer = await connection.askCurrent<ChangeAnswer>(request, wait)
       if (answer.type === 'full') throw new QueueFullError(view.queue, answer.reason)
+      if (answer.type === 'refused' && answer.isUploadGone === true) return 'uploadGone'
       if (answer.type === 'refused')
         throw new UsageError(`task ${formatTaskId(view.id)} has not changed: ${answer.reason}`)
       if (answer.type !== 'later') return answer.type === 'applied'
       await sleep(clock, ASK_AGAIN_MS, wait.signal)
     }
   }
-  if (changes.input === undefined) return ask()
+  if (changes.input === undefined) return (await ask()) === true
   const own = changes.encoding ?? encodingOf(view.input ?? '')
   const line = await limited(clock, `the schema of '${view.task}'`, wait, async signal =>
     task.preparer === undefined

@@ -1,5 +1,6 @@
 import { onNextTurn, realClock, YoungMap } from '@conclave/core'
 import { isLogWanted } from '../../tasks/attempt-log.ts'
+import { stampOf } from '../../tasks/job-stamp.ts'
 import { withMiddleware, type TaskMiddleware } from '../../tasks/middleware.ts'
 import { RETURNED, type Ending } from '../../tasks/outcome.ts'
 import { PROGRAM_GRACE_MS, type AbortReason } from '../../tasks/task-abort.ts'
@@ -221,7 +222,7 @@ export class AttemptHost {
     if (inlineBytes === undefined ? !isLarge(json) : Buffer.byteLength(json) <= inlineBytes) return json
     replay?.onReturning()
     if (context.taskId !== undefined) return this.#values.store(resultOwnerOf(context.taskId), json)
-    if (spec.lane !== 'call') return this.#values.store(spec.ownerId, json)
+    if (spec.lane !== 'call') return this.#values.store(spec.ownerId, json + stampOf(spec.submittedAtMs))
     // The result of a call goes directly to its caller.
     if (json.length <= MAX_CALL_CHARS) return json
     throw new Error(
