@@ -184,20 +184,27 @@ describe('backup and restore', () => {
     expect(await scene.cluster.zk.exists('/conclave/default')).toEqual(before)
   })
 
-  test('a large value whose file is damaged is left out, and counted', async () => {
+  test('a large value whose file is damaged fails the backup, unless that is allowed', async () => {
     await using scene = await TaskCluster.start(NODE)
     await all((await scene.cluster.submit('repeat', [300_000, 300_001])).outcomes())
     const folder = readdirSync(scene.path('')).find(name => name.startsWith('conclave-values-'))!
     scene.write(`${folder}/${readdirSync(scene.path(folder))[0]}`, '"other"')
-    expect(await scene.cluster.backup(scene.path('backup'))).toMatchObject({
+    await expect(scene.cluster.backup(scene.path('backup'))).rejects.toMatchObject({
+      code: 'BACKUP_INCOMPLETE',
+    })
+    expect(await scene.cluster.backup(scene.path('backup'), { allowMissingValues: true })).toMatchObject({
+      lacks: '1 large value',
       largeValues: 1,
       damagedValues: 1,
     })
   })
 
-  test('a host whose node does not answer fails the backup, unless that is allowed', async () => {
+  test('a host whose node does not answer fails a backup that needs its values, unless that is allowed', async () => {
     await using scene = await TaskCluster.start({ ...NODE, advertisedHost: '127.0.0.2', host: '127.0.0.1' })
     await eventually(async () => (await scene.cluster.status()).leader)
+    expect(await scene.cluster.backup(scene.path('backup'))).toMatchObject({ missingHosts: [] })
+    await scene.cluster.submit('repeat', [300_000])
+    await eventually(async () => (await scene.cluster.status()).jobs[0]?.state === 'finished')
     await expect(scene.cluster.backup(scene.path('backup'))).rejects.toMatchObject({
       code: 'VALUES_UNREACHABLE',
     })

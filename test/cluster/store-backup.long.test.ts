@@ -182,7 +182,9 @@ test('damaged objects - are named, a repair gives up only their tasks, and one t
     [missing]: 'is missing',
     [changed]: 'is not what Conclave has written there',
   })
-  expect(await cluster.backup(scene.path('backup'))).toMatchObject({ lostObjects: 2 })
+  expect(await cluster.backup(scene.path('backup'), { allowIncomplete: true })).toMatchObject({
+    lostObjects: 2,
+  })
 
   // No leader has read these two objects.
   expect(await repairCluster(zk, 'default')).toEqual(found)

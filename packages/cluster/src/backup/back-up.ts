@@ -3,22 +3,30 @@
  * and the jobs of flows meanwhile. The queues fix the moment of the backup, and schedules and jobs are saved as of that moment. The
  * file contains no secret, no access list, and nothing about nodes or hosts.
  */
+import { setMaxListeners } from 'node:events'
 import { NodeExistsError, OPEN_ACL } from '@conclave/client'
-import { checkOptions, ConclaveError, uuid } from '@conclave/core'
+import { checkOptions, codeOf, ConclaveError, UsageError, uuid } from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
+import { checkInbox } from '../queues/keep/missing-frames.ts'
+import { RecordReader } from '../queues/keep/record-reader.ts'
 import { checkAccess } from '../store/access.ts'
 import { readCounter } from '../store/counter.ts'
 import { readClusterId } from '../store/cluster-id.ts'
+import { decodeDamage, isZnodeOf, type Damage } from '../store/damage.ts'
 import { decodeLastRestore, restoringError } from '../store/restoring.ts'
+import { isLost, lossOf, readRoster } from '../store/roster.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { ValueFiles } from '../values/value-files.ts'
+import { BackupReader } from './backup-reader.ts'
 import { backupFailed, type BackupInfo } from './backup-records.ts'
 import { BackupWriter } from './backup-writer.ts'
+import { backupIncomplete, gapsOf } from './gaps.ts'
 import { localFolderOf, saveValues } from './large-values.ts'
 import { saveJobs } from './save-jobs.ts'
 import { ObjectSaver } from './save-objects.ts'
 import { QueueSaver, type Cut } from './save-queues.ts'
 import { readSchedules, schedulesAt } from './save-schedules.ts'
+import { SavedCluster } from './saved-cluster.ts'
 import { ZnodeCopier } from './znode-copier.ts'
 
 /** A few passes are usual at full speed. */
@@ -28,16 +36,25 @@ const MAX_PASSES = 200
 export interface BackupOptions {
   /** The `valuesFolder` of the nodes on this host, for large values that no running node offers. Default: theirs. */
   readonly valuesFolder?: string | undefined
-  /** Whether the backup succeeds although no node answers on some host. Default: `false`. */
+  /** Whether the backup succeeds although large values are missing, as when no node answers on some host. Default: `false`. */
   readonly allowMissingValues?: boolean | undefined
+  /** Whether the backup saves what is left of a damaged cluster. It then replaces no whole backup. Default: `false`. */
+  readonly allowIncomplete?: boolean | undefined
   /** Aborts the backup. An earlier file of this name stays. */
   readonly signal?: AbortSignal | undefined
 }
 
 export async function backUp(source: StoreSource, file: string, options: BackupOptions): Promise<BackupInfo> {
-  checkOptions('backup', options, { valuesFolder: true, allowMissingValues: true, signal: true })
+  checkOptions('backup', options, {
+    valuesFolder: true,
+    allowMissingValues: true,
+    allowIncomplete: true,
+    signal: true,
+  })
   const { zk, layout } = source
-  const { signal } = options
+  // Each request in flight listens to the signal.
+  const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal])
+  setMaxListeners(0, signal)
   await using writer = await BackupWriter.create(zk.platform, file)
   const copier = new ZnodeCopier(zk, layout, writer, signal)
   await copier.ask(() => checkAccess(zk, layout))
@@ -56,26 +73,42 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   // The store may be turned off during the backup, and then still has the objects.
   const earlierSetting = await source.store.read(signal)
   const cut = await saveQueuesAndSchedules(copier, pin.path).catch(async (error: unknown) => {
-    if (signal?.aborted !== true) await assertUndisturbed()
+    if (!signal.aborted) await assertUndisturbed()
     throw error
   })
   await saveJobs(copier, cut)
   const setting = [await source.store.read(signal), earlierSetting].find(each => each?.place !== undefined)
-  const objects = setting && new ObjectSaver(source, setting, signal)
-  const lostObjects = await objects?.savePages(writer)
+  const objects = setting && new ObjectSaver(source, setting, { ...options, signal })
+  await writer.flush()
+  const saved = new SavedCluster(writer, layout, cut.atMs, signal)
+  await saved.readZnodes()
+  const problems = await objects?.savePages(writer, saved)
+  await writer.flush()
+  const lostObjects = await saved.readObjects(problems)
   const clusterId = await copier.ask(() => readClusterId(source))
   const folder = clusterId && (await localFolderOf(source, clusterId, options.valuesFolder))
   const local = folder === undefined ? undefined : new ValueFiles(zk.platform.disk, folder)
-  const { missingHosts, damagedValues } = await saveValues({ ...source, local, signal }, writer, objects)
-  if (missingHosts.length > 0 && options.allowMissingValues !== true)
-    throw new ConclaveError(
-      `no node on ${missingHosts.join(' or ')} lists its large values: it cannot be reached, or runs an older release`,
-      { code: 'VALUES_UNREACHABLE', retryable: true },
-    )
+  const { missingHosts, ...values } = await saveValues({ ...source, local, signal }, writer, saved, objects)
+  const damage = [...saved.damage, ...(await findLosses(copier, signal))]
   const [{ next }, { acl }, lockToken] = await copier.ask(() =>
     Promise.all([readCounter(zk, layout), zk.getAcl(layout.root), fencingTokenOf(zk, '/', cut.zxid)]),
   )
   await assertUndisturbed()
+  const gaps = gapsOf({ damage, ...values })
+  const { allowMissingValues, allowIncomplete } = options
+  if (missingHosts.length > 0 && allowMissingValues !== true && allowIncomplete !== true) {
+    const message = `no node on ${missingHosts.join(' or ')} gives its large values to the backup`
+    throw new ConclaveError(message, { code: 'VALUES_UNREACHABLE', retryable: true })
+  }
+  if (
+    gapsOf({ damage, ...values, ...(allowMissingValues === true && { lostValues: [] }) }).lacks !== undefined
+  ) {
+    if (allowIncomplete !== true) throw backupIncomplete(gaps)
+    if (await isWholeBackup(source, file, signal))
+      throw new UsageError(
+        `${file} is a whole backup, and the new one would lack ${gaps.lacks}: choose another name`,
+      )
+  }
   return await writer.finish({
     cluster: layout.cluster,
     takenAtMs: cut.atMs,
@@ -84,9 +117,32 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),
     missingHosts,
-    damagedValues,
+    damagedValues: missingHosts.length > 0 ? 0 : values.lostValues.length,
     lostObjects,
+    gaps,
   })
+}
+
+/** Finds the losses that leave no trace in the saved records, and that no repair has accepted. */
+async function findLosses(copier: ZnodeCopier, signal: AbortSignal): Promise<Damage[]> {
+  const { zk, layout } = copier
+  const published = decodeDamage((await copier.read(layout.damage))?.data ?? null)
+  const inbox = await checkInbox(new RecordReader(zk, layout.queues, signal))
+  const losses = [...published.filter(({ path }) => isZnodeOf(layout, path)), ...inbox.damage]
+  for (const path of await copier.ask(() => readRoster(copier)))
+    if (path !== layout.fleet && (await copier.ask(() => isLost(copier, path))))
+      losses.push(lossOf(layout, path))
+  return losses
+}
+
+async function isWholeBackup({ zk }: StoreSource, file: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    await using earlier = await BackupReader.open(zk.platform.disk, file, signal)
+    return earlier.info.lacks === undefined
+  } catch (error) {
+    if (codeOf(error) === 'CORRUPT_BACKUP' || codeOf((error as Error).cause) === 'ENOENT') return false
+    throw error
+  }
 }
 
 async function saveQueuesAndSchedules(copier: ZnodeCopier, markPath: string): Promise<Cut> {

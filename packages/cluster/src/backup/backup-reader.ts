@@ -13,17 +13,22 @@ import {
   type DiskFile,
 } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
+import { ClusterLayout } from '../store/layout.ts'
 import {
   BACKUP_FORMAT,
   backupInfoOf,
   LENGTHS_BYTES,
   MAGIC,
+  type BackupFile,
   type BackupInfo,
   type Extent,
+  type Gaps,
   type Moment,
   type RecordHead,
-  type ZnodeHead,
+  type SavedZnode,
 } from './backup-records.ts'
+import { gapsOf } from './gaps.ts'
+import { SavedCluster } from './saved-cluster.ts'
 
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
@@ -31,9 +36,7 @@ const ZNODE_PATH = /^(?:queues|jobs|schedules)\//
 const OBJECT_NAME = /^pages\/\w[\w.-]*$/
 const VALUE_NAME = /^(?:queues\/)?[^/]+\.[0-9a-f]{64}$/
 
-export type SavedZnode = ZnodeHead & Extent
-
-/** Reads a whole backup, and returns what it contains. Throws `CORRUPT_BACKUP` if the file is cut or damaged. */
+/** Reads a whole backup, and returns what it contains and `lacks`. Throws `CORRUPT_BACKUP` if the file is cut or damaged. */
 export async function checkBackup(
   file: string,
   options: { readonly signal?: AbortSignal | undefined } = {},
@@ -43,7 +46,7 @@ export async function checkBackup(
 }
 
 /** A backup whose checksum is right. It keeps only an index in memory. */
-export class BackupReader implements AsyncDisposable {
+export class BackupReader implements BackupFile, AsyncDisposable {
   /** By path. */
   readonly znodes: Map<string, SavedZnode> = new Map()
   /** The chunks of each large value, by its name. */
@@ -67,6 +70,7 @@ export class BackupReader implements AsyncDisposable {
       file = await disk.open(path, 'read')
       const reader = new BackupReader(path, file)
       await reader.#scan(signal)
+      reader.#moment = { ...reader.#moment, gaps: reader.#moment.gaps ?? (await reader.#findGaps(signal)) }
       return reader
     } catch (error) {
       await file?.close()
@@ -149,6 +153,18 @@ export class BackupReader implements AsyncDisposable {
       throw this.#corrupt(`other data follow its end at byte ${this.#bytes}`)
   }
 
+  /** Release 0.4.0 has noted neither damaged records nor missing values. */
+  async #findGaps(signal: AbortSignal | undefined): Promise<Gaps> {
+    const { cluster, takenAtMs, damagedValues } = this.#moment
+    const saved = new SavedCluster(this, new ClusterLayout(cluster), takenAtMs, signal)
+    await saved.readZnodes()
+    const isDamaged = (await saved.readObjects()) + damagedValues > 0
+    const absent = [...saved.values.references].filter(([name]) => !this.values.has(name))
+    // A reference does not tell the cluster's store from a `valueStore`.
+    const lostValues = absent.flatMap(([name, { places }]) => (isDamaged || places.length > 0 ? name : []))
+    return gapsOf({ damage: saved.damage, lostValues, externalValues: absent.length - lostValues.length })
+  }
+
   async #checkStart(): Promise<void> {
     const buffer = Buffer.alloc(MAGIC.length)
     const start = buffer.subarray(0, await this.#file.read(buffer, 0))
@@ -169,7 +185,7 @@ export class BackupReader implements AsyncDisposable {
 
 /** No path may leave the data of the cluster, and no name the folder of the values or the store. */
 function isHead(head: Record<string, unknown>): head is Record<string, unknown> & RecordHead {
-  const { type, path, czxid, ctime, name, cluster, takenAtMs, nextNumber, missingHosts } = head
+  const { type, path, czxid, ctime, name, cluster, takenAtMs, nextNumber, missingHosts, gaps } = head
   const isPath = typeof path === 'string' && ZNODE_PATH.test(path) && pathProblem(`/${path}`) === undefined
   switch (type) {
     case 'znode':
@@ -185,7 +201,8 @@ function isHead(head: Record<string, unknown>): head is Record<string, unknown> 
         typeof cluster === 'string' &&
         isCount(takenAtMs) &&
         isCount(nextNumber) &&
-        Array.isArray(missingHosts)
+        Array.isArray(missingHosts) &&
+        (gaps === undefined || (isRecord(gaps) && Array.isArray(gaps['damage'])))
       )
     default:
       return type === 'chunk'

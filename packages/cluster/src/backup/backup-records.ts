@@ -1,4 +1,5 @@
 import { ConclaveError, messageOf } from '@conclave/core'
+import type { Damage } from '../store/damage.ts'
 
 /**
  * A backup is `MAGIC` and then records. A record is two lengths of four bytes, its head as JSON, and its data. The writer only
@@ -26,6 +27,19 @@ export interface Extent {
   readonly bytes: number
 }
 
+export type SavedZnode = ZnodeHead & Extent
+
+/** A backup that is being written or read. */
+export interface BackupFile {
+  /** By path. */
+  readonly znodes: ReadonlyMap<string, SavedZnode>
+  /** The pages of the store, by their names. */
+  readonly objects: ReadonlyMap<string, Extent>
+  read(extent: Extent): Promise<Buffer>
+}
+
+export type Gaps = Pick<BackupInfo, 'lacks' | 'damage' | 'externalValues'>
+
 /** The moment that a backup shows. */
 export interface Moment {
   readonly cluster: string
@@ -41,6 +55,8 @@ export interface Moment {
   readonly missingHosts: readonly string[]
   readonly damagedValues: number
   readonly lostObjects?: number | undefined
+  /** Absent in release 0.4.0. */
+  readonly gaps?: Gaps | undefined
 }
 
 export type RecordHead =
@@ -71,14 +87,20 @@ export interface BackupInfo {
   readonly isProtected: boolean
   /** The hosts whose large values are missing, because of `allowMissingValues`. */
   readonly missingHosts: readonly string[]
-  /** How many large values are left out, because each of their copies is damaged. */
+  /** How many large values are left out, because each of their copies is damaged or missing. */
   readonly damagedValues: number
   /** How many objects that the queues need were missing or damaged in the store. `conclave doctor` names them. */
   readonly lostObjects: number
+  /** What the file lacks, such as `2 objects of the store, with at least 90 tasks`. Absent if the backup is whole. */
+  readonly lacks?: string | undefined
+  /** The first 100 records, objects and large values that the file lacks. */
+  readonly damage: readonly Damage[]
+  /** How many large values are not in the file, and must be in your `valueStore`. */
+  readonly externalValues: number
 }
 
 export function backupInfoOf(
-  { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0 }: Moment,
+  { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0, gaps }: Moment,
   {
     paths,
     largeValues,
@@ -103,6 +125,7 @@ export function backupInfoOf(
     missingHosts,
     damagedValues,
     lostObjects,
+    ...gaps!,
   }
 }
 

@@ -8,32 +8,31 @@ import {
   backupInfoOf,
   LENGTHS_BYTES,
   MAGIC,
+  type BackupFile,
   type BackupInfo,
   type Extent,
   type Moment,
   type RecordHead,
+  type SavedZnode,
+  type ZnodeHead,
 } from './backup-records.ts'
 
 const FLUSH_BYTES = 1024 * 1024
 const DIGEST_BYTES = 32
 
-export interface WrittenZnode extends Extent {
-  readonly stat: Stat
-}
-
 /** Appends records to a private file, which gets its name only when it is complete. Call one method at a time. */
-export class BackupWriter implements AsyncDisposable {
+export class BackupWriter implements BackupFile, AsyncDisposable {
+  readonly znodes = new Map<string, SavedZnode>()
+  readonly objects = new Map<string, Extent>()
+  readonly values = new Set<string>()
   readonly #disk: Disk
   readonly #path: string
   readonly #unfinished: string
   readonly #file: DiskFile
   readonly #hash = createHash('sha256')
-  readonly #znodes = new Map<string, WrittenZnode>()
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #position = 0
-  #largeValues = 0
-  #objects = 0
   #isClosed = false
 
   private constructor(disk: Disk, path: string, unfinished: string, file: DiskFile) {
@@ -62,30 +61,31 @@ export class BackupWriter implements AsyncDisposable {
   async addZnode(path: string, data: Uint8Array | null, stat: Stat): Promise<void> {
     const { czxid, ctime } = stat
     const isNull = data === null || undefined
-    await this.#add({ type: 'znode', path, czxid: String(czxid), ctime, isNull }, data ?? undefined)
-    const bytes = data?.length ?? 0
-    this.#znodes.set(path, { position: this.#position + this.#pendingBytes - bytes, bytes, stat })
+    const head: ZnodeHead = { type: 'znode', path, czxid: String(czxid), ctime, isNull }
+    this.znodes.set(path, { ...head, ...(await this.#add(head, data ?? undefined)) })
   }
 
-  /** Returns the znodes so far, by their paths. `read` has their data until the next call of another method. */
-  async znodes(): Promise<ReadonlyMap<string, WrittenZnode>> {
-    await this.#flush()
-    return this.#znodes
-  }
-
+  /** Call `flush` first. Reads may overlap. */
   async read({ position, bytes }: Extent): Promise<Buffer> {
     const data = Buffer.alloc(bytes)
     await this.#explained(async () => void (await this.#file.read(data, position)))
     return data
   }
 
-  addObject(name: string, data: Uint8Array): Promise<void> {
-    this.#objects++
-    return this.#add({ type: 'object', name }, data)
+  async addObject(name: string, data: Uint8Array): Promise<void> {
+    this.objects.set(name, await this.#add({ type: 'object', name }, data))
+  }
+
+  async flush(): Promise<void> {
+    const bytes = Buffer.concat(this.#pending)
+    this.#pending = []
+    this.#pendingBytes = 0
+    await this.#explained(() => this.#file.write(bytes, this.#position))
+    this.#position += bytes.length
   }
 
   async dropZnode(path: string): Promise<void> {
-    if (this.#znodes.delete(path)) await this.#add({ type: 'drop', path })
+    if (this.znodes.delete(path)) await this.#add({ type: 'drop', path })
   }
 
   /** Returns `false`, and adds no value, unless the chunks have this SHA-256. */
@@ -99,7 +99,7 @@ export class BackupWriter implements AsyncDisposable {
     }
     if (isFirst || hash.digest('hex') !== sha256) return false
     await this.#add({ type: 'value', name })
-    this.#largeValues++
+    this.values.add(name)
     return true
   }
 
@@ -107,17 +107,18 @@ export class BackupWriter implements AsyncDisposable {
   async finish(moment: Moment): Promise<BackupInfo> {
     this.#appendHead({ type: 'end', format: BACKUP_FORMAT, ...moment }, DIGEST_BYTES)
     this.#pending.push(this.#hash.digest())
-    await this.#flush()
+    await this.flush()
     await this.#explained(async () => {
       await this.#file.sync()
       await this.#close()
+      if (!(await isReplaceable(this.#disk, this.#path))) throw new Error('another file has got that name')
       await this.#disk.rename(this.#unfinished, this.#path)
       await this.#disk.syncFolder(dirname(this.#path))
     })
     return backupInfoOf(moment, {
-      paths: [...this.#znodes.keys()],
-      objects: this.#objects,
-      largeValues: this.#largeValues,
+      paths: [...this.znodes.keys()],
+      objects: this.objects.size,
+      largeValues: this.values.size,
       bytes: this.#position,
     })
   }
@@ -128,10 +129,12 @@ export class BackupWriter implements AsyncDisposable {
     await this.#disk.remove(this.#unfinished).catch(() => {})
   }
 
-  async #add(head: RecordHead, data?: Uint8Array): Promise<void> {
+  async #add(head: RecordHead, data?: Uint8Array): Promise<Extent> {
     this.#appendHead(head, data?.length ?? 0)
     if (data !== undefined) this.#append(data)
-    if (this.#pendingBytes >= FLUSH_BYTES) await this.#flush()
+    if (this.#pendingBytes >= FLUSH_BYTES) await this.flush()
+    const bytes = data?.length ?? 0
+    return { position: this.#position + this.#pendingBytes - bytes, bytes }
   }
 
   #appendHead(head: RecordHead, dataBytes: number): void {
@@ -147,14 +150,6 @@ export class BackupWriter implements AsyncDisposable {
     this.#hash.update(bytes)
     this.#pending.push(bytes)
     this.#pendingBytes += bytes.length
-  }
-
-  async #flush(): Promise<void> {
-    const bytes = Buffer.concat(this.#pending)
-    this.#pending = []
-    this.#pendingBytes = 0
-    await this.#explained(() => this.#file.write(bytes, this.#position))
-    this.#position += bytes.length
   }
 
   async #close(): Promise<void> {

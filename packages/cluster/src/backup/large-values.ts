@@ -5,14 +5,21 @@ import { untilAnswered } from '../store/until-answered.ts'
 import { isQueuedOwner } from '../values/queued-owner.ts'
 import { ServerCopies } from '../values/server-copies.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
-import { CHUNK_BYTES, splitName, ValueStorageError, type ValueFiles } from '../values/value-files.ts'
+import {
+  CHUNK_BYTES,
+  splitName,
+  storeKeyOf,
+  ValueStorageError,
+  type ValueFiles,
+} from '../values/value-files.ts'
 import { ValueLink } from '../values/value-link.ts'
 import { listNodes, type ValueNode } from '../values/value-nodes.ts'
 import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import type { BackupReader } from './backup-reader.ts'
-import type { Moment } from './backup-records.ts'
 import type { BackupWriter } from './backup-writer.ts'
+import type { Findings } from './gaps.ts'
 import type { ObjectSaver } from './save-objects.ts'
+import type { SavedCluster } from './saved-cluster.ts'
 
 export interface ValueTransfer extends ValueSource {
   /** The values of this host, which need no running node. */
@@ -33,25 +40,30 @@ export async function localFolderOf(
 const ROUNDS = 3
 const ROUND_MS = 1_000
 
-/**
- * Saves all large values of this host, of the store and of the running nodes. The records of the queues are opaque here, so this
- * includes values that nothing needs any more.
- */
+export interface SavedValues extends Omit<Findings, 'damage'> {
+  /** The hosts that have not answered, and may have a value that the backup needs. */
+  readonly missingHosts: readonly string[]
+}
+
+/** Saves all large values of this host and of the running nodes. The store keeps unused values for long, so it gives only the needed ones. */
 export async function saveValues(
   transfer: ValueTransfer,
   writer: BackupWriter,
+  { values: { references }, isUnderstood }: SavedCluster,
   objects: ObjectSaver | undefined,
-): Promise<Pick<Moment, 'missingHosts' | 'damagedValues'>> {
-  const { zk, layout, local, signal } = transfer
-  const [saved, damaged] = [new Set<string>(), new Set<string>()]
+): Promise<SavedValues> {
+  const { zk, layout, local, valueStore, signal } = transfer
+  const [saved, external] = [writer.values, new Set<string>()]
+  const absent = (): string[] =>
+    [...references.keys()].filter(name => !saved.has(name) && !external.has(name))
+  const isWhole = (): boolean => isUnderstood && absent().length === 0
   const save: Save = async (names, files) => {
     for (const name of names) {
       signal?.throwIfAborted()
       if (saved.has(name)) continue
       const { jobId, hash } = splitName(name)
       try {
-        if (await writer.addValue(name, hash, files.chunks(jobId, hash))) saved.add(name)
-        else damaged.add(name)
+        await writer.addValue(name, hash, files.chunks(jobId, hash))
       } catch (error) {
         // A sweep that began before the backup has removed the value.
         if (!(error instanceof ValueStorageError)) throw error
@@ -60,20 +72,31 @@ export async function saveValues(
   }
   const localNames = (await local?.names()) ?? []
   if (local !== undefined) await save(localNames, local)
-  for await (const [name, value] of objects?.values(each => saved.has(each)) ?? [])
-    await save([name], { chunks: () => piecesOf(value) })
+  // Another host can save a cluster that has never used its store.
+  const hasUsedStore = (await untilAnswered(zk, () => zk.exists(layout.storedValues), signal)) !== null
+  const isWanted = (name: string): boolean => !saved.has(name) && (!isUnderstood || references.has(name))
+  if (objects !== undefined && hasUsedStore && !isWhole())
+    for await (const [name, value] of objects.values(isWanted))
+      await save([name], { chunks: () => piecesOf(value) })
+  for (const name of absent()) {
+    const { jobId, hash } = splitName(name)
+    // A value without places is in the cluster's store, or in a `valueStore`.
+    const isImplied = !hasUsedStore && references.get(name)!.places.length === 0
+    if (isImplied || (await valueStore?.get(storeKeyOf(jobId, hash))) !== undefined) external.add(name)
+  }
   const [seen, covered, asked] = [new Set<string>(), new Set<string>(), new Set<string>()]
-  const missingHosts = (): string[] => [...seen].filter(host => !covered.has(host))
+  const missingHosts = (): string[] => (isWhole() ? [] : [...seen].filter(host => !covered.has(host)))
   for (let round = 0; round === 0 || (round < ROUNDS && missingHosts().length > 0); round++) {
     if (round > 0) await sleep(zk.platform.clock, ROUND_MS, signal)
     for (const node of await untilAnswered(zk, () => listNodes(zk, layout), signal)) {
       if (asked.has(node.membership)) continue
-      const answer = await saveFromNode(transfer, node, save)
+      const answer = await saveFromNode(transfer, node, absent(), save)
       if (answer !== 'silent') asked.add(node.membership)
       // An empty folder may be the wrong one.
       const isLocal = isOnThisHost(node) && (answer === 'too old' || localNames.length > 0)
       seen.add(node.place.host)
-      if (answer === 'saved' || isLocal) covered.add(node.place.host)
+      if (answer === 'saved' || (answer === 'too old' && isUnderstood) || isLocal)
+        covered.add(node.place.host)
     }
   }
   // The only host of such a value may be gone.
@@ -83,23 +106,30 @@ export async function saveValues(
     const value = saved.has(name) ? undefined : await copies.read(owner, { hash }, signal)
     if (value !== undefined) await save([name], { chunks: () => piecesOf(value) })
   }
-  return { missingHosts: missingHosts(), damagedValues: [...damaged].filter(name => !saved.has(name)).length }
+  return {
+    missingHosts: missingHosts(),
+    lostValues: absent(),
+    externalValues: [...external].filter(name => !saved.has(name)).length,
+  }
 }
 
 type Save = (names: readonly string[], files: Pick<ValueFiles, 'chunks'>) => Promise<void>
 
+/** A node also gives values that it does not list: those of its `valueStore`, and all in release 0.3.0. */
 async function saveFromNode(
   { zk, network }: ValueTransfer,
   { place }: ValueNode,
+  needed: readonly string[],
   save: Save,
 ): Promise<'saved' | 'too old' | 'silent'> {
   try {
     await using link = new ValueLink(await network.open(), zk.platform.clock, place)
     await link.opened
     const names = await listValues(link)
-    if (names === undefined) return 'too old'
-    await save(names, { chunks: (owner, hash) => readValue(link, owner, hash) })
-    return 'saved'
+    await save([...new Set([...(names ?? []), ...needed])], {
+      chunks: (owner, hash) => readValue(link, owner, hash),
+    })
+    return names === undefined ? 'too old' : 'saved'
   } catch (error) {
     if (error instanceof LinkError) return 'silent'
     throw error
@@ -129,7 +159,7 @@ async function* readValue(link: ValueLink, jobId: string, hash: string): AsyncGe
   for (let offset = 0; ;) {
     const { reply, lines } = await link.request({ type: 'read', jobId, hash, offset })
     if (reply.type === 'failed') throw new LinkError(reply.reason)
-    // A node calls a damaged value missing. Without chunks, the value counts as damaged.
+    // A node calls a damaged value missing.
     const chunk = Buffer.from(lines[0] ?? '', 'base64')
     if (chunk.length === 0) return
     offset += chunk.length

@@ -3,7 +3,8 @@ import { NewerFormatError } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { CorruptQueueError } from '../queues/model/errors.ts'
 import { decodeLines, encodeLines } from '../queues/model/stored-lines.ts'
-import type { BackupReader, SavedZnode } from './backup-reader.ts'
+import type { BackupReader } from './backup-reader.ts'
+import type { SavedZnode } from './backup-records.ts'
 import type { ClusterRewrite } from './cluster-rewrite.ts'
 
 /** A larger znode has a transaction of its own. */

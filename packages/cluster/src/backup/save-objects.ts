@@ -1,72 +1,71 @@
-import { NewerFormatError } from '@conclave/core'
+import { codeOf, messageOf } from '@conclave/core'
 import { CommandObjects } from '../objects/command-objects.ts'
 import { PAGES, termOfObject, valueOfObject, VALUES } from '../objects/object-names.ts'
 import type { StoreSetting } from '../objects/store-setting.ts'
-import { loadLedger } from '../queues/keep/ledger-loader.ts'
 import { namedObjects } from '../queues/keep/named-objects.ts'
-import { RecordReader } from '../queues/keep/record-reader.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { UNREADABLE } from '../store/damage.ts'
 import type { StoreSource } from '../values/store-source.ts'
+import type { BackupOptions } from './back-up.ts'
 import type { BackupWriter } from './backup-writer.ts'
-import { savedZnodes } from './saved-znodes.ts'
+import type { SavedCluster } from './saved-cluster.ts'
 
 const PAGES_IN_FLIGHT = 8
 
 /** Saves what a cluster has in its store. The pin of the backup must exist, so that no leader deletes anything. */
 export class ObjectSaver {
-  readonly #source: StoreSource
   readonly #objects: CommandObjects
-  readonly #signal: AbortSignal | undefined
+  readonly #allowsIncomplete: boolean
 
-  constructor(source: StoreSource, setting: StoreSetting, signal: AbortSignal | undefined) {
-    this.#source = source
-    this.#objects = new CommandObjects(source.store, setting, signal)
-    this.#signal = signal
+  constructor({ store }: StoreSource, setting: StoreSetting, { signal, allowIncomplete }: BackupOptions) {
+    this.#objects = new CommandObjects(store, setting, signal)
+    this.#allowsIncomplete = allowIncomplete === true
   }
 
-  /** Saves the objects that the queues in the backup name. Resolves to the number of those that are missing or damaged. */
-  async savePages(writer: BackupWriter): Promise<number> {
-    let lost = 0
-    const names = await this.#neededPages(writer)
-    for await (const { name, bytes, found } of this.#objects.readAll(names, PAGES_IN_FLIGHT)) {
-      if ('problem' in found) lost++
-      // A damaged object may still tell its tasks to a person.
-      if (bytes !== undefined) await writer.addObject(name, bytes)
-    }
-    return lost
-  }
-
-  /** Yields the large values that the backup still lacks, one at a time. `isSaved` gets the name that a value has in a backup. */
-  async *values(isSaved: (name: string) => boolean): AsyncGenerator<[name: string, value: Uint8Array]> {
-    const { zk, layout } = this.#source
-    const names = await this.#objects.list(VALUES).catch(async (error: unknown) => {
-      // Another host can save a cluster that has never used its store.
-      if ((await untilAnswered(zk, () => zk.exists(layout.storedValues), this.#signal)) === null) return []
-      throw error
-    })
-    for (const object of names) {
-      const value = valueOfObject(object)
-      const name = value && `${value.owner}.${value.hash}`
-      if (name === undefined || isSaved(name)) continue
-      const { bytes } = await this.#objects.read(object)
-      if (bytes !== undefined) yield [name, bytes]
-    }
-  }
-
-  /** A record that cannot be read may name any object. */
-  async #neededPages(writer: BackupWriter): Promise<readonly string[]> {
-    const { zk, layout } = this.#source
-    const reader = new RecordReader(zk, layout.queues, this.#signal, await savedZnodes(writer, layout.root))
-    const names = new Set<string>()
+  /** Saves the objects that the queues in the backup name. Resolves to the problems, by the names of their objects. */
+  async savePages(writer: BackupWriter, saved: SavedCluster): Promise<ReadonlyMap<string, string>> {
+    const problems = new Map<string, string>()
+    let names: readonly string[] = []
     try {
-      const { ledger, damage } = await loadLedger(reader, {})
-      const named = await namedObjects(ledger, name => this.#objects.find(name))
-      for (const name of named.names) names.add(name)
-      if (damage.length === 0 && named.isComplete) return [...names]
+      names = await this.#neededPages(saved)
+      for await (const { name, bytes, found } of this.#objects.readAll(names, PAGES_IN_FLIGHT)) {
+        if ('problem' in found) problems.set(name, found.problem)
+        // A damaged object may still tell its tasks to a person.
+        if (bytes !== undefined) await writer.addObject(name, bytes)
+      }
     } catch (error) {
-      if (!(error instanceof NewerFormatError)) throw error
+      this.#throwUnlessAllowed(error)
+      for (const name of names)
+        if (!problems.has(name) && !writer.objects.has(name))
+          problems.set(name, `${UNREADABLE}: ${messageOf(error)}`)
     }
-    for (const name of await this.#objects.list(PAGES)) if (termOfObject(name) !== undefined) names.add(name)
+    return problems
+  }
+
+  /** Yields large values, one at a time. `isWanted` gets the name that a value has in a backup. */
+  async *values(isWanted: (name: string) => boolean): AsyncGenerator<[name: string, value: Uint8Array]> {
+    try {
+      for (const object of await this.#objects.list(VALUES)) {
+        const value = valueOfObject(object)
+        const name = value && `${value.owner}.${value.hash}`
+        if (name === undefined || !isWanted(name)) continue
+        const { bytes } = await this.#objects.read(object)
+        if (bytes !== undefined) yield [name, bytes]
+      }
+    } catch (error) {
+      this.#throwUnlessAllowed(error)
+    }
+  }
+
+  async #neededPages({ ledger, isUnderstood }: SavedCluster): Promise<readonly string[]> {
+    const named = ledger && (await namedObjects(ledger, name => this.#objects.find(name)))
+    const names = new Set(named?.names)
+    if (!isUnderstood || named?.isComplete === false)
+      for (const name of await this.#objects.list(PAGES))
+        if (termOfObject(name) !== undefined) names.add(name)
     return [...names]
+  }
+
+  #throwUnlessAllowed(error: unknown): void {
+    if (!this.#allowsIncomplete || codeOf(error) !== 'STORE_UNUSABLE') throw error
   }
 }

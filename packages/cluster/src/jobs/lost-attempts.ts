@@ -7,7 +7,7 @@ import type { ClusterLayout } from '../store/layout.ts'
  * that a znode has lost. Conclave deletes only one child of such a job: the submitter, if it has written several transactions.
  */
 export async function hasLostAttempts(
-  { zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
+  { zk, layout }: { readonly zk: Pick<ZooKeeper, 'exists'>; readonly layout: ClusterLayout },
   jobId: string,
   { cversion, numChildren, czxid, version }: Stat,
 ): Promise<boolean> {

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
-import { CHANGED, MISSING } from '../store/damage.ts'
+import { messageOf } from '@conclave/core'
+import { CHANGED, MISSING, UNREADABLE } from '../store/damage.ts'
 import { listAll } from './checked-store.ts'
-import { ANSWER_MS, LIST_MS, type ClusterStore } from './cluster-store.ts'
+import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { decodeObject } from './object-frame.ts'
 import { valueOfObject } from './object-names.ts'
 import { storeUnusable } from './store-errors.ts'
@@ -14,7 +15,7 @@ import type { ObjectStore } from './object-store.ts'
 /** An object as the store has it. */
 export interface StoredObject {
   readonly name: string
-  /** Absent if the object is missing. */
+  /** Absent if the object is missing, or cannot be read now. */
   readonly bytes: Uint8Array | undefined
   readonly found: Found
 }
@@ -53,11 +54,20 @@ export class CommandObjects {
     return this.#send((objects, limit) => objects.delete(names, limit))
   }
 
-  /** Reads a page or a large value, and checks it. */
+  /** Reads a page or a large value, and checks it. It throws only if the whole store fails. */
   async read(name: string): Promise<StoredObject> {
-    const bytes = await this.#send((objects, limit) => objects.get(name, limit))
-    if (bytes === undefined) return { name, bytes, found: { problem: MISSING } }
     const hash = valueOfObject(name)?.hash
+    let bytes: Uint8Array | undefined
+    try {
+      bytes = await this.#send(
+        (objects, limit) => objects.get(name, limit),
+        hash === undefined ? REQUEST_MS : LIST_MS,
+      )
+    } catch (error) {
+      await this.#send((_, limit) => this.#store.at(this.#setting.place!).check(limit), ANSWER_MS)
+      return { name, bytes, found: { problem: `${UNREADABLE}: ${messageOf((error as Error).cause)}` } }
+    }
+    if (bytes === undefined) return { name, bytes, found: { problem: MISSING } }
     const data = hash === undefined ? await decodeObject(name, bytes) : valueWith(hash, bytes)
     return { name, bytes, found: data === undefined ? { problem: CHANGED } : { data } }
   }
@@ -81,13 +91,16 @@ export class CommandObjects {
   }
 
   /** A large value can take as long as a list. */
-  async #send<T>(request: (objects: ObjectStore, limit: AbortSignal) => Promise<T>): Promise<T> {
+  async #send<T>(
+    request: (objects: ObjectStore, limit: AbortSignal) => Promise<T>,
+    timeoutMs = LIST_MS,
+  ): Promise<T> {
     const store = this.#store
     try {
       await (this.#firstAnswer ??= store.request(ANSWER_MS, this.#signal, async limit =>
         store.at(this.#setting.place!).check(limit),
       ))
-      return await store.request(LIST_MS, this.#signal, async limit =>
+      return await store.request(timeoutMs, this.#signal, async limit =>
         request(store.open(this.#setting), limit),
       )
     } catch (error) {

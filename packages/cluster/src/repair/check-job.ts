@@ -1,17 +1,24 @@
-import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NoAuthError, NoNodeError } from '@conclave/client'
 import { NewerFormatError } from '@conclave/core'
 import { decodeCheckpoint } from '../jobs/checkpoint.ts'
 import { decodeRows } from '../jobs/failed-attempts.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
 import { hasLostAttempts } from '../jobs/lost-attempts.ts'
+import type { Znodes } from '../queues/keep/record-reader.ts'
 import { CHANGED, FORBIDDEN, MISSING, type Damage } from '../store/damage.ts'
 import { attemptsPageOf, type ClusterLayout } from '../store/layout.ts'
 import { decodeBegun, parseResult, splitLines } from '../store/segment.ts'
 import { decodeValue } from '../tasks/value-encoding.ts'
+import { decodeReference, isReference, type ValueReference } from '../values/value-reference.ts'
 import { failedJobDamage, jobDamage } from './damaged-records.ts'
 
 /** Reads all znodes of a job, one at a time. Returns its first damaged znode. */
-export async function checkJob(zk: ZooKeeper, layout: ClusterLayout, jobId: string): Promise<Damage[]> {
+export async function checkJob(
+  zk: Znodes,
+  layout: ClusterLayout,
+  jobId: string,
+  onLargeValue?: (reference: ValueReference) => void,
+): Promise<Damage[]> {
   const root = layout.job(jobId)
   let path = root
   let record: JobRecord | undefined
@@ -27,7 +34,10 @@ export async function checkJob(zk: ZooKeeper, layout: ClusterLayout, jobId: stri
       const lines = splitLines(await read(layout.inputSegment(jobId, index)), path)
       index += lines.length
       if (lines.length === 0 || index > record.taskCount) throw new SyntaxError('wrong number of inputs')
-      for (const line of lines) decodeValue(line)
+      for (const line of lines) {
+        decodeValue(line)
+        if (isReference(line)) onLargeValue?.(decodeReference(line))
+      }
     }
     decodeBegun(await read(layout.begun(jobId)), path)
     for (const page of (await list(root)).flatMap(name => attemptsPageOf(name) ?? []))
@@ -37,7 +47,10 @@ export async function checkJob(zk: ZooKeeper, layout: ClusterLayout, jobId: stri
     let [succeeded, number] = [0, 0]
     for (; number < segments; number++) {
       const lines = splitLines(await read(layout.resultSegment(jobId, number)), path)
-      succeeded += lines.filter(line => parseResult(line, path).end === 'succeeded').length
+      for (const result of lines.map(line => parseResult(line, path))) {
+        if (result.end === 'succeeded') succeeded++
+        if (result.isReference) onLargeValue?.(result.value as ValueReference)
+      }
     }
     if (succeeded < (record.end?.succeeded ?? 0)) await read(layout.resultSegment(jobId, number))
     const { stat } = await zk.getData(root)

@@ -3,10 +3,8 @@ import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
 import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
 import { objectAt, PAGES, SET_ASIDE, valueOfObject, VALUES } from '../objects/object-names.ts'
-import { namedObjects } from '../queues/keep/named-objects.ts'
-import { describeLoan, describeShelf } from '../queues/keep/shelf-mover.ts'
+import { lossesOfObjects, namedObjects } from '../queues/keep/named-objects.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
-import { LOST } from '../queues/model/lost.ts'
 import { MISSING, type Damage } from '../store/damage.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 
@@ -66,18 +64,11 @@ export class StoreCheck implements AsyncDisposable {
       for (const name of names) if (!listed.has(name)) problems.set(name, MISSING)
       if (problems.size === 0) return []
       const now = await loadAgain()
-      const shelves = new Map(Array.from(now.shelves.values(), shelf => [shelf.summary.object, shelf]))
       const named = await namedObjects(now, name => objects.find(name))
-      const hasCopy = (name: string): boolean =>
-        named.isComplete && now.archive.volumes.some(({ contents }) => contents.includes(name))
-      return [...named.names].flatMap(name => {
-        const [problem, shelf] = [problems.get(name), shelves.get(name)]
-        if (problem === undefined) return []
-        const loan = now.tasks.loans.named(name)
-        const tasks = shelf ? describeShelf(shelf) : loan && describeLoan(now.tasks, loan)
-        const lost = tasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes)
-        return { path: objects.describe(name), problem, lost }
-      })
+      return lossesOfObjects(now, named, problems).map(each => ({
+        ...each,
+        path: objects.describe(each.path),
+      }))
     })
   }
 

@@ -19,12 +19,22 @@ export const MAX_LISTED = 100
 export const MISSING = 'is missing'
 export const CHANGED = 'is not what Conclave has written there'
 export const FORBIDDEN = 'may not be read'
+/** Begins the problem of an object that the store may still have. No repair gives such an object up. */
+export const UNREADABLE = 'cannot be read now'
 export const LOST_SETTINGS = "the settings of 'conclave scale' and 'conclave drain'"
 
 /** Reads the list that the leader publishes. */
 export function decodeDamage(data: Uint8Array | null): Damage[] {
   const list = parseJson(data)
   return Array.isArray(list) ? list.filter(isDamage) : []
+}
+
+/** Adds up the tasks that these reports name. It reads `lost`, because the reports of earlier releases have no other field. */
+export function tasksIn(damage: Iterable<Damage>): number {
+  let tasks = 0
+  for (const { lost } of damage)
+    for (const [, count] of lost.matchAll(/(?:^|\) and )(\d+) tasks?\b/g)) tasks += Number(count)
+  return tasks
 }
 
 function isDamage(value: unknown): value is Damage {

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { nodeClock, onStopSignal } from '@conclave/core'
 import { logsJson } from '../library/json-log.ts'
 
@@ -15,6 +16,8 @@ let received: NodeJS.Signals | undefined
 export function interruptSignal(): AbortSignal {
   if (!isListening) {
     isListening = true
+    // Each request in flight of a command listens to it.
+    setMaxListeners(0, interrupted.signal)
     onStopSignal(onSignal)
   }
   return interrupted.signal

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { orAborted } from '@conclave/core'
 import type { QueueLayout } from '../../store/layout.ts'
 import { untilAnswered } from '../../store/until-answered.ts'
 import { partsOf } from './split-records.ts'
@@ -13,12 +14,18 @@ export type Znodes = Pick<ZooKeeper, 'getData' | 'getChildren' | 'exists'>
 /** Reads the records of the queues. Each read is repeated until a server answers. */
 export class RecordReader {
   readonly layout: QueueLayout
-  readonly #zk: ZooKeeper
+  readonly #zk: ZooKeeper | undefined
   readonly #znodes: Znodes
   /** Each read in flight listens to it. */
   readonly #signal: AbortSignal
 
-  constructor(zk: ZooKeeper, layout: QueueLayout, signal: AbortSignal | undefined, znodes: Znodes = zk) {
+  /** Without a client, pass the `znodes` of a backup. */
+  constructor(
+    zk: ZooKeeper | undefined,
+    layout: QueueLayout,
+    signal: AbortSignal | undefined,
+    znodes: Znodes = zk!,
+  ) {
     this.#znodes = znodes
     this.#zk = zk
     this.layout = layout
@@ -62,7 +69,9 @@ export class RecordReader {
 
   async #ask<T>(read: () => Promise<T>): Promise<T | undefined> {
     try {
-      return await untilAnswered(this.#zk, read, this.#signal)
+      return await (this.#zk === undefined
+        ? orAborted(read(), this.#signal)
+        : untilAnswered(this.#zk, read, this.#signal))
     } catch (error) {
       if (error instanceof NoNodeError) return undefined
       throw error

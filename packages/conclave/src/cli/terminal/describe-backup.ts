@@ -1,6 +1,8 @@
 import type { BackupInfo } from '@conclave/cluster'
 import { count, warn } from './output.ts'
 
+const MAX_SHOWN = 5
+
 /** Such as: cluster 'shop' as of 2026-03-01T03:00:00.000Z, with its queues, 2 jobs, 1 schedule and 0 large values. */
 export function describeBackup({
   cluster,
@@ -17,15 +19,19 @@ export function describeBackup({
   return `cluster '${cluster}' as of ${time}, with ${parts.join(', ')} and ${count(largeValues, 'large value')}`
 }
 
-export function warnOfMissingValues({ missingHosts, damagedValues, lostObjects }: BackupInfo): void {
-  if (lostObjects > 0)
-    warn(
-      `the store had lost or damaged ${count(lostObjects, 'object')} of this backup; 'conclave doctor' names the tasks`,
-    )
-  if (damagedValues > 0)
-    warn(`the backup lacks ${count(damagedValues, 'large value')} of which each copy was damaged`)
-  if (missingHosts.length > 0)
-    warn(`the backup lacks the large values that only ${missingHosts.join(' and ')} had`)
+export function warnOfGaps({ lacks, damage, missingHosts }: BackupInfo): void {
+  if (lacks === undefined) return
+  warn(`the backup lacks ${lacks}`)
+  for (const { path, problem, lost } of damage.slice(0, MAX_SHOWN)) warn(`${path} ${problem}: ${lost}`)
+  if (damage.length > MAX_SHOWN) warn("'conclave restore --check --json' names more")
+  if (missingHosts.length > 0) warn(`no node on ${missingHosts.join(' or ')} has given its large values`)
+}
+
+/** Such as: is whole. */
+export function verdictOf({ lacks, externalValues }: BackupInfo): string {
+  if (lacks !== undefined) return `is incomplete: it lacks ${lacks}`
+  if (externalValues === 0) return 'is whole'
+  return `lacks ${count(externalValues, 'large value')}, which only a valueStore of yours can have`
 }
 
 export const TOKENS_RAISED = 'Raised the fencing tokens of locks and elections on these servers.'

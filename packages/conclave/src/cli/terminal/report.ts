@@ -26,6 +26,8 @@ const HINTS: Readonly<Record<string, string>> = {
   CONNECTION_LOSS: 'check that the servers run and that --connect names them',
   SASL_REQUIRED: 'name a file with your credentials by --client-config',
   CLUSTER_HAS_DATA: 'choose another name with --cluster, or pass --force',
+  BACKUP_INCOMPLETE:
+    "see 'conclave repair --dry-run', or save the rest under another name with --allow-incomplete",
   VALUES_UNREACHABLE: 'try again, or pass --allow-missing-values',
   AUTH_FAILED: 'check the file that --client-config names',
   SYSTEM_ERROR: "its disk may be full; 'conclave doctor' checks that",

@@ -2,12 +2,13 @@ import { Command } from 'commander'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption, valuesFolderOption } from '../../input/options.ts'
-import { describeBackup, warnOfMissingValues } from '../../terminal/describe-backup.ts'
+import { describeBackup, warnOfGaps } from '../../terminal/describe-backup.ts'
 import { say, toJson } from '../../terminal/output.ts'
 
 interface BackupValues extends ClusterValues {
   readonly valuesFolder?: string
   readonly allowMissingValues?: true
+  readonly allowIncomplete?: true
   readonly json?: true
 }
 
@@ -18,7 +19,8 @@ export function backupCommand(): Command {
     .argument('<file>', 'the file to write; it replaces only an earlier backup')
     .addOption(clusterOption())
     .addOption(valuesFolderOption())
-    .option('--allow-missing-values', 'succeed although no node answers on some host')
+    .option('--allow-missing-values', 'succeed although large values are missing')
+    .option('--allow-incomplete', 'save what is left of a damaged cluster; this replaces no whole backup')
     .option('--json', 'as JSON, for programs')
     .addHelpText(
       'after',
@@ -28,10 +30,10 @@ export function backupCommand(): Command {
 }
 
 async function backUp(file: string, options: BackupValues, command: Command): Promise<void> {
-  const { valuesFolder, allowMissingValues } = options
+  const { valuesFolder, allowMissingValues, allowIncomplete } = options
   await withCluster(options, command, async (cluster, signal) => {
-    const info = await cluster.backup(file, { valuesFolder, allowMissingValues, signal })
-    warnOfMissingValues(info)
+    const info = await cluster.backup(file, { valuesFolder, allowMissingValues, allowIncomplete, signal })
+    warnOfGaps(info)
     if (options.json === true) process.stdout.write(`${toJson(info)}\n`)
     else say(`Saved ${describeBackup(info)}.`)
   })

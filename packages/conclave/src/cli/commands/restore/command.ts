@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { connectForCommand, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { Exit, ExitCode } from '../../exit.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption, valuesFolderOption } from '../../input/options.ts'
 import { interruptSignal } from '../../interrupt.ts'
@@ -7,7 +8,8 @@ import {
   describeBackup,
   TOKENS_RAISED,
   TOKENS_REFUSED,
-  warnOfMissingValues,
+  verdictOf,
+  warnOfGaps,
 } from '../../terminal/describe-backup.ts'
 import { say, toJson, warn } from '../../terminal/output.ts'
 
@@ -28,7 +30,7 @@ export function restoreCommand(): Command {
     .addOption(clusterOption().default(undefined, 'its name in the backup'))
     .option('--force', 'delete the queues, jobs and schedules that the cluster has')
     .option('--paused', 'leave all queues paused')
-    .option('--check', 'only check the file, and say what it contains')
+    .option('--check', 'only check the file, say what it contains, and fail if it is incomplete')
     .addOption(valuesFolderOption())
     .option('--json', 'as JSON, for programs')
     .addHelpText('after', '\nExample:\n  $ conclave restore shop.backup --connect zk1:2181,zk2:2181 --paused')
@@ -41,12 +43,14 @@ async function restore(file: string, options: RestoreValues, command: Command): 
   const { checkBackup } = await import('@conclave/cluster')
   // A damaged file must not even start an embedded server.
   const saved = await checkBackup(file, { signal })
-  warnOfMissingValues(saved)
+  warnOfGaps(saved)
   if (options.check === true) {
     if (json === true) process.stdout.write(`${toJson(saved)}\n`)
-    else say(`${file} is whole. It has ${describeBackup(saved)}.`)
+    else say(`${file} ${verdictOf(saved)}. It has ${describeBackup(saved)}.`)
+    if (saved.lacks !== undefined) throw new Exit(ExitCode.failure)
     return
   }
+  if (saved.lacks === undefined && saved.externalValues > 0) warn(`${file} ${verdictOf(saved)}`)
   const name = options.cluster ?? saved.cluster
   await using cluster = await connectForCommand({ ...options, cluster: name }, command, signal)
   const info = await cluster.restore(file, { force, paused, valuesFolder, signal })

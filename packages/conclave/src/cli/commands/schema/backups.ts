@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { DamagedRecords } from './cluster.ts'
 
 const Backup = z.object({
   cluster: z.string().describe('The name of the cluster that was saved.'),
@@ -12,7 +13,12 @@ const Backup = z.object({
   lostObjects: z.number().describe('How many objects were missing or damaged in the store.'),
   isProtected: z.boolean().describe('Whether auth or sasl protected the cluster.'),
   missingHosts: z.array(z.string()).describe('The hosts whose large values are missing.'),
-  damagedValues: z.number().describe('How many large values are left out, because each copy is damaged.'),
+  damagedValues: z
+    .number()
+    .describe('How many large values are left out, because each copy is damaged or missing.'),
+  lacks: z.string().optional().describe('What the file lacks. Absent if the backup is whole.'),
+  damage: DamagedRecords.describe('The first 100 records, objects and large values that the file lacks.'),
+  externalValues: z.number().describe('How many large values must be in a valueStore.'),
 })
 
 const Restore = Backup.extend({

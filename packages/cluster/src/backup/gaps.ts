@@ -1,0 +1,52 @@
+// Says what a backup lacks.
+
+import { ConclaveError } from '@conclave/core'
+import { MAX_LISTED, MISSING, tasksIn, type Damage } from '../store/damage.ts'
+import { isQueuedOwner, taskIdOfOwner } from '../values/queued-owner.ts'
+import { splitName } from '../values/value-files.ts'
+import type { Gaps } from './backup-records.ts'
+
+export interface Findings {
+  /** Of znodes and objects. A path may come twice. */
+  readonly damage: readonly Damage[]
+  /** The names of the large values that the records need in vain. */
+  readonly lostValues: readonly string[]
+  readonly externalValues: number
+}
+
+export function gapsOf({ damage, lostValues, externalValues }: Findings): Gaps {
+  // Other records have the information of a spare or a note.
+  const costly = damage.filter(({ lost }) => !lost.startsWith('nothing'))
+  const records = [...new Map(costly.map(each => [each.path, each])).values()]
+  const znodes = records.filter(({ path }) => path.startsWith('/')).length
+  const parts = [
+    counted(records.length - znodes, 'object', ' of the store'),
+    counted(znodes, 'record'),
+    counted(lostValues.length, 'large value'),
+  ].flat()
+  const tasks = counted(tasksIn(records), 'task').map(each => `, with at least ${each}`)
+  return {
+    ...(parts.length > 0 && { lacks: new Intl.ListFormat('en').format(parts) + tasks.join('') }),
+    damage: [...records, ...lostValues.map(lossOfValue)].slice(0, MAX_LISTED),
+    externalValues,
+  }
+}
+
+/** `lacks` must be present. */
+export function backupIncomplete({ lacks, damage: [first] }: Gaps): ConclaveError {
+  const message = `the backup would lack ${lacks} (${first!.path} ${first!.problem})`
+  return new ConclaveError(message, { code: 'BACKUP_INCOMPLETE' })
+}
+
+function lossOfValue(name: string): Damage {
+  const owner = splitName(name).jobId
+  const taskId = taskIdOfOwner(owner)
+  const ofQueue =
+    taskId === undefined ? 'a large input or event of a task' : `a large value of task ${taskId}`
+  const lost = isQueuedOwner(owner) ? ofQueue : `a large value of the job ${owner}`
+  return { path: `values/${name}`, problem: `${MISSING}, damaged or out of reach`, lost }
+}
+
+function counted(count: number, noun: string, rest = ''): string[] {
+  return count === 0 ? [] : [`${count} ${noun}${count === 1 ? '' : 's'}${rest}`]
+}
