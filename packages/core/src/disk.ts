@@ -15,6 +15,8 @@ export interface DiskFile {
   sync(): Promise<void>
   truncate(lengthBytes: number): Promise<void>
   sizeBytes(): Promise<number>
+  /** The number of hard links to the file. Absent if the disk has no such links. */
+  linkCount?(): Promise<number>
   close(): Promise<void>
 }
 

@@ -55,6 +55,10 @@ class HandleFile implements DiskFile {
     return (await this.#handle.stat()).size
   }
 
+  async linkCount(): Promise<number> {
+    return (await this.#handle.stat()).nlink
+  }
+
   close(): Promise<void> {
     return this.#handle.close()
   }

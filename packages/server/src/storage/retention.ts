@@ -96,6 +96,8 @@ export class Retention {
     if (signal.aborted) return
     const file = await this.#folder.disk.open(path, 'existing')
     try {
+      // A backup that was made with hard links shares the content.
+      if (((await file.linkCount?.()) ?? 1) > 1) return
       for (let left = await file.sizeBytes(); left > PIECE_BYTES && !signal.aborted;) {
         left -= PIECE_BYTES
         await file.truncate(left)

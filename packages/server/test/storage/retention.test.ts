@@ -1,7 +1,9 @@
+import { linkSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { nodePlatform } from '@conclave/core'
+import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { inspectLog, readTreeAt } from '../../src/index.ts'
-import { asidePath } from '../../src/storage/data-folder.ts'
+import { asidePath, DataFolder } from '../../src/storage/data-folder.ts'
 import { Retention } from '../../src/storage/retention.ts'
 import { describeState, ScriptedServer } from '../support/scripted-server.ts'
 
@@ -173,4 +175,18 @@ test('retention - the next start removes files that a crashed server had renamed
   await retentionOf(server, 1).purge()
   await ScriptedServer.start(server.disk)
   expect((await namesOf(server)).filter(name => name.startsWith('tmp.'))).toEqual([])
+})
+
+test('retention - a hard link to a removed file keeps its content', async () => {
+  await using temporary = temporaryFolder()
+  const folder = new DataFolder(nodePlatform.disk, temporary.path)
+  await folder.prepare()
+  for (const zxid of [1, 2]) writeFileSync(folder.snapshotPath(zxid, 'none'), '')
+  const backup = `${temporary.path}/backup`
+  linkSync(folder.snapshotPath(1, 'none'), backup)
+  truncateSync(backup, 10 << 20)
+  const retention = new Retention(folder, 1, nodePlatform.clock)
+  await retention.purge()
+  await retention.purge()
+  expect(statSync(backup)).toMatchObject({ size: 10 << 20, nlink: 1 })
 })
