@@ -72,8 +72,10 @@ export class LineWriter {
   /** Removes the file if `open` has created it and nothing has called `begin`, so that a refusal leaves nothing behind. */
   async discardUnlessBegun(): Promise<void> {
     if (!this.#isUnusedNewFile) return
+    // Another command may have written or replaced the file meanwhile.
+    const isEmpty = (await lstat(this.#name).catch(() => undefined))?.size === 0
     this.#stream.destroy()
-    await rm(this.#name, { force: true })
+    if (isEmpty) await rm(this.#name, { force: true })
   }
 
   async write(line: Shown | string): Promise<void> {
