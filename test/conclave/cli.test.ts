@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { FolderLock, nodePlatform } from '@conclave/core'
 import {
   EmbeddedServerProcess,
   eventually,
@@ -179,17 +180,21 @@ describe('conclave run - results', () => {
     await using zk = await ZooKeeper.connect(`embedded:${defaultDataFolder(folder.path, env())}`)
     const gone = new TestProcess(process.execPath, ['-e', ''])
     await gone.ended
-    const [abandoned, alive, occupied] = [
+    const [abandoned, alive, occupied, locked] = [
       `run-${gone.pid}-a`,
       `run-${process.pid}-a`,
       `run-${gone.pid}-b`,
+      `run-${gone.pid}-c`,
     ].map(name => `/conclave/${name}`)
-    for (const cluster of [abandoned!, alive!]) await zk.ensurePath(`${cluster}/jobs/x/inputs`)
+    // A frozen run in another container has no members, and its pid means nothing here.
+    const data = defaultDataFolder(folder.path, env())
+    await using _lock = (await FolderLock.acquire(nodePlatform, data, `run-${gone.pid}-c`)) as FolderLock
+    for (const cluster of [abandoned!, alive!, locked!]) await zk.ensurePath(`${cluster}/jobs/x/inputs`)
     await zk.ensurePath(`${occupied!}/agents`)
     await zk.create(`${occupied!}/agents/one`, null, { mode: 'ephemeral' })
     expect((await conclave(['run', './tasks.js#square', '-n', '1'], '1\n')).code).toBe(0)
     const { children } = await zk.getChildren('/conclave')
-    expect(new Set(children.map(name => `/conclave/${name}`))).toEqual(new Set([alive, occupied]))
+    expect(new Set(children.map(name => `/conclave/${name}`))).toEqual(new Set([alive, occupied, locked]))
   })
 
   test('a reader that closes the pipe early - causes no error message', async () => {

@@ -38,6 +38,14 @@ export {
 export { actingAs, AUDIT_MESSAGE, currentActor, logAudit, type AuditEntry } from './platform/audit.ts'
 export * from './platform/blocking-file.ts'
 export * from './platform/console-logger.ts'
+export { FolderLock } from './platform/folder-lock/folder-lock.ts'
+export {
+  explainOwner,
+  findFolderOwner,
+  placeOfOwner,
+  type FolderOwner,
+} from './platform/folder-lock/owners.ts'
+export { isSameFolder, sharesPids, siteOf, type Site } from './platform/folder-lock/site.ts'
 export * from './platform/memory-gauge.ts'
 export * from './platform/node-clock.ts'
 export * from './platform/node-disk.ts'

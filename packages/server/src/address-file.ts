@@ -5,6 +5,8 @@ export interface ServerAddress extends ProcessIdentity {
   readonly host: string
   readonly port: number
   readonly startedAt: string
+  /** The id of the server's lock on the folder. Absent up to 0.4.0. */
+  readonly lockId?: string
   /** Whether the port accepts only TLS. */
   readonly isSecure?: true
   /** Whether clients must authenticate. */

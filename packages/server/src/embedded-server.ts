@@ -24,7 +24,7 @@ import { ServerPorts } from './server-ports.ts'
 import { resolveOptions, type ServerOptions, type ServerSettings } from './server-options.ts'
 import { DataFolder } from './storage/data-folder.ts'
 import { checkFolderFormat, recordFolderFormat } from './storage/folder-format.ts'
-import { LockFile } from './storage/lock-file.ts'
+import { fencedDisk, LockFile } from './storage/lock-file.ts'
 
 /** Maximum number of unused znodes that are removed at a time. (Apache's `znode.container.maxPerMinute`) */
 const MAX_REMOVED_PER_CHECK = 10_000
@@ -41,7 +41,7 @@ const MAX_REMOVED_PER_CHECK = 10_000
 export class EmbeddedServer {
   /**
    * Resolves when the server has stopped, after `close` or by itself. Rejects if the data folder can no
-   * longer be read.
+   * longer be read, or if somebody has removed the server's lock file.
    */
   readonly closed: Promise<void>
   readonly #lifecycle = new Lifecycle('the server')
@@ -64,7 +64,8 @@ export class EmbeddedServer {
   private constructor(options: ServerOptions) {
     this.#settings = resolveOptions(options)
     this.#platform = { ...nodePlatform, ...options.platform }
-    this.#folder = new DataFolder(this.#platform.disk, this.#settings.dataDir, options.dataLogDir)
+    const disk = fencedDisk(this.#platform.disk, () => this.#checkOwner())
+    this.#folder = new DataFolder(disk, this.#settings.dataDir, options.dataLogDir)
     this.#logger = limitLogger(adaptLogger(options.logger), this.#platform.clock)
     this.#auditLog =
       options.audit === undefined ? undefined : new AuditLog(options.audit, this.#logger, options.superDigest)
@@ -85,8 +86,10 @@ export class EmbeddedServer {
     const server = new EmbeddedServer(options)
     await checkFolderFormat(server.#platform.disk, server.#folder.path)
     await server.#folder.prepare()
-    server.#lock = await LockFile.acquire(server.#platform, server.#folder.path)
+    server.#lock = await LockFile.acquire(server.#platform, server.#folder.path, options.dataLogDir)
     try {
+      // The previous owner may have moved the data into an ensemble since the first look.
+      await server.#folder.prepare()
       await server.#folder.removeUnfinished()
       await server.#serve()
     } catch (error) {
@@ -115,8 +118,9 @@ export class EmbeddedServer {
     this.#lifecycle.start()
     const isSecure = this.#ports.plainEndpoint === undefined ? { isSecure: true as const } : {}
     const access = this.#settings.requiredSchemes === undefined ? {} : { needsAuthentication: true as const }
-    const address = { ...ownIdentity(), ...this.endpoint, ...isSecure, ...access }
+    const address = { ...ownIdentity(), lockId: this.#lock!.id, ...this.endpoint, ...isSecure, ...access }
     await writeAddressFile(this.#platform.disk, this.#folder.path, address)
+    this.#lock!.onLost(() => this.#stopIfLockIsLost())
     this.#expireInTime()
     this.#every(this.#settings.containerCheckIntervalMs, () => {
       this.#core?.pipeline.removeUnused(MAX_REMOVED_PER_CHECK)
@@ -133,6 +137,7 @@ export class EmbeddedServer {
       onFailure: error => {
         this.#recovering = this.#onDiskFailure(error)
       },
+      checkOwner: () => this.#checkOwner(),
       clientPort: () => this.#ports.plainEndpoint?.port ?? 0,
       securePort: () => this.secureEndpoint?.port ?? -1,
     }
@@ -232,7 +237,7 @@ export class EmbeddedServer {
     // The disk may have failed while the core was being closed.
     await this.#recovering
     await stopped
-    await removeAddressFile(this.#platform.disk, this.#folder.path)
+    if (this.#lock?.loss === undefined) await removeAddressFile(this.#platform.disk, this.#folder.path)
     await this.#lock?.release()
     this.#ended.resolve()
   }
@@ -252,6 +257,7 @@ export class EmbeddedServer {
     await failed.snapshots.end()
     try {
       await failed.log.abandon()
+      this.#stopIfLockIsLost()
       if (this.#lifecycle.state !== 'started') return
       await this.#open(false)
       this.#logger.log('error', 'the state was read again from the disk; writes are refused for now', {
@@ -305,8 +311,18 @@ export class EmbeddedServer {
     return zxid
   }
 
-  #giveUp(error: unknown): void {
-    this.#logger.log('error', 'the data folder cannot be read', { error })
+  #checkOwner(): void {
+    const loss = this.#lock?.loss
+    if (loss !== undefined) throw loss
+  }
+
+  #stopIfLockIsLost(): void {
+    const loss = this.#lifecycle.state === 'started' ? this.#lock?.loss : undefined
+    if (loss !== undefined) this.#giveUp(loss, 'the data folder is no longer locked')
+  }
+
+  #giveUp(error: unknown, message: string = 'the data folder cannot be read'): void {
+    this.#logger.log('error', message, { error })
     this.#ended.reject(error)
     void this.close()
   }
@@ -354,6 +370,7 @@ export class EmbeddedServer {
         this.#core?.pipeline.expireSessions()
         // A timer of its own would wake an idle server more often.
         this.#core?.memory.check()
+        this.#stopIfLockIsLost()
         this.#expireInTime()
       })
     })

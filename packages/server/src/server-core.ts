@@ -42,6 +42,8 @@ export interface CoreOwner {
   onSessionsConnected(count: number): void
   /** The log has failed. Requests that wait for it never get a reply. */
   onFailure(error: unknown): void
+  /** Throws if the server has lost its folder. */
+  checkOwner?(): void
   /** The port, or 0 if there is none. For TLS, -1 means none. */
   clientPort(): number
   securePort(): number
@@ -84,6 +86,7 @@ export async function openCore(
     preallocatedBytes: settings.preAllocBytes,
     filledBytes: filledBytesOf(settings.preAllocBytes),
     startThread: () => LogThread.start(logger),
+    checkOwner: () => owner.checkOwner?.(),
     inline: new InlineSync({
       clock: platform.clock,
       isQuiet: (): boolean => pipeline.takeRequestCount() <= QUIET_REQUESTS,

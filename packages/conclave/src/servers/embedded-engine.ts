@@ -2,21 +2,21 @@ import { resolve } from 'node:path'
 import type { HostProvider } from '@conclave/client'
 import {
   Backoff,
-  isStillRunning,
+  isUnixSocket,
   nodeClock,
   nodePlatform,
   orAborted,
   sleep,
   type Endpoint,
 } from '@conclave/core'
-import type { ServerAddress } from '@conclave/server'
 import { EmbeddedServerError } from './embedded-server-error.ts'
 import { readServers } from './ensemble/folder.ts'
 import { isLocal } from './ensemble/local-servers.ts'
 import type { EnsembleServer } from './ensemble/zoo-cfg.ts'
 import { readServerAddress } from './embedded/address.ts'
 import { askServer } from './embedded/ask.ts'
-import { claimStart, isStarting, releaseStart } from './embedded/claim.ts'
+import { claimStart, isStarting } from './embedded/claim.ts'
+import { checkReachable, findOwnServer, findServer, type FoundServer } from './embedded/find.ts'
 import { checkOwnServerFolder, closeServerFolder } from './embedded/folder.ts'
 import { launchServer, LOCKED_EXIT_CODE } from './embedded/launch.ts'
 import { argumentsOf, savedSettings, saveSettings, type StartSettings } from './embedded/settings.ts'
@@ -74,22 +74,20 @@ export class EmbeddedEngine implements HostProvider {
       const endpoint = await this.find()
       if (endpoint !== undefined) return [endpoint]
       await this.#pause(signal)
-      if (!this.#isAlive() && (await claimStart(this.folder))) {
-        try {
-          // `conclave ensemble adopt` has the claim while it moves the data.
-          if (readServers(this.folder) !== undefined) continue
-          // The previous owner of the claim may just have started the server.
-          if (this.#isAlive()) continue
-          signal.throwIfAborted()
-          this.#startedMs = nodeClock.nowMs()
-          await this.#start(this.#settingsOfDeadServer())
-        } finally {
-          releaseStart(this.folder)
-        }
-      } else {
-        await sleep(nodeClock, POLL_MS, signal)
-      }
+      if (!(await this.#startIfFree(signal))) await sleep(nodeClock, POLL_MS, signal)
     }
+  }
+
+  /** Returns `false` if another process has the folder, or is starting its server. */
+  async #startIfFree(signal: AbortSignal): Promise<boolean> {
+    if (isStarting(this.folder) || (await this.#isOwned())) return false
+    using claim = await claimStart(this.folder)
+    // The previous owner of the claim may just have started the server, or moved the data into an ensemble.
+    if (claim === undefined || (await this.#isOwned())) return false
+    signal.throwIfAborted()
+    this.#startedMs = nodeClock.nowMs()
+    await this.#start(this.#settingsOfDeadServer())
+    return true
   }
 
   /** Returns where the servers of the adopted folder listen. Starts them if they are on this machine and do not run. */
@@ -119,34 +117,37 @@ export class EmbeddedEngine implements HostProvider {
   async find(): Promise<Endpoint | undefined> {
     const ensemble = readServers(this.folder)
     if (ensemble !== undefined) return endpointsOf(ensemble)[0]
-    const running = await this.#findRunning()
-    if (running === undefined || !(await answers(running))) return undefined
-    return { host: running.host, port: running.port }
-  }
-
-  /** Whether the server's process certainly runs. It may be too busy to answer, and a second server would only add load. */
-  #isAlive(): boolean {
-    const address = readServerAddress(this.folder)
-    return address?.incarnation !== undefined && isStillRunning(address)
-  }
-
-  async #findRunning(): Promise<ServerAddress | undefined> {
     await checkOwnServerFolder(this.folder)
-    const address = readServerAddress(this.folder)
-    return address !== undefined && isStillRunning(address) ? address : undefined
+    let address = readServerAddress(this.folder)
+    // Only the folder's own server can answer on the socket in the folder. Any server may have got the port.
+    if (address !== undefined && !isUnixSocket(address)) address = (await this.#findReachable())?.address
+    if (address === undefined || !(await answers(address))) return undefined
+    return { host: address.host, port: address.port }
+  }
+
+  /** Whether the folder certainly has a server. It may be too busy to answer, and a second server would only add load. */
+  async #isOwned(): Promise<boolean> {
+    if (readServers(this.folder) !== undefined) return true
+    return (await this.#findReachable())?.identity.incarnation !== undefined
+  }
+
+  async #findReachable(): Promise<FoundServer | undefined> {
+    const found = await findServer(this.folder)
+    if (found !== undefined) checkReachable(this.folder, found)
+    return found
   }
 
   /**
    * Ends the server, if it runs, without waiting for it to be idle. Resolves when the process has ended. Waits for a server that
-   * is starting. A busy server need not answer first.
+   * is starting. A busy server need not answer first. Rejects with `SERVER_NOT_STOPPED` if it runs in another container.
    */
   async stop(): Promise<void> {
     while (isStarting(this.folder)) await sleep(nodeClock, POLL_MS)
-    const running = await this.#findRunning()
-    if (running === undefined) return
+    const running = await findOwnServer(this.folder)
+    if (running?.address === undefined) return
     // Some systems cannot show whether a pid was reused. There, only an answer proves that the process is the server.
-    if (running.incarnation === undefined && !(await answers(running))) return
-    await stopServer({ identity: running, address: running })
+    if (running.identity.incarnation === undefined && !(await answers(running.address))) return
+    await stopServer(running)
   }
 
   /**
@@ -173,10 +174,14 @@ export class EmbeddedEngine implements HostProvider {
       if (settings !== undefined) saveSettings(this.folder, settings, launched.address)
       return
     }
-    // Another server has just started or is just ending, so look again soon.
-    if (launched.exitCode === LOCKED_EXIT_CODE) return sleep(nodeClock, LOCKED_PAUSE_MS)
-    // Another program may have taken the port while the server was down.
-    if (settings !== undefined) return this.#start(undefined)
+    if (launched.exitCode === LOCKED_EXIT_CODE) {
+      // Another server has just started or is just ending, so look again soon.
+      // But a configuration can also name the logs of another server.
+      if (settings?.config === undefined || (await this.#isOwned())) return sleep(nodeClock, LOCKED_PAUSE_MS)
+    } else if (settings !== undefined) {
+      // Another program may have taken the port while the server was down.
+      return this.#start(undefined)
+    }
     throw new EmbeddedServerError(`the embedded server cannot start: ${launched.sentence}`)
   }
 }

@@ -32,6 +32,8 @@ export interface TxnLogOptions {
   readonly startThread?: () => LogThread | undefined
   /** Default: the event loop never waits for the disk. */
   readonly inline?: InlineSync
+  /** Throws if the server has lost its folder. */
+  readonly checkOwner?: () => void
 }
 
 /** The log that is being written. Each batch of records is on disk before the next one begins. */
@@ -42,6 +44,7 @@ export class TxnLog {
   #startThread: (() => LogThread | undefined) | undefined
   #thread: LogThread | undefined
   readonly #inline: InlineSync | undefined
+  readonly #checkOwner: (() => void) | undefined
   #file: DiskFile | undefined
   readonly #next: NextLog
   /** The offset of the next batch. */
@@ -56,9 +59,10 @@ export class TxnLog {
 
   constructor(
     folder: DataFolder,
-    { random, preallocatedBytes, filledBytes, startThread, inline }: TxnLogOptions,
+    { random, preallocatedBytes, filledBytes, startThread, inline, checkOwner }: TxnLogOptions,
   ) {
     this.#inline = inline
+    this.#checkOwner = checkOwner
     this.#preallocatedBytes = preallocatedBytes
     this.#filledBytes = filledBytes
     this.#startThread = startThread
@@ -117,6 +121,7 @@ export class TxnLog {
 
   async #write(batch: Buffer, start: number, firstZxid: number, rolled: boolean): Promise<void> {
     if (rolled) await this.#begin(firstZxid)
+    this.#checkOwner?.()
     const file = this.#file!
     const end = start + batch.length
     const grownBytes = end + LOG_HEADER_BYTES > this.#sizeBytes ? this.#sizeFor(end) : 0
@@ -132,6 +137,8 @@ export class TxnLog {
     }
     this.#inline?.end()
     this.#lastEnd = end
+    // A successor reads the log after it has removed the lock, so it finds every batch that passes this check.
+    this.#checkOwner?.()
     if (batch.length < SHARED_BATCH_BYTES) this.#next.onWritten(batch.length)
   }
 

@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { isUnixSocket } from '@conclave/core'
 import type { ServerAddress } from '@conclave/server'
 import { serverFile } from './folder.ts'
 
@@ -9,7 +11,9 @@ import { serverFile } from './folder.ts'
 export function readServerAddress(folder: string): ServerAddress | undefined {
   try {
     const found: unknown = JSON.parse(readFileSync(serverFile(folder, 'json'), 'utf8'))
-    return isAddress(found) ? found : undefined
+    if (!isAddress(found)) return undefined
+    // The server may know the folder under another path, and a copy of the folder must not lead to the original.
+    return isUnixSocket(found) ? { ...found, host: resolve(serverFile(folder, 'sock')) } : found
   } catch {
     return undefined
   }

@@ -1,56 +1,93 @@
-import { existsSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
-import { codeOf, nodeClock } from '@conclave/core'
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  futimesSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs'
+import { codeOf, nodeClock, sleep } from '@conclave/core'
 import { isProcessAlive } from '../process-alive.ts'
 import { makeServerFolder, serverFile, unusableFolder } from './folder.ts'
 
-/** After this time, a claim no longer keeps others from starting the server. */
-const MAX_CLAIM_MS = 60_000
+const RENEWAL_MS = 500
+
+/** After this time without a renewal, a claim no longer keeps others from starting the server. */
+const MAX_CLAIM_MS = 3_000
+
+/** The same for releases up to 0.4.0, which rarely renew. Their claims have no line end after the pid. */
+const MAX_OLD_CLAIM_MS = 60_000
+
+const POLL_MS = 10
 
 /**
- * Claims the start of a folder's server, so that not every waiting process starts one. Returns `false` if another
- * process has the claim. This only saves work: the server's own lock prevents a second server.
+ * Claims the start of a folder's server, so that not every waiting process starts one. Returns `undefined` if another
+ * process has the claim. This only saves work: the folder's lock prevents a second server.
  */
-export async function claimStart(folder: string): Promise<boolean> {
+export async function claimStart(folder: string): Promise<Disposable | undefined> {
   await makeServerFolder(folder)
-  const claim = serverFile(folder, 'starting')
+  const path = serverFile(folder, 'starting')
+  let claim: Disposable | undefined
   try {
-    writeFileSync(claim, String(process.pid), { flag: 'wx', mode: 0o600 })
-    return true
+    const descriptor = openSync(path, 'wx', 0o600)
+    claim = keepClaim(path, descriptor)
+    writeSync(descriptor, `${process.pid}\n`)
+    return claim
   } catch (error) {
-    if (codeOf(error) !== 'EEXIST') {
-      // If the disk is full, the file may exist without content.
-      rmSync(claim, { force: true })
-      throw unusableFolder(folder, error)
-    }
+    claim?.[Symbol.dispose]()
+    if (codeOf(error) !== 'EEXIST') throw unusableFolder(folder, error)
   }
-  if (isAbandoned(claim)) rmSync(claim, { force: true })
-  return false
+  if (isAbandoned(path)) rmSync(path, { force: true })
+  return undefined
+}
+
+/** Like `claimStart`, but waits while another process has the claim. */
+export async function awaitClaim(folder: string, signal: AbortSignal): Promise<Disposable> {
+  for (;;) {
+    const claim = await claimStart(folder)
+    if (claim !== undefined) return claim
+    await sleep(nodeClock, POLL_MS, signal)
+  }
 }
 
 /** Whether a process has the claim, and so may just be starting the server. */
 export function isStarting(folder: string): boolean {
-  const claim = serverFile(folder, 'starting')
-  return existsSync(claim) && !isAbandoned(claim)
+  const path = serverFile(folder, 'starting')
+  return existsSync(path) && !isAbandoned(path)
 }
 
-/** Keeps the claim valid during a long start. */
-export function renewClaim(folder: string): void {
-  const now = new Date(nodeClock.wallMs())
-  utimesSync(serverFile(folder, 'starting'), now, now)
+function keepClaim(path: string, descriptor: number): Disposable {
+  const renew = (): void => {
+    const nowSeconds = nodeClock.wallMs() / 1_000
+    try {
+      futimesSync(descriptor, nowSeconds, nowSeconds)
+    } catch {
+      // The claim then expires.
+    }
+    timer = nodeClock.setTimer(RENEWAL_MS, renew)
+  }
+  let timer = nodeClock.setTimer(RENEWAL_MS, renew)
+  return {
+    [Symbol.dispose]() {
+      timer.cancel()
+      // After a pause, the name may belong to the claim of another process.
+      const isOwn = statSync(path, { throwIfNoEntry: false })?.ino === fstatSync(descriptor).ino
+      closeSync(descriptor)
+      if (isOwn) rmSync(path, { force: true })
+    },
+  }
 }
 
-/** Releases the claim. Call this when the server runs, or when its start has failed. */
-export function releaseStart(folder: string): void {
-  rmSync(serverFile(folder, 'starting'), { force: true })
-}
-
-function isAbandoned(claim: string): boolean {
+function isAbandoned(path: string): boolean {
   try {
-    const owner = Number(readFileSync(claim, 'utf8'))
-    // The file is empty for a moment after its creation. Another process may have the pid of a dead owner. So the age
-    // of the file counts, too.
-    const isOld = nodeClock.wallMs() - statSync(claim).mtimeMs > MAX_CLAIM_MS
-    return isOld || (owner > 0 && !isProcessAlive(owner))
+    const text = readFileSync(path, 'utf8')
+    const ageMs = Math.abs(nodeClock.wallMs() - statSync(path).mtimeMs)
+    // The pid may be of another container, so it counts only where there are no renewals.
+    if (!/^[1-9]\d*$/.test(text)) return ageMs > MAX_CLAIM_MS
+    return ageMs > MAX_OLD_CLAIM_MS || !isProcessAlive(Number(text))
   } catch {
     // The claim was released meanwhile.
     return false

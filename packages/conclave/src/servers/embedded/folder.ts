@@ -7,7 +7,7 @@ import { checkOwnership } from './ownership.ts'
 /** The path of a file beside the data, with information about the folder's server. */
 export function serverFile(
   folder: string,
-  ending: 'json' | 'log' | 'settings' | 'starting' | 'store',
+  ending: 'json' | 'log' | 'settings' | 'sock' | 'starting' | 'store',
 ): string {
   return join(folder, `conclave-server.${ending}`)
 }

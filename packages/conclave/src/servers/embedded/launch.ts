@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { nodeClock, shippedFile, sleep } from '@conclave/core'
+import { findFolderOwner, nodeClock, nodeDisk, shippedFile, sleep } from '@conclave/core'
 import type { ServerAddress } from '@conclave/server'
 import { readServerAddress } from './address.ts'
 import { serverFile } from './folder.ts'
@@ -69,7 +69,9 @@ export async function launchServer(
     await sleep(nodeClock, POLL_MS)
     const found = readServerAddress(folder)
     // A dead server with the same pid may have left its address.
-    if (found?.pid === child.pid && found?.startedAt !== startedBefore) address = found
+    if (found === undefined || found.pid !== child.pid || found.startedAt === startedBefore) continue
+    // A server in another container may have the same pid, too.
+    if ((await findFolderOwner(nodeDisk, folder))?.verdict === 'here') address = found
   }
   signal?.removeEventListener('abort', onAbort)
   child.unref()

@@ -16,7 +16,7 @@ export async function checkNoServer(folder: string): Promise<void> {
   const found = await findOwnServer(folder)
   if (found === undefined) return
   const hasPort = found.address === undefined || !isUnixSocket(found.address)
-  const hint = hasPort ? '' : "; 'conclave server restart' gives it a port"
+  const hint = hasPort || found.remote !== undefined ? '' : "; 'conclave server restart' gives it a port"
   throw serverRunsError(folder, `${describeServer(found)}${hint}`)
 }
 
@@ -78,7 +78,9 @@ async function failure(
 ): Promise<ConclaveError> {
   if (exitCode === LOCKED_EXIT_CODE) {
     const found = await findOwnServer(folder)
-    return serverRunsError(folder, found === undefined ? 'one that ends just now' : describeServer(found))
+    if (found !== undefined) return serverRunsError(folder, describeServer(found))
+    // The other server has just ended, or shares only the folder of the logs.
+    return new ConclaveError(`the server cannot start: ${sentence}`, { code: 'SERVER_RUNS' })
   }
   if (exitCode === USAGE_EXIT_CODE) return new UsageError(`the server cannot start: ${sentence}`)
   return new EmbeddedServerError(`the server cannot start: ${sentence}`)

@@ -1,7 +1,7 @@
 import { nodeClock } from '@conclave/core'
 import type { ServerAddress } from '@conclave/server'
 import { askServer, type Asked } from './ask.ts'
-import { findOwnServer, findServer } from './find.ts'
+import { checkReachable, findOwnServer, findServer } from './find.ts'
 import { savedSettings } from './settings.ts'
 
 /** A server that does not answer within this time is stuck or suspended. */
@@ -15,6 +15,7 @@ export interface ServerStatus extends Partial<Figures> {
    */
   readonly state: 'running' | 'notListening' | 'notAnswering' | 'stopped'
   readonly dataDir: string
+  /** As the server's own container knows it. */
   readonly pid?: number
   readonly host?: string
   readonly port?: number
@@ -39,6 +40,7 @@ export async function serverStatus(folder: string, config: string | undefined): 
   // Root manages the servers of other users, and reading the status reveals no secret.
   const found = await (process.getuid?.() === 0 ? findServer(folder) : findOwnServer(folder))
   if (found === undefined) return { state: 'stopped', dataDir: folder }
+  checkReachable(folder, found)
   const { identity, address } = found
   const { pid } = identity
   if (address === undefined) return { state: 'notListening', dataDir: folder, pid }

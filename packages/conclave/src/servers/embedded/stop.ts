@@ -1,4 +1,4 @@
-import { codeOf, ConclaveError, isStillRunning, nodeClock, sleep } from '@conclave/core'
+import { codeOf, ConclaveError, isStillRunning, nodeClock, placeOfOwner, sleep } from '@conclave/core'
 import { askServer } from './ask.ts'
 import type { FoundServer } from './find.ts'
 
@@ -40,15 +40,23 @@ export async function stopServer(
  */
 export async function sendSignal(server: FoundServer, name: 'SIGTERM' | 'SIGKILL'): Promise<boolean> {
   const { pid } = server.identity
+  checkStoppable(server)
   if (!(await isCertain(server))) {
     throw notStopped(`it cannot be told whether process ${pid} still is the server: end it yourself if it is`)
   }
+  // The caller may have waited for a long time since it found the server.
+  if (!isStillRunning(server.identity)) return false
   try {
     return process.kill(pid, name)
   } catch (error) {
     if (codeOf(error) === 'ESRCH') return false
     throw notStopped(`the server, process ${pid}, is another user's: stop it as that user`, error)
   }
+}
+
+/** Throws if the server's pid means another process here. */
+export function checkStoppable({ remote }: FoundServer): void {
+  if (remote !== undefined) throw notStopped(`the server runs ${placeOfOwner(remote)}: stop it there`)
 }
 
 /**

@@ -1,12 +1,13 @@
 import { constants, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { isUnixSocket, nodeClock, sleep, UsageError } from '@conclave/core'
-import { claimStart, releaseStart, renewClaim } from '../embedded/claim.ts'
+import { isUnixSocket, UsageError } from '@conclave/core'
+import { awaitClaim } from '../embedded/claim.ts'
 import { findOwnServer } from '../embedded/find.ts'
 import { serverFile } from '../embedded/folder.ts'
+import { lockData, lockEnsemble } from '../embedded/lock.ts'
 import type { StartSettings } from '../embedded/settings.ts'
 import { startServer } from '../embedded/start.ts'
-import { stopServer } from '../embedded/stop.ts'
+import { checkStoppable, stopServer } from '../embedded/stop.ts'
 import { removeServers, writeServers } from './folder.ts'
 import { handOverSessions, settingsOfServer } from './hand-over.ts'
 import { linkTree } from './link-tree.ts'
@@ -22,9 +23,8 @@ const VERSION_FOLDER = 'version-2'
 /** The store as it was when the server stopped. The old data need it, and the ensemble goes on with the original. */
 const STORE_COPY = 'store-before-ensemble'
 
-const POLL_MS = 50
-/** Others ignore a claim that is a minute old. */
-const RENEWAL_MS = 10_000
+/** The files that belong to the old data. Locks and the store stay in the folder. */
+const OLD_FILES = /^(version-2|conclave-server\.(format|json|log|log\.old|secret|settings|sock))$/
 
 /** Creates the ensemble while no server runs on the data. */
 export type CreateEnsemble = (data: OldData) => Promise<readonly EnsembleServer[]>
@@ -42,35 +42,44 @@ export interface OldData {
  * programs that use the folder continue there. If anything fails, the embedded server continues as before.
  */
 export async function adopt(folder: string, create: CreateEnsemble, { signal, tell }: Caller): Promise<void> {
-  let running = await findOwnServer(folder)
-  if (running === undefined && !existsSync(join(folder, VERSION_FOLDER))) {
+  if ((await findOwnServer(folder)) === undefined && !existsSync(join(folder, VERSION_FOLDER))) {
     throw new UsageError(`${folder} has no data of an embedded server`)
   }
+  await using _lock = await lockEnsemble(folder, signal)
+  // Clients start the embedded server when they cannot find it, unless another process is about to do so.
+  using _claim = await awaitClaim(folder, signal)
+  // This throws if another command has adopted the folder meanwhile.
+  let running = await findOwnServer(folder)
+  if (running !== undefined) checkStoppable(running)
   if (existsSync(join(folder, OLD_DATA))) {
     throw new UsageError(`${join(folder, OLD_DATA)} exists: move it elsewhere, because the old data go there`)
   }
   const settings = running && settingsOfServer(folder, running)
   const sources = [folder, ...(await logFolder(folder, settings))].map(each => join(each, VERSION_FOLDER))
   const port = running?.address && !isUnixSocket(running.address) ? running.address.port : undefined
-  // Clients start the embedded server when they cannot find it, unless another process is about to do so.
-  while (!(await claimStart(folder))) await sleep(nodeClock, POLL_MS, signal)
-  const renewal = setInterval(() => renewClaim(folder), RENEWAL_MS)
   try {
     if (running !== undefined) {
       running = await handOverSessions(folder, running, { settings: settings!, signal, tell })
       await stopServer(running, signal)
     }
+    // No server may acknowledge a write that the copies lack.
+    await using _data = await lockData(folder)
+    await moveData(folder, () => create({ port, copyTo: dataDir => copyData(sources, dataDir) }))
+  } catch (error) {
+    await restart(folder, settings, tell)
+    throw error
+  }
+}
+
+async function moveData(folder: string, create: () => Promise<readonly EnsembleServer[]>): Promise<void> {
+  try {
     if (existsSync(storeOf(folder))) linkTree(storeOf(folder), join(folder, STORE_COPY))
-    const servers = await create({ port, copyTo: dataDir => copyData(sources, dataDir) })
     // Record the ensemble before retiring the old data. Clients that find neither would give up.
-    writeServers(folder, servers)
+    writeServers(folder, await create())
     retire(folder)
   } catch (error) {
-    await restore(folder, settings, tell)
+    undoMove(folder)
     throw error
-  } finally {
-    clearInterval(renewal)
-    releaseStart(folder)
   }
 }
 
@@ -100,22 +109,15 @@ function storeOf(folder: string): string {
 
 /** Moves the old data aside, so that no embedded server can continue with them. */
 function retire(folder: string): void {
-  const staying = [serverFile(folder, 'starting'), storeOf(folder)]
   const old = join(folder, OLD_DATA)
   mkdirSync(old, { mode: 0o700 })
   for (const name of readdirSync(folder)) {
-    const isOfServer = name === VERSION_FOLDER || name.startsWith('conclave-server.')
-    if (isOfServer && !staying.includes(join(folder, name))) renameSync(join(folder, name), join(old, name))
+    if (OLD_FILES.test(name)) renameSync(join(folder, name), join(old, name))
   }
   if (existsSync(join(folder, STORE_COPY))) renameSync(join(folder, STORE_COPY), storeOf(old))
 }
 
-/** Restarts the server with its old settings. If it listened on a Unix socket, its clients restart it instead. */
-async function restore(
-  folder: string,
-  settings: StartSettings | undefined,
-  tell: Caller['tell'],
-): Promise<void> {
+function undoMove(folder: string): void {
   removeServers(folder)
   const old = join(folder, OLD_DATA)
   for (const copy of [join(folder, STORE_COPY), storeOf(old)]) rmSync(copy, { recursive: true, force: true })
@@ -123,8 +125,17 @@ async function restore(
     for (const name of readdirSync(old)) renameSync(join(old, name), join(folder, name))
     rmdirSync(old)
   }
+}
+
+/** Restarts the server with its old settings. If it listened on a Unix socket, its clients restart it instead. */
+async function restart(
+  folder: string,
+  settings: StartSettings | undefined,
+  tell: Caller['tell'],
+): Promise<void> {
+  if (settings === undefined) return
   const running = await findOwnServer(folder)
   if (running !== undefined) await stopServer(running)
-  if (settings === undefined || settings.socket === true) return
+  if (settings.socket === true) return
   await startServer(folder, settings, { signal: new AbortController().signal, tell })
 }

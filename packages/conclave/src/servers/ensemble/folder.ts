@@ -1,13 +1,9 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { codeOf, nodeClock, sleep, UsageError } from '@conclave/core'
-import { claimStart, releaseStart } from '../embedded/claim.ts'
-import { serverFile } from '../embedded/folder.ts'
+import { codeOf, UsageError } from '@conclave/core'
+import { lockEnsemble } from '../embedded/lock.ts'
 import { checkOwnership } from '../embedded/ownership.ts'
 import type { EnsembleServer } from './zoo-cfg.ts'
-
-/** How often to check whether another process still starts the ensemble, in milliseconds. */
-const POLL_MS = 50
 
 /** The folder with the data, the log and the address of one server. */
 export function folderOfServer(folder: string, id: number): string {
@@ -35,7 +31,10 @@ export function readServers(folder: string): readonly EnsembleServer[] | undefin
 }
 
 export function writeServers(folder: string, servers: readonly EnsembleServer[]): void {
-  writeFileSync(ensembleFile(folder), JSON.stringify(servers, undefined, 2), { mode: 0o600 })
+  // Waiting clients read the file at any moment.
+  const draft = join(folder, 'conclave-server.draft')
+  writeFileSync(draft, JSON.stringify(servers, undefined, 2), { mode: 0o600, flush: true })
+  renameSync(draft, ensembleFile(folder))
 }
 
 export function removeServers(folder: string): void {
@@ -52,12 +51,8 @@ export async function whileClaimed<T>(
   action: () => Promise<T>,
 ): Promise<T> {
   checkContent(folder)
-  while (!(await claimStart(folder))) await sleep(nodeClock, POLL_MS, signal)
-  try {
-    return await action()
-  } finally {
-    releaseStart(folder)
-  }
+  await using _lock = await lockEnsemble(folder, signal)
+  return await action()
 }
 
 function checkContent(folder: string): void {
@@ -71,7 +66,11 @@ function checkContent(folder: string): void {
       error,
     )
   }
-  const own = [ensembleFile(folder), serverFile(folder, 'starting')].map(file => basename(file))
-  if (names.length === 0 || names.some(name => own.includes(name))) return
+  // Another command may have locked the folder, to create the ensemble.
+  if (
+    names.includes(basename(ensembleFile(folder))) ||
+    names.every(name => name.startsWith('conclave-server.'))
+  )
+    return
   throw new UsageError(`${folder} has other content: name an empty or new folder with --data`)
 }

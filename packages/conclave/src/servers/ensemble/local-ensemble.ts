@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { ConclaveError, formatEndpoint, nodeClock, sleep, UsageError } from '@conclave/core'
+import type { ServerAddress } from '@conclave/server'
 import { askServer } from '../embedded/ask.ts'
 import { serverFile } from '../embedded/folder.ts'
 import { folderOfServer, readServers, whileClaimed, writeServers } from './folder.ts'
@@ -14,7 +15,7 @@ import {
   roleIn,
   type ServerState,
 } from './local-servers.ts'
-import { findProcess, killProcess, startProcess } from './server-process.ts'
+import { checkNotRemote, findProcess, killProcess, startProcess } from './server-process.ts'
 import { connectStringOf, type EnsembleServer } from './zoo-cfg.ts'
 
 /** Java is slow on a busy machine. */
@@ -87,12 +88,20 @@ export class LocalEnsemble {
     throw new UsageError(`there is no server ${id}: the ensemble has the servers 1 to ${this.servers.length}`)
   }
 
+  /** Throws `UsageError` if the server runs in another container. */
+  async #find(id: number): Promise<ServerAddress | undefined> {
+    const folder = folderOfServer(this.#folder, id)
+    const found = findProcess(folder)
+    if (found === undefined) await checkNotRemote(folder)
+    return found
+  }
+
   /** Asks all servers for their state. */
   states(): Promise<readonly ServerState[]> {
     return Promise.all(
       this.servers.map(async ({ id, host, clientPort: port }) => {
         const address = formatEndpoint({ host, port })
-        const found = findProcess(folderOfServer(this.#folder, id))
+        const found = await this.#find(id)
         if (found === undefined) return { id, address, role: 'stopped' }
         const answer = await askServer({ host, port }, 'srvr', ANSWER_TIMEOUT_MS).catch(() => '')
         return { id, address, role: roleIn(answer), pid: found.pid }
@@ -113,6 +122,7 @@ export class LocalEnsemble {
     const { installedZooKeeper } = await import('./installed-zookeeper.ts')
     const installation = installedZooKeeper()
     const stopped = servers.filter(({ id }) => findProcess(folderOfServer(this.#folder, id)) === undefined)
+    for (const { id } of this.servers) await this.#find(id)
     try {
       for (const server of stopped) {
         const folder = folderOfServer(this.#folder, server.id)
@@ -156,7 +166,7 @@ export class LocalEnsemble {
 
   /** Kills a server. Returns `false` if it did not run. */
   async kill({ id }: EnsembleServer): Promise<boolean> {
-    const found = findProcess(folderOfServer(this.#folder, id))
+    const found = await this.#find(id)
     if (found === undefined) return false
     await killProcess(found)
     return true

@@ -2,10 +2,26 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { identityOf, isStillRunning, nodeClock, sleep } from '@conclave/core'
+import {
+  explainOwner,
+  findFolderOwner,
+  identityOf,
+  isSameFolder,
+  isStillRunning,
+  nodeClock,
+  nodeDisk,
+  placeOfOwner,
+  sharesPids,
+  siteOf,
+  sleep,
+  UsageError,
+  type FolderLock,
+  type Site,
+} from '@conclave/core'
 import type { ServerAddress, ZooKeeperInstallation } from '@conclave/server'
 import { readServerAddress } from '../embedded/address.ts'
 import { serverFile } from '../embedded/folder.ts'
+import { lockData } from '../embedded/lock.ts'
 import { sendSignal } from '../embedded/stop.ts'
 import { HEAP_GIB } from './heap.ts'
 import { localZooCfg, type EnsembleServer } from './zoo-cfg.ts'
@@ -24,6 +40,9 @@ const JAVA_OPTIONS = [
 /** How often to check whether the process has ended, in milliseconds. */
 const POLL_MS = 10
 
+/** Releases up to 0.4.0 record no site. */
+type ProcessRecord = ServerAddress & { readonly site?: Site }
+
 /** Starts a server in its folder, as a process that outlives this one. Resolves before the server serves. */
 export async function startProcess(
   folder: string,
@@ -31,29 +50,62 @@ export async function startProcess(
   { ensemble, installation }: { ensemble: readonly EnsembleServer[]; installation: ZooKeeperInstallation },
 ): Promise<void> {
   mkdirSync(join(folder, 'data'), { recursive: true, mode: 0o700 })
-  writeFileSync(join(folder, 'data', 'myid'), `${server.id}\n`)
-  writeFileSync(join(folder, 'zoo.cfg'), localZooCfg(ensemble))
-  const { java, classPath } = installation
+  // Apache's server does not lock its folder, so it inherits this lock.
+  const lock = await lockData(folder)
+  try {
+    writeFileSync(join(folder, 'data', 'myid'), `${server.id}\n`)
+    writeFileSync(join(folder, 'zoo.cfg'), localZooCfg(ensemble))
+    const pid = await spawnJava(folder, installation, lock)
+    const record: ProcessRecord = {
+      ...identityOf(pid),
+      site: siteOf(folder),
+      host: server.host,
+      port: server.clientPort,
+    }
+    writeFileSync(serverFile(folder, 'json'), JSON.stringify(record), { mode: 0o600 })
+  } finally {
+    await lock.leaveToChild()
+  }
+}
+
+async function spawnJava(
+  folder: string,
+  { java, classPath }: ZooKeeperInstallation,
+  lock: FolderLock,
+): Promise<number> {
   const main = ['-cp', classPath, 'org.apache.zookeeper.server.quorum.QuorumPeerMain', './zoo.cfg']
   const log = openSync(serverFile(folder, 'log'), 'a', 0o600)
   // Detached, so that Ctrl-C on this terminal does not reach the server.
   const child = spawn(java, [...JAVA_OPTIONS, ...main], {
     cwd: folder,
     detached: true,
-    stdio: ['ignore', log, log],
+    stdio: ['ignore', log, log, lock.descriptor ?? 'ignore'],
     windowsHide: true,
   })
   closeSync(log)
   await once(child, 'spawn')
   child.unref()
-  const address = { ...identityOf(child.pid!), host: server.host, port: server.clientPort }
-  writeFileSync(serverFile(folder, 'json'), JSON.stringify(address), { mode: 0o600 })
+  return child.pid!
 }
 
-/** Finds the live process of a server. Ignores other processes that have its old pid. */
+/** Finds the live process of a server in this container. Ignores other processes with its pid, and the original of a copy. */
 export function findProcess(folder: string): ServerAddress | undefined {
-  const address = readServerAddress(folder)
-  return address !== undefined && isStillRunning(address) ? address : undefined
+  const record: ProcessRecord | undefined = readServerAddress(folder)
+  if (record === undefined || !isStillRunning(record)) return undefined
+  const ours = siteOf(folder)
+  const { site = ours } = record
+  return sharesPids(ours, site) && isSameFolder(ours, site) ? record : undefined
+}
+
+/** Throws if the server runs, or may run, where `findProcess` cannot see it. */
+export async function checkNotRemote(folder: string): Promise<void> {
+  const owner = await findFolderOwner(nodeDisk, folder)
+  if (owner === undefined || owner.verdict === 'here') return
+  const message =
+    owner.verdict === 'unknown'
+      ? explainOwner(folder, owner)
+      : `the server of ${folder} runs ${placeOfOwner(owner)}: use it there`
+  throw new UsageError(message)
 }
 
 /**

@@ -84,6 +84,10 @@ function onThisMachine(
   return async data => {
     const ensemble = await LocalEnsemble.design(folder, size, port ?? data.port ?? 2181)
     const folders = ensemble.servers.map(({ id }) => folderOfServer(folder, id))
+    // The files of an earlier ensemble would win against the copies, and a failure would delete them.
+    const used = folders.find(each => existsSync(each))
+    if (used !== undefined)
+      throw new UsageError(`${used} has the data of an earlier ensemble: move the folders server-* elsewhere`)
     try {
       for (const each of folders) data.copyTo(join(each, 'data'))
       // Session timeouts start as soon as there is a leader, so do not wait for the last server.

@@ -3,8 +3,10 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ZooKeeper } from '@conclave/client'
 import { clusterNames, hasMembers, removeCluster } from '@conclave/cluster'
+import { FolderLock, nodePlatform } from '@conclave/core'
 import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
 import { defaultStoreOf } from '../../../servers/default-store.ts'
+import { makeServerFolder, unusableFolder } from '../../../servers/embedded/folder.ts'
 import { isProcessAlive } from '../../../servers/process-alive.ts'
 
 // The clusters that `conclave run` starts, one for each job, on the project's own embedded server.
@@ -12,6 +14,16 @@ import { isProcessAlive } from '../../../servers/process-alive.ts'
 /** The name of a cluster that lives as long as this process. `suffix` distinguishes the clusters of one process. */
 export function ownClusterName(suffix: string): string {
   return `run-${process.pid}-${suffix}`
+}
+
+/** Keeps other processes from removing the cluster. Returns `undefined` if another process holds its lock. */
+export async function lockOwnCluster(name: string): Promise<FolderLock | undefined> {
+  const folder = defaultDataFolder()
+  await makeServerFolder(folder)
+  const lock = await FolderLock.acquire(nodePlatform, folder, name).catch((error: unknown) => {
+    throw unusableFolder(folder, error)
+  })
+  return lock instanceof FolderLock ? lock : undefined
 }
 
 /** Its objects go first, because nobody would look for them without the cluster. */
@@ -27,9 +39,10 @@ export async function removeOwnCluster(zk: ZooKeeper, name: string): Promise<voi
 /** Removes the clusters of processes that ended without doing so, for example after SIGKILL. */
 export async function removeAbandonedClusters(zk: ZooKeeper): Promise<void> {
   for (const name of await clusterNames(zk)) {
-    const [, pid] = /^run-(\d+)-/.exec(name) ?? []
+    const [, pid] = /^run-(\d+)-[0-9a-f]+$/.exec(name) ?? []
     if (pid === undefined || isProcessAlive(Number(pid))) continue
-    // A process in another container looks dead by its pid, but its cluster has members.
-    if (!(await hasMembers(zk, name))) await removeOwnCluster(zk, name)
+    // A process in another container looks dead by its pid. Releases up to 0.4.0 take no lock, but have members.
+    await using lock = await lockOwnCluster(name)
+    if (lock !== undefined && !(await hasMembers(zk, name))) await removeOwnCluster(zk, name)
   }
 }

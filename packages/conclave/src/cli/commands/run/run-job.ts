@@ -18,7 +18,7 @@ import { LineWriter } from '../../terminal/line-writer.ts'
 import { startLocalCluster } from '../../../library/local-cluster/local-cluster.ts'
 import { showNodeWarnings } from '../../../library/local-cluster/node-log.ts'
 import { count, describeUnreachable, say } from '../../terminal/output.ts'
-import { ownClusterName, removeAbandonedClusters, removeOwnCluster } from './own-clusters.ts'
+import { lockOwnCluster, ownClusterName, removeAbandonedClusters, removeOwnCluster } from './own-clusters.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { checkTaskExists, parseTaskReference, taskNameOf } from '../../input/task-modules.ts'
 import { collectInputs, type Inputs, type InputValues } from '../../input/inputs.ts'
@@ -82,6 +82,7 @@ async function runOnOwnCluster(options: RunJobOptions, output: LineWriter): Prom
   const inputs = await collectInputs(options, options.signal)
   if (inputs === undefined) return writeNothing(output)
   const name = ownClusterName(uuid(nodePlatform.random).slice(0, 8))
+  await using _lock = await lockOwnCluster(name)
   showNodeWarnings('brief')
   await using local = await startLocalCluster({
     cluster: name,

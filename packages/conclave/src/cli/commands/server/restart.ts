@@ -1,17 +1,14 @@
-import { definedOf, isUnixSocket, nodeClock, sleep, UsageError } from '@conclave/core'
+import { definedOf, isUnixSocket, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { interruptSignal } from '../../interrupt.ts'
 import { say, warn } from '../../terminal/output.ts'
-import { claimStart, releaseStart } from '../../../servers/embedded/claim.ts'
+import { awaitClaim } from '../../../servers/embedded/claim.ts'
 import { describeServer, findOwnServer, type FoundServer } from '../../../servers/embedded/find.ts'
 import { savedSettings, type StartSettings } from '../../../servers/embedded/settings.ts'
 import { checkSettings, startServer } from '../../../servers/embedded/start.ts'
-import { stopServer } from '../../../servers/embedded/stop.ts'
+import { checkStoppable, stopServer } from '../../../servers/embedded/stop.ts'
 import { folderOf, logOption, settingsOf } from './options.ts'
 import { tellStarted } from './start.ts'
-
-/** How often to retry while another process starts the server, in milliseconds. */
-const POLL_MS = 10
 
 /** `conclave server restart`: ends the server of a folder, and starts it in the background with the same settings. */
 export function restartCommand(): Command {
@@ -26,21 +23,18 @@ async function restart(command: Command): Promise<void> {
   const signal = interruptSignal()
   const folder = await folderOf(command)
   const found = await findOwnServer(folder)
+  if (found !== undefined) checkStoppable(found)
   const settings = settingsFor(folder, found, settingsOf(command))
   enter(settings.cwd)
   // Check first: an invalid configuration must not stop the running server.
   for (const warning of await checkSettings(folder, settings)) warn(warning)
   // Claim the start first. Otherwise, a process that uses the server as `embedded:` could start it with other settings.
-  while (!(await claimStart(folder))) await sleep(nodeClock, POLL_MS, signal)
-  try {
-    if (found !== undefined) {
-      await stopServer(found, signal)
-      say(`Stopped process ${found.identity.pid}.`)
-    }
-    tellStarted(folder, settings, await startServer(folder, settings, { signal, tell: say }))
-  } finally {
-    releaseStart(folder)
+  using _claim = await awaitClaim(folder, signal)
+  if (found !== undefined) {
+    await stopServer(found, signal)
+    say(`Stopped process ${found.identity.pid}.`)
   }
+  tellStarted(folder, settings, await startServer(folder, settings, { signal, tell: say }))
 }
 
 function settingsFor(folder: string, found: FoundServer | undefined, given: StartSettings): StartSettings {
