@@ -80,6 +80,7 @@ const KINDS: Record<string, Kind> = {
   'settings of the fleet': { paths: /^fleet$/, ...LOST },
   'part of a large value': { paths: /^value-copies\/.+\/\d+$/, ...both('doctor'), namedAs: /value-copies\// },
   'copy of a large value': { paths: /^value-copies(\/[^/]+)?$/, missing: 'harmless' },
+  'mark of a folder of values': { paths: /^value-marks(\/.+)?$/, missing: 'harmless' },
   roster: { paths: /^roster(\/.+)?$/, missing: 'harmless' },
   counter: { paths: /^counter$/, ...DERIVED },
   'token of the leader': { paths: /^leader-token$/, ...DERIVED },

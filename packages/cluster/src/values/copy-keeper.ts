@@ -3,6 +3,7 @@ import { MachineRunner, messageOf, shuffle, type Logger } from '@conclave/core'
 import { UnusedValues } from '../objects/unused-values.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { CopiesMachine, type CopiesEffect, type CopiesEvent } from './copies-machine.ts'
+import type { FolderMarks } from './folder-marks.ts'
 import type { StoredValues } from './stored-values.ts'
 import type { ValueClient } from './value-client.ts'
 import { splitName, type ValueFile, type ValueFiles } from './value-files.ts'
@@ -15,6 +16,7 @@ export interface CopyKeeperOptions {
   readonly layout: ClusterLayout
   readonly logger: Logger
   readonly files: ValueFiles
+  readonly marks: FolderMarks
   readonly client: ValueClient
   readonly store: ValueStore | undefined
   readonly storedValues?: StoredValues | undefined
@@ -96,9 +98,11 @@ export class CopyKeeper {
   async #list(): Promise<CopiesEvent> {
     const { zk, layout, files, client, store, storedValues, self } = this.#options
     if (store === undefined) await watchNodes(zk, layout, this.#onChange)
-    await Promise.all([this.#sweepFiles(), client.serverCopies.sweep(this.#unusedOwners)])
+    const [foreign] = await Promise.all([this.#sweepFiles(), client.serverCopies.sweep(this.#unusedOwners)])
     if (store !== undefined) return NOTHING
-    const values = await (storedValues?.onlyOnDisks(files, { uploads: true }) ?? files.names())
+    const names = await (storedValues?.onlyOnDisks(files, { uploads: true, except: foreign }) ??
+      files.names())
+    const values = names.filter(name => !foreign.has(name))
     if (values.length === 0) return NOTHING
     const { host, nodeId } = self()
     const nodes = (await client.nodes()).toSorted((a, b) => (a.place.nodeId < b.place.nodeId ? 1 : -1))
@@ -110,11 +114,16 @@ export class CopyKeeper {
     return { type: 'listed', values, nodeIds: [...this.#others.keys()] }
   }
 
-  async #sweepFiles(): Promise<void> {
-    const { files, store } = this.#options
+  /** Resolves to the names of the values that stay only for another history. */
+  async #sweepFiles(): Promise<ReadonlySet<string>> {
+    const { files, marks, store } = this.#options
     const listed = await files.files()
-    if (listed.length > 0)
-      await files.sweep(await this.#unusedFiles.among(listed), async key => store?.delete(key))
+    if (listed.length === 0) return new Set()
+    const verdict = await this.#unusedFiles.among(listed)
+    const foreign = await marks.neededByOthers(verdict.unused, () => files.files())
+    const unused = verdict.unused.filter(file => !foreign.has(file))
+    await files.sweep({ ...verdict, unused }, async key => store?.delete(key))
+    return new Set(Array.from(foreign, ({ owner, hash }) => `${owner}.${hash}`))
   }
 
   /** Returns the node that has the copy now. */

@@ -6,6 +6,7 @@ import type { ClusterStore } from '../objects/cluster-store.ts'
 import { StoreMeter } from '../objects/store-meter.ts'
 import type { SweptValues } from '../objects/value-sweep.ts'
 import { CopyKeeper, type CopyKeeperOptions } from './copy-keeper.ts'
+import { FolderMarks } from './folder-marks.ts'
 import { handOver } from './hand-over.ts'
 import { RESTART_MS } from './patience.ts'
 import { reclaimFolder } from './reclaim-folder.ts'
@@ -47,6 +48,7 @@ export class NodeValues implements SweptValues {
   readonly #meter: StoreMeter
   readonly #options: NodeValuesOptions
   readonly #files: ValueFiles
+  readonly #marks: FolderMarks
   readonly #client: ValueClient
   readonly #keeper: CopyKeeper
   readonly #closing = new AbortController()
@@ -60,9 +62,16 @@ export class NodeValues implements SweptValues {
     this.folder = clusterFolderOf(folder, clusterId)
     this.#options = options
     this.#files = new ValueFiles(zk.platform.disk, this.folder)
+    this.#marks = new FolderMarks(options, this.folder)
     // A task fails for good without its input, so it waits longer than a reader, who can ask again.
     this.#client = new ValueClient({ ...options, valueStore: store }, RESTART_MS)
-    this.#keeper = new CopyKeeper({ ...options, store, files: this.#files, client: this.#client })
+    this.#keeper = new CopyKeeper({
+      ...options,
+      store,
+      files: this.#files,
+      marks: this.#marks,
+      client: this.#client,
+    })
   }
 
   /** Absent while the node has no store of either kind. */
@@ -94,6 +103,7 @@ export class NodeValues implements SweptValues {
     await tasksEnded
     const reason = await this.#handOver(signal)
     if (reason !== undefined) this.#options.logger.log('warn', 'large values stay on this host', { reason })
+    await orAborted(this.#marks.end(), signal).catch(() => {})
   }
 
   /**
@@ -130,6 +140,7 @@ export class NodeValues implements SweptValues {
     const values: ServedValues = {
       files: this.#files,
       read: (...chunk) => this.#read(...chunk),
+      onWritten: () => this.#marks.touch(),
       findStore: async place => {
         const store = this.#options.store!
         await store.request(PUT_MS, undefined, async limit => store.at(place).check(limit))
@@ -151,6 +162,7 @@ export class NodeValues implements SweptValues {
   }
 
   async #shareOnDisks(jobId: string, key: ValueKey): Promise<ValueReference> {
+    this.#marks.touch()
     const reference = await this.#copy(jobId, key)
     // The results of jobs can have gigabytes, and no later task depends on them.
     if (isQueuedOwner(jobId))

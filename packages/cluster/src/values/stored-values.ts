@@ -97,10 +97,10 @@ export class StoredValues {
    */
   async onlyOnDisks(
     files: ValueFiles,
-    { uploads }: { readonly uploads: boolean },
+    { uploads, except }: { readonly uploads: boolean; readonly except?: ReadonlySet<string> },
   ): Promise<readonly string[]> {
     const store = this.#store
-    const names = await files.names()
+    const names = (await files.names()).filter(name => except?.has(name) !== true)
     const setting = names.length === 0 ? undefined : await this.#openSetting().catch(() => undefined)
     if (setting === undefined) return names
     const before = this.#known.version === setting.version ? this.#known.names : undefined
@@ -137,7 +137,9 @@ export class StoredValues {
         store.open(setting).put(valueObjectOf(owner, hash), value, limit),
       )
       this.#restsUntilMs = -Infinity
-      return (await this.#announce(setting, signal)) ? { hash, bytes: value.length } : undefined
+      return (await this.#announce(valueObjectOf(owner, hash), setting, signal))
+        ? { hash, bytes: value.length }
+        : undefined
     } catch {
       signal?.throwIfAborted()
       this.#restsUntilMs = this.#zk.platform.clock.nowMs() + REST_MS
@@ -146,14 +148,14 @@ export class StoredValues {
   }
 
   /** Tells the leader of a new value. Fails if the setting has changed, because a move of the store may have missed the value. */
-  #announce({ version }: PresentSetting, signal: AbortSignal | undefined): Promise<boolean> {
+  #announce(name: string, { version }: PresentSetting, signal: AbortSignal | undefined): Promise<boolean> {
     const zk = this.#zk
     const { store, storedValues } = this.#layout
     const announce = async (): Promise<boolean> => {
       if ((await zk.exists(storedValues)) === null) await zk.ensurePath(storedValues)
       await zk.multi([
         { op: 'check', path: store, expectedVersion: version },
-        { op: 'setData', path: storedValues, data: null },
+        { op: 'setData', path: storedValues, data: Buffer.from(name) },
       ])
       return true
     }

@@ -13,6 +13,7 @@ export interface ServedValues {
   readonly findStore: (place: StorePlace) => Promise<void>
   /** With a `valueStore`, nobody replaces or hands over the copies on disks. So a value must not rely on them. */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
+  readonly onWritten: () => void
   readonly isLeaving: () => boolean
   /** Resolves to the reason if some values have found no other host. */
   readonly handOver: () => Promise<string | undefined>
@@ -39,6 +40,7 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
     }
     const key = await writer.finish()
     writer = undefined
+    values.onWritten()
     if (!isStored) await keepInStore(jobId, key.hash)
     // A hand-over that has begun meanwhile does not know this value.
     return isLeaving() ? LEAVING : { type: 'written', ...key }
