@@ -16,7 +16,7 @@ import {
   expectBacklog,
   filesOf,
   NODE,
-  untilGone,
+  untilUnused,
   type Backlog,
 } from './support/shelved-scene.ts'
 import { TaskCluster } from './support/task-cluster.ts'
@@ -62,7 +62,7 @@ test('a backup has the objects of its moment, although the queue drains and the 
   expect(saved).toMatchObject({ lostObjects: 0, largeValues: 1, damagedValues: 0 })
   expect(saved.objects).toBeGreaterThan(0)
   expect(await checkBackup(file)).toEqual(saved)
-  await untilGone(pages)
+  await untilUnused(pages)
 
   await using target = await TaskCluster.start()
   await using copy = await connectCluster({ connect: target.connect, cluster: 'copy' })
@@ -99,11 +99,11 @@ test('a restore over a working cluster - changes nothing without its store, and 
   expect(await later.info()).toMatchObject({ state: 'delayed' })
 
   await cluster.restore(file, { force: true })
-  expect(pages.filter(path => existsSync(path))).toEqual([])
+  expect((await cluster.store.get()).retired).toMatchObject([{ location: dirname(dirname(pages[0]!)) }])
   await expectBacklog(cluster, backlog)
 })
 
-test("a server's snapshot - holds its objects, and without the hold `doctor` names their tasks", async () => {
+test("a server's snapshot - holds its objects, and `doctor` names the tasks of those that are gone", async () => {
   await using folder = temporaryFolder()
   const password = 'super:secret'
   await using server = await EmbeddedServer.start({
@@ -138,11 +138,11 @@ test("a server's snapshot - holds its objects, and without the hold `doctor` nam
     await expectBacklog(third.cluster, backlog)
     expect(pages.filter(path => !existsSync(path))).toEqual([])
     expect(await conclave(connect, 'store', 'hold', '--end')).toContain('deletes the objects')
-    await untilGone(pages)
   }
 
+  for (const path of pages) rmSync(path)
   expect((await command('restore', snapshot)).status).toBe(200)
-  expect(await conclave(connect, 'doctor')).toMatch(/pages\/\d+-0[^]*is missing\. At risk: \d tasks \(/)
+  expect(await conclave(connect, 'doctor')).toMatch(/pages\/\d+-\d+[^]*is missing\. At risk: \d tasks \(/)
 })
 
 test('an export - holds its objects, and the imported cluster gets its own', async () => {
@@ -238,7 +238,7 @@ test('damaged outcomes - are named and given up, and no object is swept while a 
     expect(await findDamage(zk, 'default')).toEqual([])
   }
   await scene.join(NODE)
-  await untilGone([unnamed])
+  await untilUnused([unnamed])
 })
 
 test(
@@ -297,7 +297,7 @@ test(
       await using node = await joinOn(data)
       const pages = await filesOf(node.cluster)
       await expectBacklog(node.cluster, backlog)
-      await untilGone(pages)
+      await untilUnused(pages)
     } finally {
       run('down', '--data', data)
     }

@@ -111,12 +111,15 @@ test(
     expect(new Set(readFileSync(file, 'utf8').trim().split('\n'))).toEqual(hashes)
     await eventually(async () => /^conclave_store_tasks 0$/m.test(await metrics()), SLOWLY)
     await eventually(async () => /^conclave_store_up\{.*\} 1$/m.test(await metrics()), SLOWLY)
-    await eventually(async () => (await namesIn('pages')).length === 0, SLOWLY)
+    await eventually(async () => (await cluster.store.get()).objects?.pages === 0, SLOWLY)
 
     // The large result stays for an hour, so the nodes take it back.
     await cluster.store.off()
     await eventually(async () => (await cluster.store.get()).state === 'none', SLOWLY)
-    expect(await s3.objects('shop')).toMatchObject([{ name: expect.stringMatching(/\/identity$/) }])
+    const kept = (await s3.objects('shop')).filter(({ name }) => /\/(pages|values)\//.test(name))
+    expect((await cluster.store.get()).retired).toMatchObject([
+      { bytes: kept.reduce((sum, { bytes }) => sum + bytes, 0) },
+    ])
     expect((await cluster.task(large.id).result()) === text + text).toBe(true)
 
     const written = processes.map(({ stdout, stderr }) => stdout + stderr).join('')

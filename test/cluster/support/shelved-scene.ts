@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import type { Cluster, JoinOptions } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { expect } from 'vitest'
@@ -60,6 +60,9 @@ export async function filesOf(cluster: Cluster, folder = 'pages'): Promise<strin
   return names.sort((a, b) => a.localeCompare(b, 'en', { numeric: true })).map(name => join(path, name))
 }
 
-export function untilGone(paths: readonly string[]): Promise<unknown> {
-  return eventually(() => !paths.some(path => existsSync(path)), { what: 'the removal of objects' })
+/** Waits until the leader has listed these pages as unused. */
+export function untilUnused(paths: readonly string[]): Promise<unknown> {
+  const isListed = (path: string): boolean =>
+    readFileSync(join(path, '../../held'), 'utf8').includes(`"pages/${basename(path)}"`)
+  return eventually(() => paths.every(isListed), { what: 'unused objects' })
 }

@@ -1,6 +1,6 @@
 import { claimsAmong } from '../objects/claims.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
-import { PAGES } from '../objects/object-names.ts'
+import { PAGES, VALUES } from '../objects/object-names.ts'
 import { PlaceHistory } from '../objects/place-history.ts'
 import type { PresentSetting, StoreSetting } from '../objects/store-setting.ts'
 import { loadLedger } from '../queues/keep/ledger-loader.ts'
@@ -17,11 +17,21 @@ export async function isWholeStore(
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   const { zk, layout, store } = source
-  if ((await untilAnswered(zk, () => zk.exists(layout.storedValues), signal)) !== null) {
-    const { names, claims } = await new PlaceHistory(source, store).look({ ...present, ...moved }, signal)
-    if (Math.max(0, ...claimsAmong(names).map(({ number }) => number)) < claims.confirmed) return false
-  }
   const objects = new CommandObjects(store, moved, signal)
+  const [written, claimed] = await untilAnswered(
+    zk,
+    () => Promise.all([zk.exists(layout.storedValues), zk.exists(layout.storeClaims)]),
+    signal,
+  )
+  if (written !== null && written.dataLength > 0) {
+    const { data: lastValue } = await untilAnswered(zk, () => zk.getData(layout.storedValues), signal)
+    const { names, claims } = await new PlaceHistory(source, store).look({ ...present, ...moved }, signal)
+    // The leader may have deleted the last value, but only after a later claim.
+    const hasLaterClaim =
+      (claimed?.mzxid ?? 0n) > written.mzxid &&
+      claimsAmong(names).some(({ number }) => number >= claims.confirmed)
+    if (!hasLaterClaim && !(await objects.list(VALUES)).includes(String(lastValue))) return false
+  }
   const { ledger } = await loadLedger(new RecordReader(zk, layout.queues, signal), {})
   const { names } = await namedObjects(ledger, name => objects.find(name))
   const listed = new Set(await objects.list(PAGES))

@@ -17,14 +17,12 @@ export class ClaimKeeper {
   readonly #term: Term
   readonly #history: PlaceHistory
   readonly #chore: Chore
-  readonly #signal: AbortSignal
   #turn: Promise<unknown> = Promise.resolve()
   #changes = 0
   #last = { changes: -1, version: -1, atMs: -Infinity }
 
   constructor(term: Term, store: ClusterStore, signal: AbortSignal) {
     this.#term = term
-    this.#signal = signal
     this.#history = new PlaceHistory(term, store)
     const watch = async (): Promise<void> => {
       try {
@@ -57,8 +55,23 @@ export class ClaimKeeper {
 
   /** Resolves to `undefined` unless the place belongs to this history. The setting then changes. Throws the errors of the store. */
   verify(setting: PresentSetting, signal: AbortSignal): Promise<Standing | undefined> {
-    // Calls take turns, so that they share a claim, and prepare only one new place.
-    const turn = this.#turn.then(() => this.#verify(setting, this.#signal))
+    return this.#inTurn(() => this.#verify(setting, signal), signal)
+  }
+
+  /** Like `verify`, but it asks nothing after the first claim of the term. */
+  async claimOnce(setting: PresentSetting, signal: AbortSignal): Promise<boolean> {
+    const hasClaimed = (): boolean => this.firstAtMs < Infinity
+    const claim = async (): Promise<boolean> =>
+      hasClaimed() || (await this.#verify(setting, signal)) !== undefined
+    return hasClaimed() || this.#inTurn(claim, signal)
+  }
+
+  /** Calls take turns, so that they share a claim, and prepare only one new place. */
+  #inTurn<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const turn = this.#turn.then(() => {
+      signal.throwIfAborted()
+      return work()
+    })
     this.#turn = turn.catch(() => {})
     return orAborted(turn, signal)
   }

@@ -1,3 +1,4 @@
+import { deferred, orAborted } from '@conclave/core'
 import { applyFenced } from '../store/apply-fenced.ts'
 import type { Term } from '../store/duty.ts'
 import { awaitBackups } from '../store/restoring.ts'
@@ -76,6 +77,11 @@ export class ObjectDeleter {
     }
   }
 
+  /** Resolves when the term may write pages. If the place is another history's, it rejects when `signal` aborts for the next setting. */
+  async awaitClaim(setting: PresentSetting, signal: AbortSignal): Promise<void> {
+    if (!(await this.#claims.claimOnce(setting, signal))) await orAborted(deferred().promise, signal)
+  }
+
   /** Call this after the write of a page. */
   markWritten(): void {
     this.#claims.renew()
@@ -106,6 +112,8 @@ export class ObjectDeleter {
       const setting = await untilSettled(signal)
       const book = await this.#bookOf(setting, signal)
       await this.#enter(book, names, setting, signal)
+      // If the store opens again, a value that has returned keeps its name. So it goes only with the whole place.
+      if (setting.isClosing === true) return
       for (const name of await this.#deleteDue(book, each => staying.has(each), setting, signal))
         staying.delete(name)
     }, signal)

@@ -137,7 +137,10 @@ export class TermStore implements TermObjects, Duty {
     this.#writesInFlight++
     try {
       const frame = await encodeObject(name, data)
-      await this.#send(isOwn, (store, setting, limit) => store.open(setting).put(name, frame, limit))
+      await this.#send(isOwn, async (store, setting, limit) => {
+        await this.#deleter!.awaitClaim(setting, limit)
+        await store.open(setting).put(name, frame, limit)
+      })
       this.#deleter!.markWritten()
       return name
     } finally {

@@ -8,6 +8,8 @@ import type { PresentSetting } from './store-setting.ts'
 import { UnusedValues, type ListedValue } from './unused-values.ts'
 
 export const SWEEP_MS = 60_000
+/** A closing store waits for the values that a sweep has left, as while the queues were loading. */
+const AGAIN_MS = 5_000
 /** Releases before 0.5.0 use the names of a job's values again. So a decision to delete must not wait for a store that is down. */
 const DECISION_MS = 10_000
 const VALUES_PER_DECISION = 500
@@ -28,9 +30,9 @@ export interface ValueSweepParts {
   readonly term: Term
   readonly store: ClusterStore
   readonly values: SweptValues
-  /** Resolves to those objects that stay, because the store is held. */
+  /** Resolves to those objects that stay for snapshots of the servers. */
   readonly remove: (names: readonly string[], signal: AbortSignal) => Promise<ReadonlySet<string>>
-  /** See `HeldObjects`. */
+  /** See `UnusedObjects`. */
   readonly markUsed: (names: readonly string[]) => void
 }
 
@@ -44,6 +46,8 @@ export class ValueSweep {
   readonly #signal: AbortSignal
   readonly #unused: UnusedValues<ValueObject>
   #objects = new Set<ValueObject>()
+  /** The objects of a closing store that are unused, or that the nodes have taken back. */
+  readonly #released = new Set<string>()
   #listedAt: bigint | undefined
 
   /** `signal` aborts when the setting changes, or the term ends. */
@@ -70,7 +74,8 @@ export class ValueSweep {
         this.#signal.throwIfAborted()
         logger.log('debug', 'the large values in the store are not swept', { reason: messageOf(error) })
       }
-      await sleep(platform.clock, SWEEP_MS, this.#signal)
+      const isAwaited = this.#setting.isClosing === true && this.#objects.size > 0
+      await sleep(platform.clock, isAwaited ? AGAIN_MS : SWEEP_MS, this.#signal)
     }
   }
 
@@ -85,26 +90,24 @@ export class ValueSweep {
     this.#objects = new Set()
     for (const name of names) {
       const value = valueOfObject(name)
-      if (value !== undefined) this.#objects.add({ ...value, name })
+      if (value !== undefined && !this.#released.has(name)) this.#objects.add({ ...value, name })
     }
     this.#listedAt = writtenAt
   }
 
-  /** Resolves to the unused objects. The store may keep them for some time. */
-  async #removeUnused(): Promise<ReadonlySet<ValueObject>> {
-    if (this.#objects.size === 0) return new Set()
+  /** Resolves to the objects that are known to be used. */
+  async #removeUnused(): Promise<readonly ValueObject[]> {
+    if (this.#objects.size === 0) return []
     const { used, unused, holds } = await this.#unused.among([...this.#objects])
     this.#parts.markUsed(used.map(({ name }) => name))
     for (let at = 0; at < unused.length && (await holds()); at += VALUES_PER_DECISION)
       await this.#remove(unused.slice(at, at + VALUES_PER_DECISION))
-    return new Set(unused)
+    return used
   }
 
   async #takeBack(): Promise<void> {
-    const unused = await this.#removeUnused()
     const taken: ValueObject[] = []
-    for (const object of this.#objects) {
-      if (unused.has(object)) continue
+    for (const object of await this.#removeUnused()) {
       const value = await this.#read(object)
       if (value !== undefined) await this.#parts.values.takeBack(object.owner, value)
       if (taken.push(object) === VALUES_PER_DECISION) await this.#remove(taken.splice(0))
@@ -124,6 +127,8 @@ export class ValueSweep {
     const held = await limited(term.platform.clock, 'deleting large values', limits, limit =>
       remove(names, limit),
     )
-    for (const object of objects) if (!held.has(object.name)) this.#objects.delete(object)
+    const { isClosing = false } = this.#setting
+    if (isClosing) for (const name of names) this.#released.add(name)
+    for (const object of objects) if (isClosing || !held.has(object.name)) this.#objects.delete(object)
   }
 }

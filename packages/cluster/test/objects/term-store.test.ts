@@ -106,7 +106,9 @@ test('store - the sweep removes only unnamed pages of earlier terms, and then th
   await scene.advance(SWEEP_MS)
   scene.memory.requests.length = 0
   await scene.advance(2 * SWEEP_MS)
-  expect(new Set(scene.memory.requests.map(({ type, names }) => `${type} ${names.join()}`))).toEqual(new Set(['get identity', 'list history']))
+  expect(new Set(scene.memory.requests.map(({ type, names }) => `${type} ${names.join()}`))).toEqual(
+    new Set(['get identity', 'list history']),
+  )
 })
 
 test('store - a deposed leader deletes nothing', async () => {
@@ -216,11 +218,12 @@ test('store - a closing store returns its values, and is gone after the last pag
   const values = new StoredValues(zk, coordination.layout, scene.connect())
   await scene.passing(values.keep('queues/input-1', () => [PAGE], expect.unreachable))
   await scene.passing(scene.control.off())
-  await scene.until(() => memory.values().length === 0, 'the value to return')
+  await scene.until(async () => (await scene.control.get()).unused?.objects === 1, 'the value to return')
   expect([taken, term.isOpen, term.isClosing]).toEqual([[['queues/input-1', PAGE]], false, true])
   expect(await scene.control.get()).toMatchObject({ state: 'closing', objects: { pages: 1, values: 0 } })
   term.remove([name])
-  await scene.until(() => !term.isClosing, 'the store to close')
+  await scene.until(() => memory.objects.size === 0, 'the store to close')
+  await scene.advance(100)
   expect(await scene.control.get()).toEqual({ state: 'none', movingFrom: [] })
 })
 
@@ -241,6 +244,7 @@ test('store - an upload that ends late does not keep a closing store open', asyn
   await scene.passing(keeping)
   term.remove([name])
   await scene.advance(SWEEP_MS + 1_000)
+  await scene.until(() => memory.values().length === 0, 'the removal of the place')
   expect([memory.values(), (await scene.control.get()).state]).toEqual([[], 'none'])
 })
 
