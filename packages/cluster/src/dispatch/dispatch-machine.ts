@@ -269,12 +269,15 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const { backlogId, items } of held) {
       const backlog = this.#wanted(backlogId, workerId)
       if (backlog === undefined) continue
-      const recorded: number[] = []
+      const unwanted: number[] = []
       for (const item of items) {
-        if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
-        else recorded.push(item[0])
+        // Two attempts at a queued task would repeat each other's steps, and exceed the limits of its queue.
+        const isElsewhere =
+          backlog.spec.queue !== undefined && this.#roster.isWithLinkedWorker(backlogId, item[0])
+        if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
+        else unwanted.push(item[0])
       }
-      this.#release(workerId, backlogId, recorded)
+      this.#release(workerId, backlogId, unwanted)
       this.#recallIfPaused(backlog, [worker])
     }
     for (const backlog of new Set(unsent.map(([each]) => each))) this.#shortenBegun(worker, backlog)
@@ -416,6 +419,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       )
     }
     for (const worker of this.#roster.workers.values()) worker.validate()
+  }
+
+  holds(workerId: string, backlogId: string, index: number): boolean {
+    return this.#roster.workers.get(workerId)?.has(backlogId, index) === true
   }
 
   holderOf(backlogId: string, index: number): Holder | undefined {

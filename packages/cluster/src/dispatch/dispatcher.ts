@@ -1,6 +1,12 @@
 import { MachineRunner, type Endpoint } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
-import { poolIdOf, type JobName, type LeaderMessage, type WorkerIntroduction } from '../link/messages.ts'
+import {
+  nodeIdOf,
+  poolIdOf,
+  type JobName,
+  type LeaderMessage,
+  type WorkerIntroduction,
+} from '../link/messages.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
 import type { Begun } from '../store/segment.ts'
 import type { TermTokens } from '../store/term-tokens.ts'
@@ -34,6 +40,8 @@ export interface DispatcherOptions<Write> extends WorkerLinksOptions {
   readonly tokens: TermTokens
   /** A running attempt has begun steps. `requests` is the JSON of its `StepRequests`. */
   readonly onSteps: (workerId: string, index: number, requests: string) => void
+  /** Resolves when `tellAttempt` has got the answers to all steps so far. */
+  readonly stepsAnswered: () => Promise<void>
   readonly needsOfTask: NeedsOfTask
   /** No node has the file of this backlog's task, but another file has such a function. */
   readonly askForName?: (backlogId: string) => void
@@ -50,6 +58,8 @@ export class Dispatcher<Write> {
   readonly #links: WorkerLinks
   readonly #recalls: OpenRecalls
   readonly #outbox = new WorkerOutbox()
+  /** Another object for each link of a worker. */
+  readonly #linkIds = new Map<string, object>()
   readonly #news = new JournalMail((workerId, message, lines) =>
     this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
   )
@@ -135,6 +145,8 @@ export class Dispatcher<Write> {
   }
 
   #lose(type: 'workerUnlinked' | 'workerGone', workerId: string): void {
+    for (const id of this.#linkIds.keys())
+      if (id === workerId || nodeIdOf(id) === workerId) this.#linkIds.delete(id)
     this.#outbox.drop(workerId)
     this.#recalls.drop(workerId)
     this.step({ type, workerId })
@@ -158,6 +170,7 @@ export class Dispatcher<Write> {
   #link(worker: LinkedWorker, pools: readonly LinkedWorker[]): void {
     const { workerId, slots, codeVersion } = worker
     this.#options.logger.log('info', 'linked to a worker', { workerId, slots, codeVersion })
+    for (const each of [worker, ...pools]) this.#linkIds.set(each.workerId, {})
     for (const pool of pools) this.#send(pool.workerId, { type: 'accepted' })
     this.step({ type: 'workerLinked', ...worker })
   }
@@ -182,10 +195,13 @@ export class Dispatcher<Write> {
       return this.step({ type: 'workerResized', workerId, slots: message.slots, isPaused: message.isPaused })
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
     if (message.type === 'recalled') return this.#recalls.confirm(workerId)
+    if (message.type === 'stepPing') return this.#answerPing(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
     if (message.type === 'steps') {
-      for (const [i, index] of message.items.entries()) this.#options.onSteps(workerId, index, lines[i]!)
+      for (const [i, index] of message.items.entries())
+        if (this.#machine.holds(workerId, message.jobId, index))
+          this.#options.onSteps(workerId, index, lines[i]!)
       return
     }
     if (this.#isNamesake(message)) return
@@ -198,6 +214,15 @@ export class Dispatcher<Write> {
       log,
     }))
     this.step({ type: 'results', workerId, backlogId: message.jobId, results })
+  }
+
+  /** A worker repeats its pings on each new link, so the answer must not go to a later link. */
+  #answerPing(workerId: string): void {
+    const link = this.#linkIds.get(workerId)
+    void this.#options.stepsAnswered().then(() => {
+      this.#news.flush()
+      if (this.#linkIds.get(workerId) === link) this.#send(workerId, { type: 'stepPong' })
+    })
   }
 
   #perform(effect: DispatchEffect<Write>): void {

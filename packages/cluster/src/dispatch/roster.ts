@@ -77,6 +77,11 @@ export class Roster {
     return false
   }
 
+  isWithLinkedWorker(backlogId: string, index: number): boolean {
+    for (const worker of this.workers.values()) if (worker.linked && worker.has(backlogId, index)) return true
+    return false
+  }
+
   /** Returns the workers that may get tasks. A sick worker gets a single task after its cooldown. */
   usable(nowMs: number): WorkerLoad[] {
     const usable: WorkerLoad[] = []

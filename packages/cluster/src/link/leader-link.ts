@@ -50,6 +50,7 @@ export class LeaderLink {
       fencingToken: fencingToken.toString(),
       workerId,
       knowsPools: true,
+      answersPings: true,
     }
     const events: LinkHandler = {
       onConnect: () => this.#link.send(hello),
@@ -87,6 +88,7 @@ export class LeaderLink {
         throw new LinkError(`node ${this.#options.workerId} refused the link: ${message.reason}`)
       case 'results':
       case 'steps':
+      case 'stepPing':
       case 'waits':
       case 'recalled':
       case 'leaving':

@@ -60,6 +60,8 @@ type LeaderBody =
   | { readonly type: 'deadlock'; readonly jobId: string; readonly index: number; readonly reason: string }
   /** The answer to `leaving`: no more tasks will come. */
   | { readonly type: 'dismiss' }
+  /** The answer to `stepPing`. It follows the answers to all earlier `steps`. */
+  | { readonly type: 'stepPong' }
   /** The leader knows the pool. */
   | { readonly type: 'accepted' }
 
@@ -72,6 +74,8 @@ type WorkerBody =
   | { readonly type: 'steps'; readonly jobId: string; readonly items: readonly number[] }
   /** These running attempts have begun or ceased to wait for other tasks. Leaders of release 0.2.0 ignore this. */
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
+  /** See `LeaderContact`. */
+  | { readonly type: 'stepPing' }
   /** The worker has obeyed a strict `recall`, and all messages before it. */
   | { readonly type: 'recalled' }
   /** The worker leaves the cluster. It returns the tasks that it gets after this. */
@@ -96,6 +100,8 @@ export type Greeting =
       readonly workerId: string
       /** Absent for leaders of release 0.3.0, which ignore pools. */
       readonly knowsPools?: true | undefined
+      /** Absent for leaders before 0.5.0, which do not know `stepPing`. */
+      readonly answersPings?: true | undefined
     }
   /** A node without a port opens the link itself. The other side says `hello` once it leads, and may `observe` at any time. */
   | { readonly type: 'offer'; readonly workerId: string }

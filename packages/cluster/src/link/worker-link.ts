@@ -64,6 +64,8 @@ export interface WorkerLinkHandler {
 
 /** The worker's side of a link. It accepts the connection, unless it has no port. */
 export class WorkerLink {
+  /** Whether the leader knows `stepPing`. */
+  answersPings = false
   readonly #options: WorkerLinkOptions
   readonly #handler: WorkerLinkHandler
   readonly #link: LinkEnd
@@ -133,7 +135,14 @@ export class WorkerLink {
   }
 
   /** The leader closes a link that was refused. */
-  #onHello({ leaderId, fencingToken, workerId, knowsPools }: Greeting & { readonly type: 'hello' }): void {
+  #onHello({
+    leaderId,
+    fencingToken,
+    workerId,
+    knowsPools,
+    answersPings,
+  }: Greeting & { readonly type: 'hello' }): void {
+    this.answersPings = answersPings === true
     try {
       if (workerId !== this.#options.workerId) throw new LinkError(`it is node ${this.#options.workerId}`)
       const introduction = this.#handler.onLeader({

@@ -99,6 +99,7 @@ export class Leader {
       },
       onSteps: (workerId, ticket, requests) =>
         queues.service?.recordSteps(workerId, ticket as Ticket, requests),
+      stepsAnswered: async () => queues.service?.durable(),
       askForName: backlogId => queues.service?.askParents(backlogId),
       needsOfTask: task => queues.service?.machine.needsOf(task as TaskId) ?? [{ type: 'outside' }],
       onUnreachable: workers => unreachable.publish(unreachableList(fencingToken, workers)),

@@ -75,6 +75,7 @@ export class Pool {
           this.assignments.onEnded(outcomes)
         },
         onSteps: lines => this.assignments.onSteps(lines),
+        onPing: onPong => this.assignments.ping(onPong),
         onWaits: waits => this.assignments.onWaits(waits),
       },
     )
@@ -117,7 +118,10 @@ export class Pool {
       hasHandlers: handlers !== undefined,
       isPaused: this.description.state !== 'working',
       codeVersion: handlers === undefined ? this.#code!.codeVersion : this.#spec.codeVersion,
-      held: this.assignments.onLeader({ send, close: () => {} }, fencingToken),
+      held: this.assignments.onLeader(
+        { send, close: () => {}, answersPings: link.answersPings },
+        fencingToken,
+      ),
     }
   }
 

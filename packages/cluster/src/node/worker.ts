@@ -116,6 +116,7 @@ export class Worker {
         onEnded: (outcomes, place) => this.#onEnded(outcomes, place),
         onEvents: events => this.#onEvents(events),
         onSteps: lines => this.#assignments.onSteps(lines),
+        onPing: onPong => this.#assignments.ping(onPong),
         onWaits: waits => this.#assignments.onWaits(waits),
       },
     )

@@ -12,7 +12,7 @@ import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
 import { WorkerMachine } from './worker-machine.ts'
 
 /** The link to a leader. */
-export type LinkToLeader = Pick<WorkerLink, 'send' | 'close'>
+export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
 
 type Runner = Pick<
   TaskRunner,
@@ -31,6 +31,8 @@ export class Assignments {
   readonly #submittedAtMs = new Map<string, number>()
   /** The attempts that have asked other tasks to wait. Until the leader confirms them, it may have sent such tasks. */
   #holds: AttemptOutcome[] = []
+  /** The callbacks of the pings without an answer, in order. */
+  readonly #pings: (() => void)[] = []
   #leader: LinkToLeader | undefined
   #leaderToken = -1n
   /** That of the last assignment. */
@@ -91,6 +93,14 @@ export class Assignments {
     this.#steps.step({ type: 'linked' })
     this.#runner.tellRelinked()
     this.onWaits([...this.#waits.values()])
+    for (const onPong of this.#pings.splice(0)) this.ping(onPong)
+  }
+
+  /** Without a link, the ping waits for the next leader. */
+  ping(onPong: () => void): void {
+    if (this.#leader?.answersPings === false) return onPong()
+    this.#pings.push(onPong)
+    this.#leader?.send({ type: 'stepPing' })
   }
 
   onMessage(link: LinkToLeader, message: LeaderMessage, lines: readonly string[]): void {
@@ -115,6 +125,8 @@ export class Assignments {
       }
       case 'journal':
         return this.#onJournal(message, lines)
+      case 'stepPong':
+        return this.#pings.shift()?.()
       case 'accepted':
     }
   }

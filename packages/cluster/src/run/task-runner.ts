@@ -57,6 +57,8 @@ export interface TaskRunnerHandler {
   onEvents(events: OwnedEvents): void
   onSteps(lines: readonly StepLine[]): void
   onWaits(waits: readonly AttemptWait[]): void
+  /** Calls `onPong` when a leader has answered all earlier steps. */
+  onPing(onPong: () => void): void
 }
 
 /** Runs attempts in threads, as the `RunMachine` decides. A busy task cannot block the node, and the node survives its threads. */
@@ -76,6 +78,8 @@ export class TaskRunner {
   #code: TaskCode | undefined
   #loadError: string | undefined
   #nextId = 1
+  /** See `LeaderContact`. */
+  #inheritedId = 0
 
   constructor(options: TaskRunnerOptions, handler: TaskRunnerHandler) {
     this.#options = options
@@ -143,6 +147,7 @@ export class TaskRunner {
 
   /** Lets the running attempts repeat their unconfirmed requests. */
   tellRelinked(): void {
+    this.#inheritedId = this.#nextId - 1
     for (const thread of this.#threads.values()) thread.send({ type: 'relinked' })
   }
 
@@ -271,7 +276,7 @@ export class TaskRunner {
       case 'output':
         return report.owned && this.#onEvents(report.owned)
       case 'steps':
-        return this.#onSteps(report)
+        return this.#onSteps(thread, report)
       case 'needsPermit':
         return this.#permits.grant()
       case 'strayed':
@@ -304,7 +309,7 @@ export class TaskRunner {
     this.#handler.onEvents(owned)
   }
 
-  #onSteps({ ids, lines }: StepMail): void {
+  #onSteps(thread: number, { ids, lines, hasPing }: StepMail): void {
     const own: StepLine[] = []
     for (const [at, id] of ids.entries()) {
       const attempt = this.machine.find(id)?.attempt
@@ -312,6 +317,8 @@ export class TaskRunner {
         own.push({ id, backlogId: attempt.spec.ownerId, index: attempt.index, line: lines[at]! })
     }
     this.#handler.onSteps(own)
+    const asker = this.#threads.get(thread)
+    if (hasPing) this.#handler.onPing(() => asker?.send({ type: 'pong', inheritedId: this.#inheritedId }))
   }
 
   #onUncaught(

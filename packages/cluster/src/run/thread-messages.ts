@@ -49,6 +49,8 @@ export interface StepLine {
 export interface StepMail {
   readonly ids: number[]
   readonly lines: string[]
+  /** See `LeaderContact`. `pong` follows. */
+  readonly hasPing?: true
 }
 
 /** What a running attempt waits for now. Without targets, it does not wait. */
@@ -69,6 +71,8 @@ export type ThreadCommand =
   | { readonly type: 'journal'; readonly ids: readonly number[]; readonly lines: readonly string[] }
   /** The worker has a new link to a leader. */
   | { readonly type: 'relinked' }
+  /** See `LeaderContact`. */
+  | { readonly type: 'pong'; readonly inheritedId: number }
   /** See `Permit.onAnswer`. The attempts up to `staleId` are from an expired session. */
   | { readonly type: 'permit'; readonly untilMs: number | undefined; readonly staleId: number }
   | { readonly type: 'deadlock'; readonly id: number; readonly reason: string }

@@ -129,7 +129,7 @@ export class QueueService {
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
     const obeyed = async (): Promise<void> => {
-      await this.#durable()
+      await this.durable()
       await Promise.all([dispatch.recalled(), usage.publish()])
     }
     this.#inbox = new InboxReader({
@@ -194,7 +194,7 @@ export class QueueService {
 
   keepBegun(backlogId: string, begun: Begun): Promise<void> {
     this.machine.keepBegun(backlogId, begun)
-    return this.#durable()
+    return this.durable()
   }
 
   recordSteps(workerId: string, ticket: Ticket, requests: string): void {
@@ -244,7 +244,8 @@ export class QueueService {
     void RESOLVED.then(() => this.#flush())
   }
 
-  #durable(): Promise<void> {
+  /** Resolves when the changes so far are durable, and their effects have happened. */
+  durable(): Promise<void> {
     return new Promise(resolve => this.#whenDurable(resolve))
   }
 

@@ -45,6 +45,8 @@ export type ReplayEvent =
     }
   /** A `run` has not begun, because the attempt is from a session that has expired, or is aborted. */
   | { readonly type: 'refused'; readonly name: string }
+  /** A `run` that had to wait can be tried again. */
+  | { readonly type: 'permitted'; readonly name: string }
   /** The submission of a job has ended. */
   | { readonly type: 'submitted'; readonly name: string; readonly submission: Submission }
   /** The input of this child fits into a request. */

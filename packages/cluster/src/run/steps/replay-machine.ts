@@ -91,6 +91,12 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
       }
       case 'ran':
         return this.#ran(event)
+      case 'permitted': {
+        const state = this.#calls.get(event.name)!
+        // Another attempt with the same ticket may have recorded the step meanwhile.
+        const isRecorded = this.#entries.get(event.name)?.end !== undefined
+        return isRecorded ? this.#stopRunning(event.name) : this.#run(state, state.run)
+      }
       case 'refused':
         this.#stopRunning(event.name)
         this.#finish = { ending: RETURNED, waitsForSteps: true }

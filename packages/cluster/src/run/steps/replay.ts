@@ -70,7 +70,7 @@ export interface ReplayPorts {
   end(ending: Ending): void
   /** Returns the name of an exported task. */
   nameOf(task: unknown): string | undefined
-  /** Whether the node's session lets this attempt begin a step. After a promise, ask again. Default: always. */
+  /** Whether the node's session and its leader let this attempt begin a step. After a promise, ask again. Default: always. */
   mayRun?(): boolean | Promise<void>
   /** Calls `run`. In all code that `run` starts, `currentStep` returns the name. */
   runStep(name: string, run: () => unknown): unknown
@@ -90,7 +90,7 @@ export class Replay {
   #loaded: Map<string, string> | undefined
   /** Resolves when the last child is prepared. */
   #preparing: Promise<void> | undefined
-  /** The calls that wait for a valid session. */
+  /** The calls that wait for `mayRun`. */
   #postponed: Set<string> | undefined
   #isTurnRequested = false
   #isRestarting = false
@@ -124,6 +124,11 @@ export class Replay {
 
   onRelinked(): void {
     this.#step({ type: 'relinked' })
+  }
+
+  /** Lets the leader send the ends that this attempt has not seen. */
+  askForNews(): void {
+    this.#ports.send({ seen: this.#machine.inspect().seen, requests: [] })
   }
 
   /** The task has returned, but its result is not stored yet. */
@@ -216,7 +221,7 @@ export class Replay {
     if (verdict === true) return this.#calls.get(name)!.run!(attempt)
     if (verdict === false) return this.#step({ type: 'refused', name })
     const postponed = (this.#postponed ??= new Set()).add(name)
-    void verdict.then(() => postponed.delete(name) && this.#begin(name, attempt))
+    void verdict.then(() => postponed.delete(name) && this.#step({ type: 'permitted', name }))
   }
 
   #run(name: string, run: StepRun, options: StepOptions | undefined, attempt: number): void {

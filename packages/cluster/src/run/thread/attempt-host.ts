@@ -108,6 +108,8 @@ export class AttemptHost {
         return this.#services.steps.onJournal(command.ids, command.lines)
       case 'relinked':
         return this.#services.steps.onRelinked()
+      case 'pong':
+        return this.#services.steps.contact.onPong(command.inheritedId)
       case 'permit':
         return this.#permit.onAnswer(command.untilMs, command.staleId)
       case 'deadlock':
