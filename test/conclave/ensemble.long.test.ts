@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { openSocket, ownIdentity, type Endpoint } from '@conclave/core'
@@ -70,6 +70,21 @@ test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper']
   forget.push(killAtExit(restarted.pid!))
   expect(restarted.role).toBe('follower')
 
+  const doctor = spawnSync(process.execPath, [program, 'doctor', '--json', '--connect', connect], {
+    encoding: 'utf8',
+  })
+  expect(doctor.stdout).toContain('leader.closeSocketAsync=true')
+
+  const copy = join(folder.path, 'copy')
+  cpSync(join(folder.path, 'ensemble'), copy, {
+    recursive: true,
+    filter: path => !path.endsWith('version-2'),
+  })
+  const onCopy = (command: string) =>
+    spawnSync(process.execPath, [program, 'ensemble', command, '--data', copy], { encoding: 'utf8' }).stderr
+  expect(onCopy('down')).toMatch(/^Ended 0 servers/)
+  expect(onCopy('up')).toContain('another program has the port')
+
   // After a reboot, another process can have the pid of a server.
   const file = join(folder.path, 'ensemble', 'server-1', 'conclave-server.json')
   process.kill(statusOf().servers[0]!.pid!, 'SIGKILL')
@@ -77,6 +92,15 @@ test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper']
   writeFileSync(file, JSON.stringify(record))
   expect(ensemble('down').stderr).toMatch(/^Ended 2 servers\. /)
   expect(ensemble('status').code).toBe(1)
+
+  // Two empty servers must not outvote the third.
+  for (const id of [2, 3]) rmSync(join(folder.path, 'ensemble', `server-${id}`), { recursive: true })
+  const [, marker] = /have no data: 2, 3; .* touch (\S+initialize)/.exec(ensemble('up').stderr)!
+  writeFileSync(marker!, '')
+  expect(ensemble('up').stderr).toContain('server 1 leads')
+  forget.push(...statusOf().servers.map(({ pid }) => killAtExit(pid!)))
+  await using recovered = await ZooKeeper.connect(connect)
+  expect(String((await recovered.getData('/kept')).data)).toBe('after')
 })
 
 test(

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { DEBIAN_CLASS_PATH } from '@conclave/core'
@@ -11,9 +11,13 @@ import {
   TemporaryFolder,
   TestProcess,
 } from '@conclave/testing'
+import { ZooKeeper } from 'conclave'
+import { EmbeddedServer } from 'conclave/server'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+
+const PATIENCE = { timeoutMs: 120_000, everyMs: 200 }
 
 let folder: TemporaryFolder
 let hosts: Host[]
@@ -48,8 +52,8 @@ class Host {
         .replace(/ -[og] zookeeper/g, '')
       writeFileSync(this.path(name), moved)
     }
-    this.program('java', `exec '${java}' "$@"`)
-    for (const name of ['apt-get', 'useradd']) this.program(name, ':')
+    this.program('java', `exec '${java}' -XX:TieredStopAtLevel=1 "$@"`)
+    for (const name of ['apt-get', 'chown', 'useradd']) this.program(name, ':')
     this.program('journalctl', `cat '${this.path('log')}'`)
     const started = this.path('started')
     const restart = `rm -f '${started}'; echo restart; until [ -e '${started}' ]; do sleep 0.1; done`
@@ -91,11 +95,11 @@ class Host {
 }
 
 /** Generates the files of three servers, and moves all their ports to free ones of 127.0.0.1. */
-async function threeHosts(...flags: readonly string[]): Promise<readonly [Host, Host, Host]> {
+async function threeHosts(command: readonly string[] = ['init']): Promise<readonly [Host, Host, Host]> {
   const names = ['zk1', 'zk2', 'zk3']
   execFileSync(
     process.execPath,
-    [program, 'ensemble', 'init', '--hosts', names.join(), '--out', folder.path, ...flags],
+    [program, 'ensemble', ...command, '--hosts', names.join(), '--out', folder.path],
     { stdio: 'ignore' },
   )
   const ports: number[] = []
@@ -133,9 +137,9 @@ describe('install.sh', { tags: ['apache-zookeeper'] }, () => {
   })
 
   test('with --reconfig, a second run applies edits, keeps the list of servers, and waits for the server', async () => {
-    const [first, second] = await threeHosts('--reconfig')
+    const [first, second, third] = await threeHosts(['init', '--reconfig'])
     expect(await first.install()).toMatchObject({ code: 0, stdout: expect.stringContaining('a majority') })
-    expect((await second.install()).code).toBe(0)
+    for (const host of [second, third]) expect((await host.install()).code).toBe(0)
     await eventually(async () => (await ask(first, 'srvr')).includes('Mode:'), { timeoutMs: 120_000 })
 
     first.edit('maxClientCnxns=200', 'maxClientCnxns=77')
@@ -148,7 +152,38 @@ describe('install.sh', { tags: ['apache-zookeeper'] }, () => {
     first.edit('syncLimit=5', 'syncLimit=never')
     expect((await first.install(3)).code).toBe(1)
   })
+
+  test('two replaced machines do not bring back adopted data, and an operator can let the survivor win', async () => {
+    const dataDir = join(folder.path, 'embedded')
+    {
+      await using server = await EmbeddedServer.start({ dataDir, port: 0 })
+      await using zk = await ZooKeeper.connect(server.connectString)
+      await zk.create('/adopted')
+    }
+    const [survivor, ...replaced] = await threeHosts(['adopt', dataDir])
+    await Promise.all(hosts.map(host => host.install()))
+    {
+      await using zk = await connect(survivor)
+      await zk.create('/adopted/later')
+    }
+    for (const host of hosts) await host.stop()
+    for (const host of replaced) rmSync(host.path('var'), { recursive: true })
+    await Promise.all(replaced.map(host => host.install()))
+    await survivor.install()
+    for (const host of replaced) {
+      await eventually(() => /:\d+ has data/.test(readFileSync(host.path('log'), 'utf8')), PATIENCE)
+      expect(await ask(host, 'srvr')).toContain('not currently serving')
+    }
+    writeFileSync(replaced[1].path('var/lib/zookeeper/initialize'), '')
+    await using zk = await connect(replaced[1])
+    expect(await zk.exists('/adopted/later')).not.toBeNull()
+  })
 })
+
+async function connect(host: Host): Promise<ZooKeeper> {
+  await eventually(async () => (await ask(host, 'srvr')).includes('Mode:'), PATIENCE)
+  return ZooKeeper.connect(`127.0.0.1:${host.port}`, { sessionTimeoutMs: 40_000 })
+}
 
 function ask({ port }: Host, word: string): Promise<string> {
   return fourLetterWord({ host: '127.0.0.1', port }, word)

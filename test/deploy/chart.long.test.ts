@@ -54,7 +54,9 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     expect(podOf(objects['StatefulSet/shop-zookeeper']).spec.containers[0].args).toContain(
       `-Xmx${HEAP_GIB * 1_024}m`,
     )
-    const shared = productionZooCfg([], {}).match(/^(tickTime|\w+Limit|extended|autopurge|max|4lw).*/gm)!
+    const shared = productionZooCfg([], {}).match(
+      /^(tickTime|\w+Limit|extended|autopurge|max|4lw|lea|db).*/gm,
+    )!
     expect(objects['ConfigMap/shop-zookeeper'].data['zoo.cfg'].split('\n')).toEqual(
       expect.arrayContaining(shared),
     )
@@ -198,6 +200,48 @@ describe('chart', { tags: ['kubernetes'] }, () => {
   })
 
   test(
+    'chart - when one server becomes three, the empty servers wait, and the data win',
+    { tags: ['root', 'apache-zookeeper'] },
+    async ({ onTestFailed }) => {
+      const namespace = await server.namespace('grown')
+      const names = [0, 1, 2].map(i => `shop-zookeeper-${i}`)
+      await using sandboxes = new Sandboxes(
+        names.map(name => `${name}.shop-zookeeper.grown.svc.cluster.local`),
+      )
+      onTestFailed(() => void process.stderr.write(sandboxes.logs))
+      const start = async (i: number) =>
+        new Pod(sandboxes, await namespace.objects(KINDS), 'StatefulSet/shop-zookeeper', names[i]!).start()
+      const ready = (pod: Pod) => eventually(() => pod.passes('readinessProbe'), SLOWLY)
+      const says = (pod: Pod, text: RegExp) => eventually(() => text.test(pod.process.stderr), SLOWLY)
+      const zk = async (i: number, command: string) => {
+        const objects = await namespace.objects(KINDS)
+        const client = new Pod(sandboxes, objects, 'Deployment/shop-nodes', names[i]!)
+        return client.exec(`node node_modules/conclave/bin/conclave.js zk ${command}`.split(' '))
+      }
+      await namespace.run(`${INSTALL} --set zookeeper.replicas=1`)
+      const single = await start(0)
+      await ready(single)
+      expect(await zk(0, 'create /kept precious')).toMatchObject({ code: 0 })
+      await single.process.kill()
+
+      await expect(namespace.run(`helm uninstall shop\n${INSTALL}`)).rejects.toThrow(
+        'zookeeper.replicas was 1',
+      )
+      await namespace.run(`${INSTALL} --set zookeeper.formerReplicas=1`)
+      const empty = await Promise.all([start(1), start(2)])
+      for (const pod of empty) await says(pod, /vote\. shop-zookeeper-0\S+ does not answer\. If/)
+      await start(0)
+      for (const pod of empty) {
+        await says(pod, /shop-zookeeper-0\S+ has data/)
+        expect(await pod.passes('readinessProbe')).toBe(false)
+      }
+      await empty[0].exec(guide('initialize').split(' -- ')[1]!.split(' '))
+      for (const pod of empty) await ready(pod)
+      expect((await zk(2, 'get /kept')).stdout).toContain('precious')
+    },
+  )
+
+  test(
     'chart - its pods run tasks, outlive a lost quorum and new certificates, and restore a backup',
     { tags: ['root', 'apache-zookeeper'], timeout: 600_000 },
     async ({ onTestFailed }) => {
@@ -251,7 +295,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
       expect(await resultOf(await add('texts', 'length', 'abc'))).toBe(3)
       expect((await ask('nobody', '/metrics')).status).toBe(401)
       expect((await ask('prometheus', '/queues/texts/pause', {})).status).toBe(403)
-      const status = await node.exec(guide('kubectl exec').split(' -- ')[1]!.split(' '))
+      const status = await node.exec(guide('kubectl exec deployment').split(' -- ')[1]!.split(' '))
       expect(status.stdout).toContain('cluster  shop')
       const anonymous = await servers[0]!.exec([
         'sh',

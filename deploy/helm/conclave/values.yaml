@@ -51,6 +51,8 @@ zookeeper:
   classPath: /conf:lib/*
   # 3 servers survive the loss of one, and 5 the loss of two. An upgrade cannot change the number.
   replicas: 3
+  # Confirms a new installation with another number of servers. See "Change the number of servers" in the guide.
+  formerReplicas: 0
   cpu: 1
   # The request and the limit. The heap gets two thirds. The default holds one cluster at all its limits.
   memory: 6Gi

@@ -78,13 +78,13 @@ export class GeneratedEnsemble implements AsyncDisposable {
 
   #run(host: string): TestProcess {
     const cwd = join(this.#folder.path, host)
-    const [, options] = /^ExecStart=\S+ (.*) -cp /m.exec(
+    const [, options] = /^ExecStart=.*\/java (.*) -cp /m.exec(
       readFileSync(join(cwd, 'zookeeper.service'), 'utf8'),
     )!
     const { java, classPath } = findZooKeeper()!
     const logs = ['-Xlog:gc:file=gc.log', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error']
     const main = ['-cp', classPath, 'org.apache.zookeeper.server.quorum.QuorumPeerMain', './zoo.cfg']
-    return new TestProcess(java, [...options!.split(' '), ...logs, ...main], { cwd })
+    return new TestProcess('bash', ['run-server.sh', java, ...options!.split(' '), ...logs, ...main], { cwd })
   }
 
   async #untilServing(): Promise<void> {

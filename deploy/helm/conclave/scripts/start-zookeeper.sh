@@ -13,4 +13,4 @@ for name in server quorum; do
 done
 umask 007
 
-exec java "$@" org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/config/zoo.cfg
+exec bash /etc/zookeeper/config/run-server.sh java "$@" org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/config/zoo.cfg

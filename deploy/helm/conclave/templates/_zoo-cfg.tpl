@@ -13,6 +13,13 @@ admin.enableServer=false
 reconfigEnabled=false
 standaloneEnabled=false
 
+# Closing a TLS connection to a silent server must not block the leader's pings, which keep sessions alive.
+leader.closeSocketAsync=true
+learner.closeSocketAsync=true
+
+# An empty server does not vote, unless run-server.sh finds that all servers are empty.
+db.autocreate=false
+
 # The name of a new pod resolves late, and at first to the address of the old pod.
 quorumListenOnAllIPs=true
 electionPortBindRetry=0

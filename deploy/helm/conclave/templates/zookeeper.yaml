@@ -9,6 +9,13 @@
   {{- if ne $installed (toString $own.replicas) }}
     {{- fail (printf "zookeeper.replicas must stay %s, because old and new servers could form two quorums. Restore a backup into a new release instead" $installed) }}
   {{- end }}
+{{- else }}
+  {{- /* This Secret outlives a release, as the volumes do, and lists its servers. */}}
+  {{- $client := get (include "conclave.installed" (list $ "client") | fromJson) "client.json" | b64dec }}
+  {{- $before := regexFindAll (printf "%s-[0-9]+[.]" $name) $client -1 | len }}
+  {{- if and .Values.secrets.create $before (ne $before (int $own.replicas)) (ne $before (int $own.formerReplicas)) }}
+    {{- fail (printf "zookeeper.replicas was %d in the last installation, whose volumes may remain. Keep that number, or follow 'Change the number of servers' in docs/guides/kubernetes.md" $before) }}
+  {{- end }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

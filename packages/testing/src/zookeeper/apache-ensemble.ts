@@ -61,7 +61,14 @@ export class ApacheEnsemble implements AsyncDisposable {
         // Contains the client's address, which a reconfiguration needs.
         lines[`server.${j + 1}`] = `127.0.0.1:${reachedAt}:${electionPort};127.0.0.1:${clientPort}`
       }
-      const settings = { initLimit: 10, syncLimit: 5, ...rest.settings, ...lines }
+      const settings = {
+        initLimit: 10,
+        syncLimit: 5,
+        'leader.closeSocketAsync': 'true',
+        'learner.closeSocketAsync': 'true',
+        ...rest.settings,
+        ...lines,
+      }
       const server = await ApacheZooKeeper.prepare({ ...rest, port, settings })
       await mkdir(server.dataDir, { recursive: true })
       await writeFile(join(server.dataDir, 'myid'), `${i + 1}\n`)

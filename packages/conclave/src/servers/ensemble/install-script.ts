@@ -12,6 +12,7 @@ version=$(/usr/bin/java -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.Version --
   fail "Java cannot run ZooKeeper: install libzookeeper-java and default-jre-headless again"
 case $version in
   3.[0-4].*) fail "this system has ZooKeeper $version, and zoo.cfg needs 3.5 or newer: use Debian 12, Ubuntu 24.04, or newer" ;;
+  3.[56].* | 3.7.0*) echo "install.sh: warning: ZooKeeper $version ignores settings of zoo.cfg that protect locks and data: use 3.8 or newer" >&2 ;;
 esac`
 
 /** Java takes memory only as it needs it, so a small machine works until the cluster fills. */
@@ -24,10 +25,12 @@ fi`
 const DATA = `id zookeeper >/dev/null 2>&1 || useradd --system --user-group --home-dir ${PRODUCTION_DATA} --shell /usr/sbin/nologin zookeeper
 install -d -o zookeeper -g zookeeper -m 750 ${PRODUCTION_DATA}
 install -o zookeeper -g zookeeper -m 644 myid ${PRODUCTION_DATA}/myid
-# 'conclave ensemble adopt' adds the data of an embedded server. A second run must not bring back old data.
-if [ -e version-2 ] && [ ! -e ${PRODUCTION_DATA}/version-2 ]; then
-  cp -r version-2 ${PRODUCTION_DATA}/
-  chown -R zookeeper:zookeeper ${PRODUCTION_DATA}/version-2
+# 'conclave ensemble adopt' adds the data of an embedded server. run-server.sh uses them only for a new ensemble.
+if [ -e version-2 ] && [ ! -e ${PRODUCTION_DATA}/version-2 ] && [ ! -e ${PRODUCTION_DATA}/adopted ]; then
+  rm -rf ${PRODUCTION_DATA}/adopted.tmp
+  cp -r version-2 ${PRODUCTION_DATA}/adopted.tmp
+  chown -R zookeeper:zookeeper ${PRODUCTION_DATA}/adopted.tmp
+  mv ${PRODUCTION_DATA}/adopted.tmp ${PRODUCTION_DATA}/adopted
 fi`
 
 const TLS = `if grep -Eq '^[[:space:]]*(secureClientPort|client\\.portUnification)' zoo.cfg && ! grep -q '^[[:space:]]*serverCnxnFactory' zoo.cfg; then
@@ -71,7 +74,8 @@ else
   install -o zookeeper -m 644 zoo.cfg /etc/zookeeper/zoo.cfg
 fi`
 
-const START = `install -m 644 zookeeper.service /etc/systemd/system/zookeeper.service
+const START = `install -m 644 run-server.sh /etc/zookeeper/run-server.sh
+install -m 644 zookeeper.service /etc/systemd/system/zookeeper.service
 systemctl daemon-reload
 systemctl enable zookeeper
 
@@ -119,7 +123,7 @@ while :; do
   now=$(role)
   # The first server of an ensemble has no majority. But a member must be back before the next one restarts.
   if [ "$now" = waiting ] && [ "\${before:-waiting}" = waiting ]; then
-    echo "ZooKeeper $version runs. It serves as soon as a majority of the servers runs: check this with 'conclave doctor'."
+    echo "ZooKeeper $version runs. It serves as soon as a majority with data runs, or all servers of a new ensemble: check this with 'conclave doctor'."
     exit
   elif [ "\${now:-waiting}" != waiting ]; then
     echo "ZooKeeper $version runs as $now."

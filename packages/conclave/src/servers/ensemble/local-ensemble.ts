@@ -16,6 +16,7 @@ import {
   type ServerState,
 } from './local-servers.ts'
 import { checkNotRemote, findProcess, killProcess, startProcess } from './server-process.ts'
+import { prepareVoters } from './voters.ts'
 import { connectStringOf, type EnsembleServer } from './zoo-cfg.ts'
 
 /** Java is slow on a busy machine. */
@@ -123,6 +124,8 @@ export class LocalEnsemble {
     const installation = installedZooKeeper()
     const stopped = servers.filter(({ id }) => findProcess(folderOfServer(this.#folder, id)) === undefined)
     for (const { id } of this.servers) await this.#find(id)
+    for (const server of stopped) await checkPortIsFree(server)
+    prepareVoters(this.#folder, this.servers, stopped)
     try {
       for (const server of stopped) {
         const folder = folderOfServer(this.#folder, server.id)
@@ -171,6 +174,14 @@ export class LocalEnsemble {
     await killProcess(found)
     return true
   }
+}
+
+/** A copy of an ensemble's folder has the ports of the original, whose answers would pass for those of the copy. */
+async function checkPortIsFree({ id, host, clientPort: port }: EnsembleServer): Promise<void> {
+  if ((await askServer({ host, port }, 'srvr', ANSWER_TIMEOUT_MS).catch(() => '')) === '') return
+  throw new ConclaveError(`the ensemble cannot start: another program has the port ${port} of server ${id}`, {
+    code: 'ENSEMBLE_START',
+  })
 }
 
 /** Starts the servers of a folder, unless a quorum is already running. */

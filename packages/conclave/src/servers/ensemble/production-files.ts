@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs'
+import { shippedFile } from '@conclave/core'
 import { DEBIAN_CLASS_PATH } from '@conclave/server'
 import { HEAP_GIB } from './heap.ts'
 import { installScript } from './install-script.ts'
@@ -5,7 +7,7 @@ import { PRODUCTION_DATA, productionZooCfg, type EnsembleServer, type Production
 
 /** The files that make a machine a server of an ensemble, by name. */
 export type ProductionFiles = Readonly<
-  Record<'zoo.cfg' | 'myid' | 'zookeeper.service' | 'install.sh', string>
+  Record<'zoo.cfg' | 'myid' | 'zookeeper.service' | 'run-server.sh' | 'install.sh', string>
 >
 
 export function productionFiles(
@@ -17,8 +19,14 @@ export function productionFiles(
     'zoo.cfg': productionZooCfg(servers, options),
     myid: `${id}\n`,
     'zookeeper.service': unit(id),
+    'run-server.sh': runScript(),
     'install.sh': installScript(options.canReconfigure === true),
   }
+}
+
+function runScript(): string {
+  const locate = (): URL => new URL('../../../scripts/run-server.sh', import.meta.url)
+  return readFileSync(shippedFile('the files of an ensemble', locate), 'utf8')
 }
 
 function unit(id: number): string {
@@ -35,7 +43,7 @@ WorkingDirectory=${PRODUCTION_DATA}
 # -Xmx: all znodes and the last 500 transactions are in memory. This heap holds one cluster of Conclave at all its limits.
 # Stay well below the memory of the machine, because a server that swaps loses sessions.
 # For znodes above 1 MB, add -Djute.maxbuffer=BYTES here on every server, and to every client.
-ExecStart=/usr/bin/java -Xmx${HEAP_GIB}g -XX:+ExitOnOutOfMemoryError -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg
+ExecStart=/bin/bash /etc/zookeeper/run-server.sh /usr/bin/java -Xmx${HEAP_GIB}g -XX:+ExitOnOutOfMemoryError -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg
 Restart=always
 RestartSec=1
 # Java's exit code after SIGTERM.

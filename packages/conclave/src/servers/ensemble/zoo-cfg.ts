@@ -20,6 +20,15 @@ initLimit=10
 # The leader drops a follower that is this many ticks behind.
 syncLimit=5
 
+# Closing a TLS connection to a silent server can block for long. The leader would stop its pings, and healthy sessions would
+# expire while their clients still hold locks.
+leader.closeSocketAsync=true
+learner.closeSocketAsync=true
+
+# Empty servers must not outvote a server with data. So an empty server votes only if it starts with the file 'initialize' in its
+# data folder. Conclave creates that file when all servers are empty. If you start Java yourself, create it for the first start.
+db.autocreate=false
+
 # Allows znodes with a time to live, as the embedded server does.
 extendedTypesEnabled=true
 

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { installedZooKeeper } from '../../../src/servers/ensemble/installed-zookeeper.ts'
@@ -20,6 +21,9 @@ test('production - all servers have the same settings, and their own id', () => 
     'tickTime=2000',
     'initLimit=10',
     'syncLimit=5',
+    'leader.closeSocketAsync=true',
+    'learner.closeSocketAsync=true',
+    'db.autocreate=false',
     'extendedTypesEnabled=true',
     'autopurge.snapRetainCount=3',
     'autopurge.purgeInterval=1',
@@ -62,4 +66,9 @@ test('installation - without Java, the error names the packages', () => {
   expect(() => installedZooKeeper({ PATH: '/nonexistent', XDG_DATA_HOME: '/nonexistent' })).toThrow(
     /run 'sudo apt-get install libzookeeper-java default-jre-headless'/,
   )
+})
+
+test('production - the chart has a copy of the script that runs a server', () => {
+  const copy = new URL('../../../../../deploy/helm/conclave/scripts/run-server.sh', import.meta.url)
+  expect(readFileSync(copy, 'utf8')).toBe(productionFiles(servers[0]!, servers)['run-server.sh'])
 })

@@ -11,6 +11,7 @@ import { examineDisk } from './disk-space.ts'
 import { merge, type Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
 import {
+  hiddenSettings,
   refusedWords,
   roleOf,
   serverFindings,
@@ -59,7 +60,10 @@ export async function examine(
       ...certificateFindings(certificates, nodeClock.wallMs()),
       ...(target instanceof EmbeddedEngine ? await examineDisk(target.folder) : []),
     ],
-    notChecked: refused === '' ? [] : [`some figures: not every server answers ${refused} (${WHITELIST})`],
+    notChecked: [
+      ...(refused === '' ? [] : [`some figures: not every server answers ${refused} (${WHITELIST})`]),
+      ...hiddenSettings(servers),
+    ],
   }
   if (servers.every(({ failure }) => failure !== undefined)) {
     return merge(ofServers, { notChecked: ['znodes and clocks: no server can be reached'] })

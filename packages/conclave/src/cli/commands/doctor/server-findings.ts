@@ -53,6 +53,14 @@ export function refusedWords(servers: readonly ObservedServer[]): readonly strin
   return [...new Set(words)]
 }
 
+/** Apache's servers report these settings in no four-letter word, so an operator has to look. */
+export function hiddenSettings(servers: readonly ObservedServer[]): readonly string[] {
+  if (!servers.some(server => ['leader', 'follower', 'observer'].includes(roleOf(server) ?? ''))) return []
+  return [
+    'zoo.cfg, which servers do not reveal: with sslQuorum, locks need leader.closeSocketAsync=true, and db.autocreate=false keeps empty servers from voting',
+  ]
+}
+
 /** Finds problems of the servers that `--connect` names. */
 export function serverFindings(servers: readonly ObservedServer[]): readonly Finding[] {
   return [...servers.flatMap(observed => findingsOf(observed, servers)), ...versionFindings(servers)]
@@ -81,7 +89,7 @@ function findingsOf(observed: ObservedServer, servers: readonly ObservedServer[]
     add(
       'quorum',
       'It runs, but it serves no requests, because its ensemble has no quorum.',
-      'Start the other servers, so that more than half of them run and reach each other.',
+      'Start the other servers, so that more than half of them run and reach each other. With db.autocreate=false, empty servers do not count: see their logs.',
     )
   } else if (/^ro$/m.test(report) && roleOf(observed) === 'standalone') {
     add(

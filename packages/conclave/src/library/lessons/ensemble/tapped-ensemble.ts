@@ -6,6 +6,7 @@ import { folderOfServer } from '../../../servers/ensemble/folder.ts'
 import { DEFAULT_SIZE, LocalEnsemble } from '../../../servers/ensemble/local-ensemble.ts'
 import type { ServerState } from '../../../servers/ensemble/local-servers.ts'
 import { findProcess, startProcess } from '../../../servers/ensemble/server-process.ts'
+import { prepareVoters } from '../../../servers/ensemble/voters.ts'
 import type { EnsembleServer } from '../../../servers/ensemble/zoo-cfg.ts'
 import { QuorumTap, type PacketListener } from './quorum-tap.ts'
 
@@ -57,6 +58,7 @@ export class TappedEnsemble {
   /** Starts the servers that do not run. Resolves before they serve. */
   start(): Promise<void> {
     return this.#inTurn(async () => {
+      prepareVoters(this.#folder, this.servers, this.servers)
       for (const server of this.servers) {
         if (this.#guards.has(server.id)) continue
         const folder = folderOfServer(this.#folder, server.id)
