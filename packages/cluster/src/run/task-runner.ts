@@ -3,6 +3,7 @@ import type { Logger, Platform, Timer } from '@conclave/core'
 import { AttemptRecorder } from '../tasks/attempt-log.ts'
 import { crashOf } from '../tasks/task-abort.ts'
 import { describeThrown, summaryOf } from '../tasks/task-error.ts'
+import { RetryLaterError } from '../tasks/retry-later.ts'
 import type { NodeValues } from '../values/node-values.ts'
 import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
@@ -342,6 +343,7 @@ export class TaskRunner {
       await values.obtain(question.jobId, question.reference)
       return {}
     } catch (error) {
+      if (error instanceof RetryLaterError) return { failure: messageOf(error.cause), delayMs: error.delayMs }
       return { failure: messageOf(error) }
     }
   }

@@ -1,4 +1,5 @@
 import { deferred, nodeDisk, type Deferred } from '@conclave/core'
+import { RetryLaterError } from '../tasks/retry-later.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import { chunksOf, ValueFiles } from './value-files.ts'
 import { decodeReference, encodeReference, type ValueKey, type ValueReference } from './value-reference.ts'
@@ -14,6 +15,8 @@ export type ValueQuestion =
 export interface ValueAnswer {
   readonly reference?: ValueReference
   readonly failure?: string
+  /** The task must run again after this time, without losing an attempt. */
+  readonly delayMs?: number
 }
 
 /**
@@ -59,7 +62,8 @@ export class ThreadValues {
     this.#asked.set(++this.#lastNumber, asked)
     this.#ask(this.#lastNumber, question)
     const answer = await asked.promise
-    if (answer.failure !== undefined) throw new Error(answer.failure)
-    return answer
+    if (answer.failure === undefined) return answer
+    const cause = new Error(answer.failure)
+    throw answer.delayMs === undefined ? cause : new RetryLaterError({ delayMs: answer.delayMs, cause })
   }
 }
