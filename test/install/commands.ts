@@ -43,6 +43,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     services: { args: ['register', 'web', '--port', '80', ...echo], says: ran },
     config: { args: ['list', '--json'], says: /[[{]/ },
     zk: { args: ['ls', '/'], says: /conclave/ },
+    downgrade: { args: ['0.4.0'], says: /is ready/ },
     doctor: { args: [], says: /server/i },
     server: {
       args: ['--data-dir', 'second-server', '--port', '0'],

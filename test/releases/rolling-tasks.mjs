@@ -18,3 +18,10 @@ export async function flow(number, { step, spawn, waitFor }) {
   const recorded = await step('record', () => number)
   return [recorded, await spawn('square', square, number), await waitFor('go')]
 }
+
+/** Starts afresh once, and then waits for the event `go`. */
+export const loops = (isAgain, { restart, waitFor }) => (isAgain ? waitFor('go') : restart(true))
+
+export function retriesStep(_, { step }) {
+  return step('fails', () => Promise.reject(new Error('no')), { backoff: { delayMs: 3_600_000 } })
+}

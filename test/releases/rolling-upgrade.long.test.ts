@@ -26,6 +26,7 @@ beforeAll(async () => {
   first = await builtRelease('a387db4')
   second = await builtRelease('3a6d54c')
   third = await builtRelease('a778c4c')
+  await builtRelease('701fe708')
   old = await libraryOf(second)
 }, 900_000)
 
@@ -152,62 +153,66 @@ test.each([
   }
 })
 
-test('cluster of a778c4c - runs jobs, queues, flows and schedules while its nodes are replaced', async () => {
-  const connect = server.connectString
-  await using oldSubmitter = await (await libraryOf(third)).connectCluster({ connect })
-  await using submitter = await today.connectCluster({ connect })
-  const submitters = [oldSubmitter, submitter]
-  const nodes = new Map()
-  for (const id of ['old-a', 'old-b']) nodes.set(id, await startNode(third, id, submitter))
-  for (const [i, cluster] of submitters.entries())
-    await cluster.schedule(`schedule-${i}`, '* * * * * *', 'square', i, { queue: 'scheduled' })
+test.each(['a778c4c', '701fe708'])(
+  'cluster of %s - runs jobs, queues, flows and schedules while its nodes are replaced',
+  async commit => {
+    const release = await builtRelease(commit)
+    const connect = server.connectString
+    await using oldSubmitter = await (await libraryOf(release)).connectCluster({ connect })
+    await using submitter = await today.connectCluster({ connect })
+    const submitters = [oldSubmitter, submitter]
+    const nodes = new Map()
+    for (const id of ['old-a', 'old-b']) nodes.set(id, await startNode(release, id, submitter))
+    for (const [i, cluster] of submitters.entries())
+      await cluster.schedule(`schedule-${i}`, '* * * * * *', 'square', i, { queue: 'scheduled' })
 
-  const flows = []
-  const leaders = []
-  const check = async () => {
-    const leaderId = await leaderOf(submitter)
-    leaders.push(leaderId)
-    await expectCooperation(
-      submitters,
-      [...nodes.keys()].filter(id => id !== leaderId),
-    )
-    for (const [i, cluster] of submitters.entries()) {
-      const queue = cluster.queue('upgrade')
-      const flow = await queue.add('flow', flows.length)
-      flows.push(flow.id)
-      await eventually(async () => (await flow.info()).steps.length === 3)
-      // Together, these make each leader fold its log.
-      for (const length of [250_000, 250_000, 300_000]) {
-        const { id } = await queue.add('echo', 'x'.repeat(length))
-        expect((await submitters[1 - i].task(id).result()).length).toBe(length)
+    const flows = []
+    const leaders = []
+    const check = async () => {
+      const leaderId = await leaderOf(submitter)
+      leaders.push(leaderId)
+      await expectCooperation(
+        submitters,
+        [...nodes.keys()].filter(id => id !== leaderId),
+      )
+      for (const [i, cluster] of submitters.entries()) {
+        const queue = cluster.queue('upgrade')
+        const flow = await queue.add('flow', flows.length)
+        flows.push(flow.id)
+        await eventually(async () => (await flow.info()).steps.length === 3)
+        // Together, these make each leader fold its log.
+        for (const length of [250_000, 250_000, 300_000]) {
+          const { id } = await queue.add('echo', 'x'.repeat(length))
+          expect((await submitters[1 - i].task(id).result()).length).toBe(length)
+        }
       }
     }
-  }
-  await check()
-  for (const [id, checkout, nextId] of [
-    ['old-b', TODAY, 'new-b'],
-    ['old-a', third, 'old-again'],
-    ['new-b', TODAY, 'new-a'],
-  ]) {
-    expect(await nodes.get(id).terminate(60_000)).toMatchObject({ code: 0 })
-    nodes.delete(id)
-    nodes.set(nextId, await startNode(checkout, nextId, submitter))
     await check()
-  }
-  expect(leaders).toEqual(['old-a', 'old-a', 'new-b', 'old-again'])
-  await nodes.get('old-again').terminate(60_000)
+    for (const [id, checkout, nextId] of [
+      ['old-b', TODAY, 'new-b'],
+      ['old-a', release, 'old-again'],
+      ['new-b', TODAY, 'new-a'],
+    ]) {
+      expect(await nodes.get(id).terminate(60_000)).toMatchObject({ code: 0 })
+      nodes.delete(id)
+      nodes.set(nextId, await startNode(checkout, nextId, submitter))
+      await check()
+    }
+    expect(leaders).toEqual(['old-a', 'old-a', 'new-b', 'old-again'])
+    await nodes.get('old-again').terminate(60_000)
 
-  for (const [number, id] of flows.entries()) {
-    const task = submitters[(number + 1) % 2].task(id)
-    await task.send('go', 'on')
-    expect(await task.result()).toEqual([number, number * number, 'on'])
-  }
-  for (const cluster of submitters) {
-    const runs = (await cluster.schedules.list()).map(({ lastTaskId }) => cluster.task(lastTaskId).result())
-    expect(await Promise.all(runs)).toEqual([0, 1])
-  }
-  expect(await findDamage(submitter.zk, 'default')).toEqual([])
-})
+    for (const [number, id] of flows.entries()) {
+      const task = submitters[(number + 1) % 2].task(id)
+      await task.send('go', 'on')
+      expect(await task.result()).toEqual([number, number * number, 'on'])
+    }
+    for (const cluster of submitters) {
+      const runs = (await cluster.schedules.list()).map(({ lastTaskId }) => cluster.task(lastTaskId).result())
+      expect(await Promise.all(runs)).toEqual([0, 1])
+    }
+    expect(await findDamage(submitter.zk, 'default')).toEqual([])
+  },
+)
 
 test('histories - stop no leader of a778c4c, and go on under the next leader', async () => {
   const connect = server.connectString

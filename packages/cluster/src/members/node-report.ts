@@ -84,6 +84,8 @@ export interface NodeReport {
   readonly omittedJobs?: number | undefined
   /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
   readonly sickWorkers: readonly string[]
+  /** Only from the leader, beside a node of 0.3.0 or after `conclave downgrade`: why such a node could not serve the queues. */
+  readonly downgradeObstacles?: readonly string[] | undefined
   /** Only from a leader that serves queues: what they keep in the cluster's store, without large values. */
   readonly stored?:
     | { readonly tasks: number; readonly outcomes: number; readonly objects: number; readonly bytes: number }
@@ -101,6 +103,7 @@ export type RoleReport = Pick<
   | 'omittedJobs'
   | 'sickWorkers'
   | 'stored'
+  | 'downgradeObstacles'
 >
 
 /** An attempt at a task. */

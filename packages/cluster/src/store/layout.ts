@@ -40,6 +40,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /identity            a copy of `values`, with the birth of the root
  *                        /counter             the next number for ids, tickets and fencing tokens
  *                        /leader-token        the fencing token of the elected leader
+ *                        /old-nodes           when a node up to 0.3.0 has last joined or left, or that one will join
  *                        /audit/<n>           an audit line that no leader has logged yet
  *                        /backups             one ephemeral per backup that is being written
  *                        /value-copies/<name> a large value that only one host has, in parts
@@ -81,6 +82,7 @@ export class ClusterLayout {
   readonly identity: string
   readonly counter: string
   readonly leaderToken: string
+  readonly oldNodes: string
   readonly audit: string
   readonly backups: string
   readonly valueCopies: string
@@ -121,6 +123,7 @@ export class ClusterLayout {
     this.identity = `${this.root}/identity`
     this.counter = `${this.root}/counter`
     this.leaderToken = `${this.root}/leader-token`
+    this.oldNodes = `${this.root}/old-nodes`
     this.audit = `${this.root}/audit`
     this.backups = `${this.root}/backups`
     this.valueCopies = `${this.root}/value-copies`

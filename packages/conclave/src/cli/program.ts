@@ -8,6 +8,7 @@ import { completeCommand, completionCommand } from './commands/completion/comman
 import { configCommand } from './commands/config/command.ts'
 import { dashboardCommand } from './commands/dashboard/command.ts'
 import { doctorCommand } from './commands/doctor/command.ts'
+import { downgradeCommand } from './commands/downgrade/command.ts'
 import { drainCommand } from './commands/drain/command.ts'
 import { electCommand } from './commands/elect/command.ts'
 import { ensembleCommand } from './commands/ensemble/command.ts'
@@ -60,6 +61,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     repairCommand,
     backupCommand,
     restoreCommand,
+    downgradeCommand,
   ],
   'Look at a cluster:': [statusCommand, nodesCommand, topCommand, dashboardCommand, tokensCommand],
   'Coordinate any program:': [

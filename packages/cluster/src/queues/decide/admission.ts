@@ -171,6 +171,8 @@ function admit(
 ): ItemStatus | undefined {
   const { id, kind, placing, atMs } = task
   const isForced = task.inboxAtMs !== undefined
+  if (placing?.ownId !== undefined && !isForced && state.oldNodes.reason !== undefined)
+    return [index, 'full', `own ids cannot be used ${state.oldNodes.reason}`, 'ownIds']
   const first = placing && firstWithNames(state, kind.queue, placing, { atMs, known: advice?.known })
   if (first instanceof Shelf) {
     const reason =

@@ -1,6 +1,7 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import type { Row } from '../ledger/columns.ts'
+import { isRememberedId } from '../ledger/ledger.ts'
 import type { Details } from '../ledger/task-table.ts'
 import { noteAction } from './actions.ts'
 import { releaseJobs } from './child-jobs.ts'
@@ -15,7 +16,8 @@ export function expireTask(state: QueueState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
-  if (firstId !== undefined && ledger.has(firstId))
+  const mustStay = ledger.hasOldReader && isRememberedId(tasks.details[row])
+  if (mustStay || (firstId !== undefined && ledger.has(firstId)))
     return state.scheduler.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
   removeTask(state, row)
   if (firstId !== undefined) state.log.write(['duplicate', id, kind.number, firstId])

@@ -7,12 +7,16 @@ import type { QueueState } from './queue-state.ts'
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
 const MANY_KINDS = MAX_KINDS / 2
 const MANY_QUEUES = MAX_QUEUES / 2
+/** While an old node may return, the leader bears this many kinds before it mixes any. */
+const CHEAP_KINDS = 1_000
 
 /**
  * Each kind is a backlog, and part of every fold. So options such as a timestamp for a priority must not make a kind each.
  * Returns the kind under which the ledger keeps such a task.
  */
-function storedKindOf(catalogue: Catalogue, given: TaskKind): TaskKind {
+function storedKindOf(state: QueueState, given: TaskKind): TaskKind {
+  if (!mayMix(state)) return given
+  const { catalogue } = state.ledger
   const { queue, task, needs, attempts, priority, timeoutMs, backoff } = given
   const isPlain = attempts === DEFAULT_ATTEMPTS && (priority ?? timeoutMs ?? backoff) === undefined
   if (isPlain || catalogue.variantsOf(given) < (catalogue.kinds.size < MANY_KINDS ? MAX_VARIANTS : 1))
@@ -20,9 +24,16 @@ function storedKindOf(catalogue: Catalogue, given: TaskKind): TaskKind {
   return { queue, task, needs, attempts: isAtMostOnce(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
 }
 
+/** A mixed kind needs format version 2, and only saves time. */
+function mayMix({ oldNodes, isReturning, expectsOldNode, ledger }: QueueState): boolean {
+  if (oldNodes.reason !== undefined || isReturning) return false
+  return !expectsOldNode || ledger.catalogue.kinds.size >= CHEAP_KINDS
+}
+
 /** Returns the entry for tasks with these options, if it exists. */
-function findKind({ ledger: { catalogue } }: QueueState, given: TaskKind): KindEntry | undefined {
-  return catalogue.findKind(kindIdOf(given)) ?? catalogue.findKind(kindIdOf(storedKindOf(catalogue, given)))
+function findKind(state: QueueState, given: TaskKind): KindEntry | undefined {
+  const { catalogue } = state.ledger
+  return catalogue.findKind(kindIdOf(given)) ?? catalogue.findKind(kindIdOf(storedKindOf(state, given)))
 }
 
 /** Returns the options that a task must keep itself, because its kind lacks them. */
@@ -36,9 +47,9 @@ export function internKind(state: QueueState, given: TaskKind, isForced = false)
   const known = findKind(state, given)
   if (known !== undefined) return known
   const { catalogue } = state.ledger
-  const kind = storedKindOf(catalogue, given)
+  const kind = storedKindOf(state, given)
   if (!isForced && catalogue.kinds.size >= MAX_KINDS)
-    return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and labels`
+    return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and ${mayMix(state) ? 'labels' : 'options'}`
   const problem = isForced ? undefined : queueProblem(state, kind.queue)
   if (problem !== undefined) return problem
   const number = catalogue.nextKind

@@ -15,6 +15,7 @@ import type { ControlRequest } from '../model/control.ts'
 import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
 import type { Usage } from '../model/inbox-usage.ts'
 import type { Frame, ItemStatus, KeeperMessage, Request, StalledWaits, Swept } from '../model/messages.ts'
+import type { OldNodes } from '../model/old-nodes.ts'
 import { Phase } from '../schedule/scheduler.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
 import { Shelving } from '../shelf/shelving.ts'
@@ -45,6 +46,7 @@ import { Searches } from './searches.ts'
 import { StalledChildren } from './stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from './steps.ts'
+import { WayBack } from './way-back.ts'
 
 /** When the leader folds the log. A takeover replays about this much. */
 export interface FoldLimits {
@@ -76,6 +78,7 @@ export class QueueMachine {
   readonly shelving: Shelving
   readonly reach: Reach
   readonly searches: Searches
+  readonly wayBack: WayBack
   readonly #state: QueueState
   readonly #limits: FoldLimits
   readonly #stalledChildren: StalledChildren
@@ -103,6 +106,7 @@ export class QueueMachine {
     this.reach = new Reach(this.#state)
     restoreErrands(this.#state)
     this.searches = new Searches(this.#state, this.shelving)
+    this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
   }
 
@@ -117,6 +121,12 @@ export class QueueMachine {
   /** While this is set, no task starts. */
   set isReadingInbox(value: boolean) {
     this.#state.isReadingInbox = value
+  }
+
+  set oldNodes(value: OldNodes) {
+    if (value.reason !== this.#state.oldNodes.reason) this.wayBack.lookSoon()
+    this.#state.oldNodes = value
+    this.#state.ledger.hasOldReader = value.reason !== undefined
   }
 
   /** When the next time of a task ends, such as a delay, a sleep or a timeout. */
@@ -135,6 +145,7 @@ export class QueueMachine {
     return Math.min(
       this.#state.isFoldFull ? Infinity : this.nextDueAtMs,
       this.#foldAtMs,
+      this.#returnAtMs,
       this.#stampAtMs,
       this.#state.log.dueAtMs,
       this.#state.scheduler.order.passAtMs,
@@ -349,6 +360,7 @@ export class QueueMachine {
     const commit = state.log.confirm()
     state.fencingToken = zxid ?? state.fencingToken
     state.placeHeld(commit)
+    this.wayBack.onCommitted(commit.bytes)
     if (commit.released.size > 0) this.#released.push(commit.released)
     // A producer must learn of an add before it learns of the outcome.
     for (const effect of commit.effects) state.effects.push(effect)
@@ -368,12 +380,14 @@ export class QueueMachine {
     const { closedLoans: names } = this.#folding!
     if (names.length > 0) this.#state.effects.push({ type: 'removeObjects', names })
     this.#folding = undefined
+    this.#state.isReturning = false
   }
 
   /** Returns what must happen now, in this order. Performing the effects can cause further effects. */
   takeEffects(): QueueEffect[] {
     const state = this.#state
-    if (state.ports.now() >= this.#foldAtMs) this.#fold()
+    const nowMs = state.ports.now()
+    if ((nowMs >= this.#returnAtMs && this.wayBack.prepareFold()) || nowMs >= this.#foldAtMs) this.#fold()
     state.flows.release()
     this.shelving.advance()
     offerEarly(state)
@@ -400,6 +414,10 @@ export class QueueMachine {
   get #stampAtMs(): number {
     const { scheduler, ledger } = this.#state
     return scheduler.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
+  }
+
+  get #returnAtMs(): number {
+    return this.#folding === undefined ? this.wayBack.dueAtMs : Infinity
   }
 
   get #foldAtMs(): number {

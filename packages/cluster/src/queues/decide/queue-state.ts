@@ -10,6 +10,7 @@ import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { FOLD_SHARE, WASTE_SHARE, type Capacity } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
+import type { OldNodes } from '../model/old-nodes.ts'
 import { Phase, Scheduler } from '../schedule/scheduler.ts'
 import { Errands } from '../shelf/errands.ts'
 import { Pins } from '../shelf/pins.ts'
@@ -23,6 +24,8 @@ import { FlowGate } from './flow-gate.ts'
 const MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
 /** Adds wait while the log is longer than this, because a takeover must replay all of it. */
 const MAX_LOG_COMMITS = 20_000
+/** For this long, an old node that has left may only be restarting, or its operator may go back to it. */
+const OLD_NODE_AWAY_MS = 7 * 86_400_000
 
 export interface QueuePorts {
   /** The time of the queues, in milliseconds. It follows the servers' clock, but never goes back. */
@@ -61,6 +64,9 @@ export class QueueState {
   effects: QueueEffect[] = []
   /** Set until a new leader has read the inbox. */
   isReadingInbox = false
+  oldNodes: OldNodes = {}
+  /** Set until a fold of `WayBack` is durable. The servers still have the mixed kinds that it has dropped. */
+  isReturning = false
   /** See `TermObjects.obstacle`. */
   storeObstacle: string | undefined
   /** What the last fold has left for the next folds to take out of the pages. See `excessOf`. */
@@ -97,6 +103,12 @@ export class QueueState {
     this.pins = new Pins(ledger.tasks, this.errands, ports.now)
     this.flows = new FlowGate(this)
     for (const name of ledger.keptKeys) this.#keep(name)
+  }
+
+  /** Whether the leader avoids format version 2 wherever that refuses nothing. */
+  get expectsOldNode(): boolean {
+    const { reason, seenAtMs } = this.oldNodes
+    return reason !== undefined || (seenAtMs !== undefined && this.ports.now() < seenAtMs + OLD_NODE_AWAY_MS)
   }
 
   get isCongested(): boolean {

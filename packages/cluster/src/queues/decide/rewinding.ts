@@ -6,6 +6,7 @@ import type { Row } from '../ledger/columns.ts'
 import type { Journal } from '../ledger/journal.ts'
 import { noteAction } from './actions.ts'
 import { releaseJobs } from './child-jobs.ts'
+import { failTask } from './endings.ts'
 import type { QueueState } from './queue-state.ts'
 
 /** Ends an attempt, and lets its task begin with a new input and an empty journal. Only the events that it has not read stay. */
@@ -19,7 +20,13 @@ export function restartTask(
   const id = tasks.ids[row]!
   const isRead = new Set(read)
   const entries = tasks.details[row]?.journal?.entries ?? []
+  const { reason } = state.oldNodes
   log.beginGroup()
+  // A task that has restarted before needs format version 2 anyway.
+  if (reason !== undefined && tasks.details[row]?.epoch === undefined) {
+    const error = { name: 'UsageError', code: 'USAGE', message: `a task cannot restart ${reason}` }
+    return failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
+  }
   noteAction(state, row, { action: 'restart' })
   state.release(row, workerId)
   log.write(['rewind', id, { unread: eventsAmong(entries.filter(({ name }) => !isRead.has(name))) }])

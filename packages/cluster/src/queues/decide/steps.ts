@@ -16,6 +16,7 @@ import { NONE, type Row } from '../ledger/columns.ts'
 import { entryBytes, findEntry, RESUME } from '../ledger/journal.ts'
 import { recordedBytes } from '../ledger/unread-events.ts'
 import { addTask } from './admission.ts'
+import { noteFailedStep } from './attempt-notes.ts'
 import { followJob } from './child-jobs.ts'
 import { failTask } from './endings.ts'
 import { holderAmong, passEventOn } from './events.ts'
@@ -101,6 +102,8 @@ function recordAll(state: QueueState, row: Row, requests: readonly StepRequest[]
     }
     const error = limitOf(state, row, request)
     if (error !== undefined) {
+      if (request.kind === 'step' && request.retry !== undefined)
+        noteFailedStep(state, row, request, request.value)
       failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
       return false
     }
@@ -143,6 +146,14 @@ function limitOf(state: QueueState, row: Row, request: StepRequest): TaskError |
     code,
     message: `'${request.name}' cannot be recorded: ${reason}`,
   })
+  const { reason } = state.oldNodes
+  const opensStep = request.kind === 'step' && request.retry !== undefined
+  if (reason !== undefined && opensStep && findEntry(journal, request.name) === undefined)
+    return refusal(
+      'UsageError',
+      'USAGE',
+      `it has failed, and a step cannot have attempts of its own ${reason}`,
+    )
   if (entries.length >= MAX_JOURNAL_ENTRIES && findEntry(journal, request.name) === undefined)
     return refusal('JournalLimitError', 'JOURNAL_LIMIT', ENTRIES_LIMIT)
   const valueBytes = request.kind === 'step' ? storedBytes(request.value) : 0
@@ -179,8 +190,10 @@ function record(state: QueueState, row: Row, request: StepRequest): void {
       const wait = { dueAtMs: startedAtMs + Math.ceil(request.timeoutMs), isAhead: request.isAhead }
       const holder = holderAmong(journal, request.losers)
       if (holder === undefined) return void begin(wait)
-      // `begin` would take an unread event, which is younger than that of the holder.
-      begin(wait, journal!.early.some(([event]) => event === request.event) ? 'put' : 'begin')
+      // `begin` takes an unread event, which is younger than that of the holder. A leader of 0.3.0 knows no other way.
+      const hasUnread = journal!.early.some(([event]) => event === request.event)
+      if (hasUnread && state.oldNodes.reason !== undefined) return void begin(wait)
+      begin(wait, hasUnread ? 'put' : 'begin')
       return passEventOn(state, row, holder, name)
     }
     case 'job':

@@ -18,6 +18,7 @@ import { NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredQueues } from './ledger-loader.ts'
 import { checkInbox } from './missing-frames.ts'
 import { namedObjects } from './named-objects.ts'
+import { OldNodeWatch } from './old-node-watch.ts'
 import { pauseAll } from './pause-all.ts'
 import { QueueRepair } from './queue-repair.ts'
 import { QueueService, type QueueDispatch } from './queue-service.ts'
@@ -40,6 +41,7 @@ export class QueueKeeper implements Duty {
   readonly #onCreated: Watcher = () => void this.start().catch(this.#options.onFailure)
   readonly #repair: QueueRepair
   readonly #objects: TermStore
+  readonly #oldNodes: OldNodeWatch
   #service: QueueService | undefined
   #isLoading = false
   /** Resolves when the term serves the queues, or knows that it does not. */
@@ -52,6 +54,9 @@ export class QueueKeeper implements Duty {
     // Each part of the service listens, and so does each read for a new producer.
     setMaxListeners(0, this.#closing.signal)
     this.#objects = new TermStore(options, () => this.#forgetStore())
+    this.#oldNodes = new OldNodeWatch(options, this.#closing.signal, () =>
+      this.service?.setOldNodes(this.#oldNodes.current),
+    )
     this.#repair = new QueueRepair(options, this.#closing.signal, paths => this.#setAside(paths))
   }
 
@@ -127,6 +132,7 @@ export class QueueKeeper implements Duty {
       this.#repair.hasDamagedZnode(),
       this.#repair.restoreFolders(false),
       this.#objects.start(),
+      this.#oldNodes.start(),
     ])
     signal.throwIfAborted()
     const damage = [...loaded.damage, ...inbox.damage]
@@ -160,6 +166,7 @@ export class QueueKeeper implements Duty {
       foldLimits,
       signal,
     })
+    this.#service.machine.oldNodes = this.#oldNodes.current
     await this.#service.start()
     if (mustPause !== undefined)
       await pauseAll(this.#options, this.#service, {

@@ -90,7 +90,10 @@ export class ShelfReader {
   ): Promise<Result> {
     const { machine, objects, clock, flush } = this.#options
     const acted = deferred<Result>()
-    const withdrawals = first === undefined ? [] : [machine.shelving.bring(first, () => acted.resolve(act()))]
+    // A refusal must reach the caller, and not the machine.
+    const onBack = (): void =>
+      void new Promise<Result>(resolve => resolve(act())).then(acted.resolve, acted.reject)
+    const withdrawals = first === undefined ? [] : [machine.shelving.bring(first, onBack)]
     for (const shelf of others) withdrawals.push(machine.shelving.bring(shelf!, ignore))
     flush()
     if (first === undefined) return act()

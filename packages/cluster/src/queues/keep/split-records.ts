@@ -1,7 +1,5 @@
 import { encodeHeader, splitHeader } from '../model/stored-lines.ts'
 
-/** The servers refuse a request of 1 MiB. The rest is for the paths and the access lists of a transaction. */
-export const MAX_RECORD_BYTES = 1_000_000
 const PART_BYTES = 512 * 1024
 /** Older leaders must not take the list of parts for the record. */
 const STUB_FORMAT = 2

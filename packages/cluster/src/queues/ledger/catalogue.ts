@@ -161,7 +161,7 @@ export class Catalogue {
 
   /** Forgets the kinds without tasks and their totals, and then the queues without kinds and settings. */
   forgetUnused(): void {
-    for (const entry of this.kinds.values()) if (entry.tasks === 0) this.#forgetKind(entry)
+    for (const entry of this.kinds.values()) if (entry.tasks === 0) this.forgetKind(entry)
     const used = new Set([...this.kinds.values()].map(({ totals }) => totals))
     for (const [name, queue] of this.queues) {
       for (const [task, totals] of queue.totals) if (!used.has(totals)) queue.totals.delete(task)
@@ -173,7 +173,7 @@ export class Catalogue {
   removeQueue(name: string): void {
     const kinds = [...this.kinds.values()].filter(({ queue }) => queue.name === name)
     if (kinds.some(({ tasks }) => tasks > 0)) return
-    for (const entry of kinds) this.#forgetKind(entry)
+    for (const entry of kinds) this.forgetKind(entry)
     this.queues.delete(name)
   }
 
@@ -211,7 +211,8 @@ export class Catalogue {
       this.addKind(number, kind).begun = begun.filter(each => each !== null)
   }
 
-  #forgetKind({ number, id, kind }: KindEntry): void {
+  /** The kind must have no rows. Its totals stay. */
+  forgetKind({ number, id, kind }: KindEntry): void {
     if (this.variantsOf(kind) === 1) this.#variants.delete(familyOf(kind))
     else this.#variants.set(familyOf(kind), this.variantsOf(kind) - 1)
     this.kinds.delete(number)

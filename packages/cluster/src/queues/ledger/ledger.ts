@@ -58,8 +58,10 @@ export class Ledger {
   nextTicket = 1 as Ticket
   /** The time of the last record. */
   atMs = 0
-  /** Set once a record has needed a later format version than 1. It stays. */
+  /** Set once a record has needed a later format version than 1. Only `WayBack` clears it. */
   format: number | undefined = undefined
+  /** Set beside a node of 0.3.0. As the leader, it runs a task with an own id, and only forgets that id at the task's end. */
+  hasOldReader = false
   /** Whether the last manifest or the log behind it names objects of the store. That needs format version 2, but only meanwhile. */
   usesStore = false
   /** Outcomes stay at least this long, whatever their queue says. */
@@ -128,6 +130,7 @@ export class Ledger {
       case 'duplicate':
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))
       case 'remove':
+        if (isRememberedId(this.tasks.details[this.#rowOf(record[1])])) this.format = 2
         return this.#remove(this.#rowOf(record[1]))
       case 'shelve':
         return this.#shelve(record, text)
@@ -207,7 +210,7 @@ export class Ledger {
     const row = this.tasks.add(task, input)
     if ((details?.state ?? details?.errand) === undefined) kind.totals.added++
     if (details === undefined) return
-    if (details.ownId !== undefined) this.format = 2
+    if (details.ownId !== undefined && !this.hasOldReader) this.format = 2
     this.indexKeys(row)
   }
 
@@ -390,6 +393,11 @@ export class Ledger {
     this.changedQueues.add(kind.queue)
     return kind
   }
+}
+
+/** A leader of 0.3.0 makes no such row when it replays the end of the task, so it could not replay the row's removal. */
+export function isRememberedId(details: Details | undefined): boolean {
+  return details?.state === 'remembered' && details.ownId !== undefined
 }
 
 /** A task that makes progress gets all its attempts again. Otherwise a flow of many days would fail from a few restarts. */

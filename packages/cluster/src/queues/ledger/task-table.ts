@@ -31,7 +31,7 @@ export interface Details {
   dedupKey?: string | undefined
   dedupUntilMs?: number | undefined
   debounceKey?: string | undefined
-  /** The option `id`. It needs format version 2. */
+  /** The option `id`. See `Ledger.hasOldReader`. */
   ownId?: string | undefined
   /** Only in a remembered row: when the outcome of its task expires. */
   ownIdUntilMs?: number | undefined

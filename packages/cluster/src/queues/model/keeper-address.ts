@@ -15,7 +15,9 @@ export interface KeeperAddress {
  * Returns `undefined` if no leader has served the queues yet. A znode that was never changed comes from an import, and names the
  * leader of the original cluster.
  */
-export function decodeKeeperAddress(znode: CachedZnode | undefined): KeeperAddress | undefined {
+export function decodeKeeperAddress(
+  znode: Pick<CachedZnode, 'data' | 'stat'> | undefined,
+): KeeperAddress | undefined {
   const value = znode === undefined || znode.stat.version === 0 ? undefined : parseJson(znode.data)
   if (!isRecord(value) || typeof value['nodeId'] !== 'string' || !isRecord(value['endpoint']))
     return undefined

@@ -32,3 +32,5 @@ export const MAX_KINDS = 10_000
 
 /** A frame, a commit and a page end at this size. With one more item, each stays below the servers' limit of 1 MB. */
 export const BATCH_BYTES = 256 * 1024
+/** The servers refuse a request of 1 MiB. The rest is for the paths and the access lists of a transaction. */
+export const MAX_RECORD_BYTES = 1_000_000

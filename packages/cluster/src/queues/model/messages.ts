@@ -36,8 +36,11 @@ export interface Frame {
 
 /** Says what happened to an item that was not simply applied. Records and messages call a list of these `notes`. */
 export type ItemStatus =
-  /** This item has found no room, and so have the later adds of the frame to the same queue. */
-  | readonly [index: number, type: 'full', reason: string]
+  /**
+   * This item has found no room, and so have the later adds of the frame to the same queue. With `ownIds`, the leader refuses
+   * only those that have an own id. Producers of 0.4.0 know no other refusal of an add, and wait as for room.
+   */
+  | readonly [index: number, type: 'full', reason: string, cause?: 'ownIds']
   | readonly [index: number, type: 'duplicate', firstId: TaskId]
   | readonly [index: number, type: 'missing']
   | readonly [index: number, type: 'refused', reason: string, fullQueue?: string]

@@ -13,6 +13,12 @@ export function encodeHeader(header: object): string {
   return `${JSON.stringify({ format: QUEUE_FORMAT, ...header })}\n`
 }
 
+/** Whether a leader of 0.3.0 accepts this record. */
+export function hasFirstFormat(data: Buffer): boolean {
+  const header = parseJson(data.subarray(0, data.indexOf(NEWLINE)))
+  return isRecord(header) && header['format'] === QUEUE_FORMAT
+}
+
 /** The header gets the checksum of the whole record. */
 export function encodeBody(header: object, body?: Uint8Array | JoinedLines): Buffer {
   return withChecksum(encodeHeader(header), body)

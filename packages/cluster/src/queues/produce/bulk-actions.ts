@@ -109,11 +109,11 @@ export class BulkActions {
   async remove(options: BulkOptions = {}): Promise<number> {
     checkByRules('remove', options, BULK_RULES)
     await this.#refuseScheduled(options)
-    let count = await this.empty(options)
     const { dryRun, ...wait } = options
-    if (dryRun === true) return count
+    if (dryRun === true) return this.empty(options)
     const request = { type: 'removeQueue', queue: this.#queue, by: currentActor() } as const
-    for (let [from, rounds] = [0, 1]; ;) {
+    // The request comes first, so that a leader that refuses it has cancelled no task.
+    for (let [from, rounds, count] = [0, 0, 0]; ;) {
       const removal = await this.#connection.askCurrent<Removal>({ ...request, from }, wait)
       if (removal === 'removed') return count
       if (removal !== 'hasTasks') from = removal

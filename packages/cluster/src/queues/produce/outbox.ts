@@ -137,6 +137,7 @@ export class Outbox {
     this.#inFlight = undefined
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
+    const noOwnIds = notes.find(status => status[1] === 'full' && status[3] === 'ownIds')?.[2]
     const again = new Map<Lane, { readonly reason: string; readonly entries: Entry[] }>()
     for (const [index, entry] of entries.entries()) {
       const lane = this.#lanes.get(laneOf(entry))!
@@ -149,11 +150,12 @@ export class Outbox {
         entry.isOver = true
         continue
       }
+      if (reason === noOwnIds && hasOwnId(entry)) reject(entry, () => new UsageError(reason))
       if (!again.has(lane)) again.set(lane, { reason, entries: [] })
       again.get(lane)!.entries.push(entry)
     }
     for (const [lane, { reason, entries: own }] of again) {
-      markFull(lane, reason, nowMs)
+      if (reason !== noOwnIds) markFull(lane, reason, nowMs)
       requeue(lane, own)
     }
     this.#dropEmptyLanes()

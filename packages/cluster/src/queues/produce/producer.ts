@@ -8,8 +8,11 @@ import {
   type Deferred,
   type Timer,
 } from '@conclave/core'
+import { CandidateLine } from '../../members/candidate-line.ts'
+import { untilAnswered } from '../../store/until-answered.ts'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, KeeperMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
+import { FORMAT_2_RELEASE, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
 import type { KeeperLine, QueueSource } from './keeper-line.ts'
 import { hasOwnId, Outbox, type Entry, type Batch } from './outbox.ts'
@@ -22,6 +25,7 @@ const CHECK_MS = 100
 const SILENCE_MS = 3_000
 /** Producers take turns at the tally of the inbox. */
 const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
+const OLD_LEADER = 'own ids need a leader of 0.4.0 or later; upgrade all nodes first'
 
 /** See `InboxAnswer` for the strings. */
 type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
@@ -45,6 +49,8 @@ export class Producer {
   readonly #conflicts: Backoff
   readonly #closing = new AbortController()
   #registration: Registration | undefined
+  /** Only once this producer has used an own id. */
+  #candidates: CandidateLine | undefined
   #isRunning = false
   #checking: Timer | undefined
   /** The frame that waits for the leader's answer. `undefined` resolves it when the link ends. */
@@ -68,6 +74,7 @@ export class Producer {
   }
 
   push(entry: Entry): void {
+    if (hasOwnId(entry)) this.#candidates ??= new CandidateLine(this.#source.zk, this.#source.layout)
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
     if (this.#isRunning) return
@@ -147,20 +154,27 @@ export class Producer {
     // The link opens meanwhile.
     if (this.#registration === undefined) await this.#register()
     if (!line.isOpen) await line.awaitBriefly()
+    const candidates = this.#candidates
+    const oldNode =
+      line.isOpen || candidates === undefined
+        ? undefined
+        : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_2_RELEASE), signal)
     signal.throwIfAborted()
     // An outdated leader leaves frames of version 2 in the inbox. After a later number, they would count as repeats.
-    const isStranded = line.isOutdated && this.#registration?.inboxFormat !== undefined
+    const isStranded =
+      (line.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
     if (this.#registration?.isUsable !== true || isStranded) await this.#register()
     const measure = line.isOpen ? undefined : await this.#inbox.measure()
     const registration = this.#registration!
     if (!registration.isUsable || (line.isOpen && measure !== undefined)) return
+    if (candidates !== this.#candidates) return
     if (line.isOutdated && registration.inboxFormat !== undefined) return
     // The inbox takes a frame only while the producer's znode exists, so that check covers the uploads of the same session.
     const renewing = this.uploads?.renew(registration.sessionId)
     if (renewing !== undefined) return renewing
-    const take = line.isOutdated
-      ? refuseOwnId
-      : measure && ((entry: Entry): string | undefined => measure.room.take(entry))
+    const refusal = line.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
+    const take = (entry: Entry): Error | string | undefined =>
+      refusal !== undefined && hasOwnId(entry) ? new UsageError(refusal) : measure?.room.take(entry)
     const batch = this.#outbox.cut(registration.nextFrame, clock.nowMs(), take)
     if (batch === undefined) return
     registration.use(batch.frame)
@@ -233,12 +247,6 @@ export class Producer {
       this.#exchange.line.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }
-}
-
-function refuseOwnId(entry: Entry): Error | undefined {
-  return hasOwnId(entry)
-    ? new UsageError('own ids need a leader of 0.4.0 or later; upgrade all nodes first')
-    : undefined
 }
 
 /** Lets all callbacks of this turn of the event loop add their tasks first. */

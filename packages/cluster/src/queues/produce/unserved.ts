@@ -1,9 +1,11 @@
 import { orAborted } from '@conclave/core'
-import { limited } from '@conclave/recipes'
+import { LeaderElection, limited } from '@conclave/recipes'
 import { cannotReach } from '../../link/service-link.ts'
-import { currentLeader } from '../../members/observe-leader.ts'
+import { candidateOf, type CandidateData } from '../../members/observe-leader.ts'
+import { isBefore, releaseOf } from '../../members/releases.ts'
 import { decodeDamage } from '../../store/damage.ts'
 import { stopsAllQueues } from '../model/lost.ts'
+import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
 import type { KeeperLine, QueueSource } from './keeper-line.ts'
 
 /** The caller's time is over already, and the servers may be unreachable, too. */
@@ -14,10 +16,10 @@ export async function whyUnserved(
   { zk, layout, platform }: QueueSource,
   line: KeeperLine | undefined,
 ): Promise<string | undefined> {
-  const read = (signal: AbortSignal): Promise<[Awaited<ReturnType<typeof currentLeader>>, Buffer | null]> =>
+  const read = (signal: AbortSignal): Promise<[CandidateData | undefined, Buffer | null]> =>
     orAborted(
       Promise.all([
-        currentLeader(zk, layout),
+        new LeaderElection(zk, layout.election).current().then(leader => candidateOf(leader?.data ?? null)),
         zk.getData(layout.damage).then(
           ({ data }) => data,
           () => null,
@@ -36,6 +38,9 @@ export async function whyUnserved(
   if (cause !== undefined)
     return `the queues wait for 'conclave repair', because ${cause.path} ${cause.problem}`
   const failure = line.failure
-  if (failure === undefined || failure.nodeId !== leader?.nodeId) return undefined
-  return cannotReach(`the leader ${failure.nodeId}`, failure.endpoint, failure.reason)
+  if (leader === undefined) return undefined
+  if (failure?.nodeId === leader.nodeId)
+    return cannotReach(`the leader ${failure.nodeId}`, failure.endpoint, failure.reason)
+  if (!isBefore(releaseOf(leader), FORMAT_2_RELEASE)) return undefined
+  return `node ${leader.nodeId} leads with Conclave ${releaseOf(leader)}; upgrade the leader, or restart it beside a node of this release`
 }

@@ -69,6 +69,12 @@ export class Shelving {
     return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
   }
 
+  /** Up to this fill, shelves return although nobody needs them. An old node may have joined by mistake, so adds keep room. */
+  get #returnFill(): number {
+    if (this.#store.isClosing) return 1
+    return this.#state.ledger.hasOldReader && !this.#store.isOpen ? 1 / 2 : 0
+  }
+
   get wakeAtMs(): number {
     if (this.#state.scheduler.shelfWaits.isIndexing) return 0
     return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
@@ -165,7 +171,7 @@ export class Shelving {
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
-      (this.#store.isClosing && fill < 1 ? firstOf(ledger.shelves.values()) : undefined)
+      (fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
     )
   }
 

@@ -2,6 +2,13 @@ import { contract } from '@conclave/gateway'
 import { z } from 'zod'
 import { Count, Hex } from './hex.ts'
 
+const downgradeObstacles = z
+  .array(z.string())
+  .optional()
+  .describe(
+    'Beside a node of 0.3.0, or after `conclave downgrade`: why such a node could not serve the queues.',
+  )
+
 const {
   Configs,
   ConfigVersion,
@@ -83,6 +90,7 @@ export const Reports = z.array(
     omittedJobs: Count.optional().describe('How many jobs have results, but did not fit into `jobs`.'),
     isStandIn: contract.Node.shape.isStandIn,
     worksWhileLeading: contract.Node.shape.worksWhileLeading,
+    downgradeObstacles,
     sickWorkers: z.array(z.string()).describe('Only from the leader.'),
     store: z
       .object({
@@ -149,6 +157,7 @@ export const Status = z.object({
     }),
   ),
   mixedCode: z.array(MixedCode),
+  downgradeObstacles,
   releases: z
     .array(z.object({ version: z.string().nullable(), nodeIds: z.array(z.string()) }))
     .describe('The nodes that answer, by their release of Conclave. `null` stands for 0.3.0 or earlier.'),

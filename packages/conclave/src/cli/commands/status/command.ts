@@ -42,6 +42,7 @@ interface LiveStatus extends ClusterStatus {
   readonly jobs: readonly LiveJob[]
   readonly mixedCode: readonly MixedCode[]
   readonly releases: readonly Release[]
+  readonly downgradeObstacles: NodeReport['downgradeObstacles']
   /** `null` if the cluster has queues, but no leader answers for them. */
   readonly queues: readonly QueueStats[] | null
   readonly store: StoreHealth | undefined
@@ -87,6 +88,7 @@ async function statusOf(live: LiveNodes, queues: LiveStatus['queues']): Promise<
     jobs: await liveJobsOf(stored.jobs, live),
     mixedCode: findMixedCode(reports),
     releases: releasesOf(reports),
+    downgradeObstacles: inOffice?.downgradeObstacles,
     queues,
     store: storeHealthOf(reports),
   }
@@ -117,6 +119,9 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     }),
     ...status.mixedCode.map(mixed => shown`code     ${paint(describeMixedCode(mixed), 'warning')}`),
     ...describeReleases(status.releases),
+    ...(status.downgradeObstacles ?? []).map(
+      obstacle => shown`  ${paint(`a leader of 0.3.0 would serve no queue: ${obstacle}`, 'bad')}`,
+    ),
     `agents   ${agents.length}`,
     ...agents.map(
       ({ agentId, host, pid, nodes }) =>

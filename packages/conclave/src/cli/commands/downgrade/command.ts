@@ -1,0 +1,97 @@
+import type { Cluster } from '@conclave/cluster'
+import { ConclaveError, sleep, UsageError } from '@conclave/core'
+import { Argument, Command } from 'commander'
+import { LiveNodes } from '../../connecting/live-nodes.ts'
+import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { addConnectionOptions } from '../../input/connection-options.ts'
+import { clusterOption } from '../../input/options.ts'
+import { say } from '../../terminal/output.ts'
+
+/** How long obstacles may stay the same. A new leader needs some seconds to learn which tasks run. */
+const PATIENCE_MS = 10_000
+/** How long a leader may take to rewrite the largest queues. */
+const REWRITE_MS = 120_000
+const POLL_MS = 100
+
+interface DowngradeValues extends ClusterValues {
+  readonly cancel?: true
+}
+
+/** `conclave downgrade`: prepares a cluster for nodes of an earlier release. */
+export function downgradeCommand(): Command {
+  return addConnectionOptions(new Command('downgrade'))
+    .description('prepare a running cluster for nodes of an earlier release')
+    .addArgument(new Argument('[release]', 'the release to go back to').choices(['0.4.0', '0.3.0']))
+    .addOption(clusterOption())
+    .option('--cancel', 'stay with this release, and allow all its features again')
+    .addHelpText(
+      'after',
+      `
+The leader rewrites the queues, and refuses what the earlier release could not read. Replace the nodes once the command succeeds.
+
+Examples:
+  $ conclave downgrade 0.3.0 --connect zk1:2181,zk2:2181 --cluster shop
+  $ conclave downgrade --cancel`,
+    )
+    .action(downgrade)
+}
+
+async function downgrade(
+  release: string | undefined,
+  values: DowngradeValues,
+  command: Command,
+): Promise<void> {
+  const { cluster: name, cancel = false } = values
+  if (cancel === (release !== undefined))
+    throw new UsageError('name either a release, such as 0.3.0, or --cancel')
+  const { announceDowngrade } = await import('@conclave/cluster')
+  await withCluster(values, command, async (cluster, signal) => {
+    if (cancel) {
+      await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
+      return say(`Cluster ${name} expects no node of an earlier release.`)
+    }
+    // 0.4.0 reads all that this release writes.
+    if (release === '0.3.0') {
+      await refuseStore(cluster, signal)
+      const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
+      if (hasQueues) await awaitQueues(cluster, signal)
+    }
+    say(`Cluster ${name} is ready for nodes of ${release}.`)
+  })
+}
+
+/** Turning the store off can drop old outcomes, so that stays the operator's decision. */
+async function refuseStore(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  const { state } = await cluster.store.get({ signal })
+  if (state === 'closing') throw blocked("its store is not empty yet; 'conclave store' shows what is left")
+  if (state !== 'none') throw blocked("it has a store; run 'conclave store off' first")
+}
+
+async function awaitQueues(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  const { clock } = cluster.zk.platform
+  await using live = await LiveNodes.observe(cluster, signal)
+  let last = { obstacle: '' as string | undefined, sinceMs: 0 }
+  for (let obstacle; (obstacle = obstacleOf(live)) !== ''; await sleep(clock, POLL_MS, signal)) {
+    if (obstacle !== last.obstacle) last = { obstacle, sinceMs: clock.nowMs() }
+    if (clock.nowMs() - last.sinceMs < (obstacle === undefined ? REWRITE_MS : PATIENCE_MS)) continue
+    const reason = obstacle ?? 'its leader still rewrites the queues'
+    throw blocked(`${reason}. Run this command again afterwards, or give up with --cancel`)
+  }
+}
+
+/** Returns an empty text if there is none, and `undefined` while the leader works. */
+function obstacleOf({ inOffice }: LiveNodes): string | undefined {
+  if (inOffice === undefined) return 'no leader answers; start a node of this release'
+  const { nodeId, version, stored, downgradeObstacles } = inOffice
+  if (version === undefined || version === '0.4.0')
+    return `its leader cannot rewrite the queues; start a node of this release, and restart node ${nodeId}`
+  if (stored === undefined) return "its leader serves no queues; 'conclave status' says why"
+  return downgradeObstacles?.join('. Also, ')
+}
+
+function blocked(reason: string): ConclaveError {
+  return new ConclaveError(`the cluster is not ready for nodes of 0.3.0: ${reason}`, {
+    code: 'DOWNGRADE_BLOCKED',
+    retryable: true,
+  })
+}
