@@ -25,3 +25,9 @@ export const loops = (isAgain, { restart, waitFor }) => (isAgain ? waitFor('go')
 export function retriesStep(_, { step }) {
   return step('fails', () => Promise.reject(new Error('no')), { backoff: { delayMs: 3_600_000 } })
 }
+
+export async function sharesOptions(_, { map, step }) {
+  const options = { encoding: 'json', priority: 1, delayMs: 1, retentionMs: 1_000, allowFailures: null }
+  await map('all', echo, [1], options)
+  return step('last', () => 'done', options)
+}

@@ -1,12 +1,11 @@
+import { types } from 'node:util'
 import { messageOf } from '@conclave/core'
 
 /** Whether no byte was sent, because there was no connection. `fetch` reports the reason as the cause. */
 export function isFailureToConnect(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined
-  if (!(cause instanceof Error)) return false
-  // Several errors mean that several addresses of the host were tried.
-  const errors: readonly unknown[] = cause instanceof AggregateError ? cause.errors : [cause]
-  return errors.every(each => {
+  const cause = types.isNativeError(error) ? error.cause : undefined
+  if (!types.isNativeError(cause)) return false
+  return errorsOf(cause).every(each => {
     const { syscall, code } = each as NodeJS.ErrnoException
     return syscall === 'connect' || syscall === 'getaddrinfo' || code === 'UND_ERR_CONNECT_TIMEOUT'
   })
@@ -14,6 +13,13 @@ export function isFailureToConnect(error: unknown): boolean {
 
 /** Returns why `fetch` failed. The error's own message omits the cause. */
 export function reasonOf(error: unknown): string {
-  const cause = error instanceof Error && error.cause !== undefined ? error.cause : error
-  return messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
+  const cause = types.isNativeError(error) && error.cause !== undefined ? error.cause : error
+  return messageOf(errorsOf(cause)[0])
+}
+
+/** Several errors mean that several addresses of the host were tried. Under Jest, they belong to another realm. */
+function errorsOf(cause: unknown): readonly unknown[] {
+  return types.isNativeError(cause) && cause.name === 'AggregateError'
+    ? (cause as AggregateError).errors
+    : [cause]
 }

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { OverflowError, ProtocolError } from './protocol-error.ts'
 
 const INITIAL_BYTES = 512
@@ -166,7 +167,7 @@ export class JuteWriter {
   bytes(value: Uint8Array | null): void {
     if (value === null) return this.int32(-1)
     // Callers in JavaScript may pass any value, and an invalid length would corrupt the buffer.
-    if (!(value instanceof Uint8Array)) throw new TypeError('data must be bytes, a string or null')
+    if (!types.isUint8Array(value)) throw new TypeError('data must be bytes, a string or null')
     const at = this.#reserve(4 + value.length)
     this.#view.setInt32(at, value.length)
     this.#buffer.set(value, at + 4)

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { deferred, UsageError, type Deferred, type Random } from '@conclave/core'
 import { auth as authOperation, sasl, SpecialXid, type JuteReader } from '@conclave/protocol'
 import { SASL_XID, type Connection } from './connection.ts'
@@ -112,7 +113,7 @@ export class Authentication {
 /** Throws `UsageError` for an invalid identity. The message contains no secrets. */
 function identityOf(info: AuthInfo): Identity {
   const { scheme, auth } = info
-  if (typeof scheme !== 'string' || !(typeof auth === 'string' || auth instanceof Uint8Array)) {
+  if (typeof scheme !== 'string' || !(typeof auth === 'string' || types.isUint8Array(auth))) {
     throw new UsageError('an identity has a scheme (a string) and an auth (a string or bytes)')
   }
   const proven = deferred()

@@ -1,4 +1,11 @@
-import { checkByRules, DELAY, JOB_LIMIT_RULES, TASK_RULES, type Rules } from '../tasks/option-rules.ts'
+import {
+  checkByRules,
+  DELAY,
+  JOB_LIMIT_RULES,
+  orNull,
+  TASK_RULES,
+  type Rules,
+} from '../tasks/option-rules.ts'
 import { DEFAULT_ATTEMPTS } from '../tasks/retry-rules.ts'
 import type { RateLimit, TaskBackoff } from '../tasks/task-options.ts'
 import type { ValueEncoding } from '../tasks/value-encoding.ts'
@@ -56,7 +63,7 @@ export interface JobOptions {
 export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined }
 
 /** The valid values of each option. */
-export const JOB_RULES: Rules<JobOptions> = {
+const STORED_RULES: Rules<JobOptions> = {
   ...TASK_RULES,
   ...JOB_LIMIT_RULES,
   delayMs: DELAY,
@@ -70,11 +77,17 @@ export const JOB_RULES: Rules<JobOptions> = {
   },
 }
 
+export const JOB_RULES: Rules<JobOptions> = {
+  ...STORED_RULES,
+  attempts: orNull(STORED_RULES.attempts),
+  retentionMs: orNull(STORED_RULES.retentionMs),
+}
+
 const REQUIRED: readonly string[] = ['attempts', 'retentionMs'] satisfies (keyof JobOptions)[]
 
 /** Whether a stored record contains valid options. */
 export function hasJobOptions(record: Readonly<Record<string, unknown>>): boolean {
-  return Object.entries(JOB_RULES).every(([name, rule]) =>
+  return Object.entries(STORED_RULES).every(([name, rule]) =>
     record[name] === undefined ? !REQUIRED.includes(name) : rule.isValid(record[name]),
   )
 }

@@ -70,6 +70,17 @@ export function checkByRules(call: string, options: object, rules: Readonly<Reco
   }
 }
 
+/** Hides the fields from `checkByRules` that an earlier release has let pass. */
+export function without(options: object, isHidden: (name: string, value: unknown) => boolean): object {
+  if (!isRecord(options)) return options
+  return Object.fromEntries(Object.entries(options).filter(([name, value]) => !isHidden(name, value)))
+}
+
+/** For an option whose `null` stands for its default. */
+export function orNull({ isValid, mustBe }: Rule): Rule {
+  return { isValid: value => value === null || isValid(value), mustBe }
+}
+
 export function describeInvalid(name: string, value: unknown, { mustBe }: Rule): string {
   const text = typeof value === 'object' ? jsonOf(value) : String(value as string)
   return `${name} is ${text === '' ? 'empty' : text.length > 100 ? `${text.slice(0, 100)}...` : text}; it must be ${mustBe}`

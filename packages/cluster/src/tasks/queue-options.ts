@@ -1,7 +1,7 @@
 import { isCount, UsageError } from '@conclave/core'
 import { checkByRules, TASK_RULES, UNCHECKED, type Rule, type Rules } from './option-rules.ts'
 import { OWN_ID } from './own-id.ts'
-import { isStartTime, MAX_TIME_MS } from './start-time.ts'
+import { isStartTime, MAX_TIME_MS, startMsOf } from './start-time.ts'
 import { DEFAULT_ATTEMPTS } from './retry-rules.ts'
 import type { TaskKind, TaskPlacing } from './step-request.ts'
 import type { TaskBackoff } from './task-options.ts'
@@ -133,7 +133,7 @@ export function placingOf(options: QueuedTaskOptions): TaskPlacing | undefined {
   if ((delayMs ?? at ?? orderKey ?? key ?? dedupKey ?? debounceKey) === undefined) return undefined
   return {
     delayMs,
-    atMs: at === undefined ? undefined : Number(at),
+    atMs: startMsOf(at),
     orderKey,
     key,
     dedupKey,

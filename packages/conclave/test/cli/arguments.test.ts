@@ -276,6 +276,10 @@ test.each([
 test.each([
   ['--attempts 2 --attempts 3', 'Warning: --attempts has two different values, and the last one counts.\n'],
   ['--attempts 2 --attempts 2 --rate 1/s --rate 1/s', ''],
+  [
+    '--at 2030-01-01T09:00 --at 2031-01-01T09:00',
+    'Warning: --at has two different values, and the last one counts.\n',
+  ],
   ['--needs a --needs b -i 1 -i 2', ''],
 ])('arguments - a repeated setting warns only if a value is dropped: %s', async (flags, warning) => {
   const { stderr } = await conclave(['queues', 'add', 'q', 'f', ...flags.split(' '), '--help'])

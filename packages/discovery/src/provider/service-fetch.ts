@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { formatEndpoint, TimeoutError, UsageError, type Clock } from '@conclave/core'
 import { ServiceUnavailableError } from '../errors.ts'
 import { isFailureToConnect, reasonOf } from '../fetch-failure.ts'
@@ -93,7 +94,7 @@ export async function fetchFromService(
 /** Whether the instance is not to blame: the caller has given up, or the request is invalid. */
 function isEndedByCaller(error: unknown, signal: AbortSignal | null | undefined): boolean {
   if (signal?.aborted === true) return (signal.reason as Error | undefined)?.name !== 'TimeoutError'
-  return error instanceof TypeError && error.cause === undefined
+  return types.isNativeError(error) && error.name === 'TypeError' && error.cause === undefined
 }
 
 async function attempt(

@@ -128,5 +128,5 @@ export function queueRoutes(cluster: Cluster, clock: Clock): readonly Route[] {
 }
 
 function newTaskOf({ at, input = null, ...rest }: NewTask): NewQueuedTask {
-  return { ...rest, input, at: typeof at === 'string' ? parseTime(at, 'invalid') : at }
+  return { ...rest, input, at: typeof at === 'string' ? new Date(parseTime(at, 'invalid')!) : at }
 }

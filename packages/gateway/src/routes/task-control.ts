@@ -66,7 +66,7 @@ export function taskControlRoutes(cluster: Cluster): readonly Route[] {
       request: { ...request, body: ChangedFields },
       handle(call) {
         const { at, ...rest } = call.body
-        const changes = { ...rest, at: typeof at === 'string' ? parseTime(at, 'invalid') : at }
+        const changes = { ...rest, at: typeof at === 'string' ? new Date(parseTime(at, 'invalid')!) : at }
         return change(call, 'runs, or has ended', (task, wait) => task.change(changes, wait))
       },
     }),

@@ -2,6 +2,7 @@ import { currentActor, orAborted, sleep, UsageError, uuid } from '@conclave/core
 import { limited, type WaitOptions } from '@conclave/recipes'
 import { checkByRules, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
 import { kindOf, QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
+import { startMsOf } from '../../tasks/start-time.ts'
 import { formatTaskId } from '../../tasks/task-id.ts'
 import { encodeValue, encodingOf, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import type { ChangeAnswer, ChangeRequest } from '../model/control.ts'
@@ -85,7 +86,7 @@ export async function requestChange(
 ): Promise<boolean> {
   const { view } = task
   const { clock, random } = connection.source.platform
-  const atMs = changes.at === undefined ? undefined : Number(changes.at)
+  const atMs = startMsOf(changes.at)
   const head = {
     type: 'change',
     verb,

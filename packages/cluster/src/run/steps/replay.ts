@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { messageOf, UsageError, type Timer } from '@conclave/core'
 import {
   ALWAYS_INLINE_BYTES,
@@ -328,7 +329,9 @@ function partsOf(thrown: unknown): Set<unknown> {
   for (const part of parts) {
     // Only data properties count, because a getter may throw.
     const read = (key: string): unknown =>
-      part instanceof Error ? Object.getOwnPropertyDescriptor(part, key)?.value : undefined
+      part instanceof Error || types.isNativeError(part)
+        ? Object.getOwnPropertyDescriptor(part, key)?.value
+        : undefined
     const errors = read('errors')
     for (const each of [read('cause'), ...(Array.isArray(errors) ? (errors as unknown[]) : [])])
       parts.add(each)

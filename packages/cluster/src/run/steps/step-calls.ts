@@ -1,7 +1,14 @@
 import { checkOptions, UsageError } from '@conclave/core'
 import { traceOfSpawn } from '../../tasks/queue-diagnostics.ts'
 import type { MapOptions } from '../../tasks/mapped-job.ts'
-import { checkByRules, FLAG, JOB_LIMIT_RULES, TASK_RULES, type Rules } from '../../tasks/option-rules.ts'
+import {
+  checkByRules,
+  FLAG,
+  without,
+  JOB_LIMIT_RULES,
+  TASK_RULES,
+  type Rules,
+} from '../../tasks/option-rules.ts'
 import {
   checkQueueName,
   checkTaskOptions,
@@ -17,6 +24,8 @@ import type { ChildCall, JobCall, StepCall } from './replay-events.ts'
 // These functions check the arguments of a task's calls. They throw `UsageError`.
 
 const MAP_RULES: Rules<MapOptions> = { ...TASK_RULES, ...JOB_LIMIT_RULES, allowFailures: FLAG }
+/** Programs share one object of options between `submit` and `map`. The job checks these itself. */
+const SUBMIT_ONLY = ['delayMs', 'retentionMs', 'distribution']
 const STEP_RULES: Rules<StepOptions> = {
   attempts: TASK_RULES.attempts,
   backoff: TASK_RULES.backoff,
@@ -40,7 +49,16 @@ export function stepCall(name: string, run: unknown, options: StepOptions | unde
   if (typeof run !== 'function')
     throw new UsageError(`the step '${name}' needs a function, such as () => work()`)
   if (options === undefined) return { kind: 'step', name }
-  checkByRules('step', options, STEP_RULES)
+  // Beside `encoding`, 0.3.0 has accepted an object with further fields.
+  const isFurther = (key: string): boolean => 'encoding' in options && !Object.hasOwn(STEP_RULES, key)
+  checkByRules(
+    'step',
+    without(
+      options,
+      (key, value) => isFurther(key) || key === 'signal' || (key === 'encoding' && value === null),
+    ),
+    STEP_RULES,
+  )
   const { backoff, attempts = backoff && DEFAULT_STEP_ATTEMPTS } = options
   return { kind: 'step', name, attempts, backoff: backoff && { ...backoff } }
 }
@@ -65,7 +83,11 @@ export function childCall(
 
 export function jobCall(name: string, task: string, inputs: unknown, options: MapOptions = {}): JobCall {
   checkName('a job', name)
-  checkByRules('map', options, MAP_RULES)
+  checkByRules(
+    'map',
+    without(options, (key, value) => value === null || SUBMIT_ONLY.includes(key)),
+    MAP_RULES,
+  )
   if (typeof task !== 'string')
     throw new UsageError(`the job '${name}' needs a task: its name, or the exported function`)
   const isSource =

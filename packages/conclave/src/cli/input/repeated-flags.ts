@@ -3,8 +3,7 @@ import type { Command, Option } from 'commander'
 import { warn } from '../terminal/output.ts'
 
 /** These flags name data, or what to act on. Dropping one of their values would leave work undone. */
-const SINGLE_FLAGS =
-  /^--(input|from|file|output|all|queue|state|at|.*key(-field)?|schema|partitions|acl|hosts|members|add|remove)$/
+const SINGLE_FLAGS = /^--(input|from|file|all|queue|state|.*key(-field)?|acl|hosts|members|add|remove)$/
 
 /**
  * Makes a command notice a flag with a second, different value, unless the flag collects its values. A setting takes the last value

@@ -124,7 +124,7 @@ export function changeCommand(): Command {
     .action((id: string, options: ChangeValues) => {
       const changes = {
         delayMs: options.delay,
-        at: options.at,
+        at: options.at && new Date(options.at),
         priority: options.priority,
         input: inputOf(options),
       }

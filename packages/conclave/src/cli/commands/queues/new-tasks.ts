@@ -73,7 +73,12 @@ export async function readNewTasks(
   if (has('dedupKey') && has('debounceKey')) throw new UsageError('use either a dedup key or a debounce key')
   if (values.dedupTime !== undefined && !has('dedupKey'))
     throw new UsageError('--dedup-time needs a dedup key')
-  const shared = { task, ...taskOptionsOf(values), at: values.at, dedupMs: values.dedupTime }
+  const shared = {
+    task,
+    ...taskOptionsOf(values),
+    at: values.at && new Date(values.at),
+    dedupMs: values.dedupTime,
+  }
   const inputs = await inputsOf(values, signal)
   const merging = (['id', 'dedupKey', 'debounceKey'] as const).find(name => values[name] !== undefined)
   if (merging !== undefined && inputs.length > 1) {
