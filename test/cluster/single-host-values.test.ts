@@ -64,7 +64,7 @@ test('large input that only the servers have - is in a backup, and the restored 
   }
 })
 
-test('large input on a single host - waits for room on the servers, and is refused without it', async () => {
+test('large input on a single host - makes room on the servers, and is accepted without it', async () => {
   await using scene = await TaskCluster.start()
   await joinWith(scene, 'disk')
   const { zk } = scene.cluster
@@ -73,13 +73,19 @@ test('large input on a single host - waits for room on the servers, and is refus
   // A job's copy takes all room but a little, so one input fits, and two do not.
   const job = await scene.cluster.submit('echo', [1])
   await zk.create(`${COPIES}/${job.id}.${'0'.repeat(64)}.${64 * 2 ** 20 - 300_000}`)
-  await expect(queue.add('echo', LARGE)).rejects.toMatchObject({
-    code: 'QUEUE_FULL',
-    message: expect.stringContaining('only one host'),
-  })
   await first.cancel()
+  await eventually(
+    async () => (await zk.getChildren('/conclave/default/queues/producers')).children.length === 1,
+  )
+  const copies = async () => (await zk.getChildren(COPIES)).children.toSorted()
+  const before = await copies()
   await queue.add('echo', LARGE)
-  expect(await queue.stats()).toMatchObject({ delayed: 1 })
+  const after = await copies()
+  expect(after).toHaveLength(2)
+  expect(after).not.toEqual(before)
+  await queue.add('echo', LARGE)
+  expect(await copies()).toEqual(after)
+  expect(await queue.stats()).toMatchObject({ delayed: 2 })
 })
 
 test('damaged file of a large value - is named, and another copy is used', async () => {

@@ -1,5 +1,6 @@
 // Each limit that the guides state for data on the servers. A case goes to the limit, and one step beyond it.
 
+import { findSingleCopies } from '@conclave/cluster'
 import { expect } from 'vitest'
 import { all } from '../../cluster/support/task-cluster.ts'
 import { kanji, MIB, noise, times, until, type Scene } from './scene.ts'
@@ -152,12 +153,12 @@ export const LARGE_LIMITS: Cases = {
     const queue = cluster.queue('q', PATIENT)
     await queue.pause()
     // Base64 compresses to a little more than three quarters.
-    const add = (waiting: object, mib: number) =>
-      cluster.queue('q', waiting).add('ignore', noise(Math.floor((mib * MIB) / 0.76)))
-    await expect(add(PATIENT, 66)).rejects.toThrow('the servers have 64 MiB for all such values')
-    await add(PATIENT, 62)
-    await expect(add(HASTY, 3)).rejects.toMatchObject(refusal('QUEUE_FULL', 'only one host'))
+    const add = (mib: number) => queue.add('ignore', noise(Math.floor((mib * MIB) / 0.76)))
+    for (const mib of [66, 62, 3]) await add(mib)
     await queue.add('ignore', kanji(300_000))
+    expect(await findSingleCopies(cluster.zk, (await cluster.status()).cluster)).toMatchObject([
+      { inputs: 2 },
+    ])
   },
 
   async '256 MiB of jobs'({ cluster }) {

@@ -12,7 +12,7 @@ import {
   ValueStorageError,
   type ValueFiles,
 } from '../values/value-files.ts'
-import { ValueLink } from '../values/value-link.ts'
+import { listValues, ValueLink } from '../values/value-link.ts'
 import { listNodes, type ValueNode } from '../values/value-nodes.ts'
 import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import type { BackupReader } from './backup-reader.ts'
@@ -142,17 +142,6 @@ async function* piecesOf(value: Uint8Array): AsyncGenerator<Uint8Array> {
 
 function isOnThisHost({ place, names }: ValueNode): boolean {
   return isLoopback(place.host) || names.includes(hostname())
-}
-
-/** Resolves to `undefined` for a node up to release 0.3.0. */
-async function listValues(link: ValueLink): Promise<readonly string[] | undefined> {
-  const names: string[] = []
-  for (;;) {
-    const { reply, lines } = await link.request({ type: 'list', after: names.at(-1) ?? '' })
-    if (reply.type !== 'found') return undefined
-    if (lines.length === 0) return names
-    names.push(...lines)
-  }
 }
 
 async function* readValue(link: ValueLink, jobId: string, hash: string): AsyncGenerator<Uint8Array> {

@@ -46,3 +46,14 @@ export class ValueLink implements AsyncDisposable {
     return Promise.resolve()
   }
 }
+
+/** Lists the values of a node. Resolves to `undefined` for a node up to release 0.3.0. */
+export async function listValues(link: ValueLink): Promise<readonly string[] | undefined> {
+  const names: string[] = []
+  for (;;) {
+    const { reply, lines } = await link.request({ type: 'list', after: names.at(-1) ?? '' })
+    if (reply.type !== 'found') return undefined
+    if (lines.length === 0) return names
+    names.push(...lines)
+  }
+}

@@ -1,11 +1,11 @@
-import { ClosedError, orAborted, sleep, TimeoutError, UsageError } from '@conclave/core'
+import { ClosedError, orAborted, sleep, UsageError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { TaskKind } from '../../tasks/step-request.ts'
-import { MAX_SERVER_COPY_BYTES, type ServerCopies } from '../../values/server-copies.ts'
+import { type CopyOutcome, type ServerCopies } from '../../values/server-copies.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { chunksOf } from '../../values/value-files.ts'
 import { encodeReference, isLarge, type ValueReference } from '../../values/value-reference.ts'
-import { InvalidInputError, QueueFullError } from '../model/errors.ts'
+import { InvalidInputError } from '../model/errors.ts'
 import type { QueueSource } from './keeper-line.ts'
 import type { Entry } from './outbox.ts'
 import type { Producer } from './producer.ts'
@@ -13,9 +13,8 @@ import { Upload } from './upload.ts'
 
 /** How often an upload looks whether its add is over. */
 const CHECK_MS = 100
-const ROOM_CHECK_MS = 500
-
-const SINGLE_HOST = `only one host can keep it, and the servers have ${MAX_SERVER_COPY_BYTES / 2 ** 20} MiB for all such values; add a host, or a store with 'conclave store set'`
+/** How long an add waits for a sweep, which needs a leader. It is also the pause after a sweep that has freed nothing. */
+const SWEEP_MS = 1_000
 
 /** A large input, or the large value of an event. */
 interface LargeInput extends Pick<Entry, 'what' | 'waitMs'> {
@@ -30,6 +29,7 @@ export class LargeInputs {
   /** The large entries that a leader may still apply. */
   readonly #held = new Map<Entry, { readonly input: LargeInput; readonly upload: Upload }>()
   readonly #unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>
+  #sweepAtMs = -Infinity
 
   /** `signal` aborts when the connection closes. */
   constructor(
@@ -129,20 +129,15 @@ export class LargeInputs {
         ? new InvalidInputError(what.kind.task, `it ${reason}`)
         : new UsageError(`${name} ${reason}`)
     }
-    let lack: string | undefined
     const chunks = (): Iterable<Uint8Array> => chunksOf(text)
     const client = new ValueClient(this.#source)
     const copy = async (signal: AbortSignal): Promise<ValueReference> => {
       const reference = await client.copy(owner, chunks, { copies: 2 })
       if (reference === undefined) throw refusal(client.whyNoCopy())
-      // The add must survive the loss of the only host that has its input.
-      while (reference.places.length === 1) {
-        const outcome = await client.serverCopies.keep(owner, reference, chunks(), { signal })
-        if (outcome === 'kept') break
-        if (outcome === 'tooLarge') throw refusal(SINGLE_HOST)
-        lack = SINGLE_HOST
-        await this.#makeRoom(client.serverCopies, signal)
-      }
+      if (reference.places.length === 1)
+        await this.#copyToServers(client.serverCopies, () =>
+          client.serverCopies.keep(owner, reference, chunks(), { signal }),
+        )
       // Only a host with a copy deletes a value from a `valueStore`, and the task may never run.
       if (valueStore !== undefined)
         await new ValueClient({ ...this.#source, valueStore: undefined }).copy(owner, chunks, {
@@ -156,22 +151,22 @@ export class LargeInputs {
       limited(platform.clock, `storing ${name}`, limits, signal => orAborted(step(signal), signal))
     await inTime(signal => upload.begin(signal))
     // The wait for a store that is down does not use up the time of the nodes.
-    const reference = await client
-      .keep(owner, chunks, () => inTime(copy), this.#signal)
-      .catch((error: unknown) => {
-        if (!(error instanceof TimeoutError) || lack === undefined) throw error
-        throw 'kind' in what
-          ? new QueueFullError(what.kind.queue, `${name} is large, and ${lack}`)
-          : refusal(lack)
-      })
+    const reference = await client.keep(owner, chunks, () => inTime(copy), this.#signal)
     return encodeReference({ ...reference, owner })
   }
 
-  /** The nodes sweep only once a minute, which would limit the rate of large adds. Waits a little if nothing can go. */
-  async #makeRoom(copies: ServerCopies, signal: AbortSignal): Promise<void> {
-    if (!(await copies.sweep(this.#unusedOwners).catch(() => false)))
-      await sleep(this.#source.platform.clock, ROOM_CHECK_MS, signal)
-    signal.throwIfAborted()
+  /**
+   * Lets the add survive the loss of the only host that has its input, if the servers have room. The nodes sweep only once a
+   * minute, so this process makes room itself. An add without a copy succeeds, too, and `conclave status` counts it.
+   */
+  async #copyToServers(copies: ServerCopies, keep: () => Promise<CopyOutcome>): Promise<void> {
+    const { clock } = this.#source.platform
+    if ((await keep()) !== 'full' || clock.nowMs() < this.#sweepAtMs) return
+    const limits = { timeoutMs: SWEEP_MS, signal: this.#signal }
+    const sweep = (signal: AbortSignal): Promise<boolean> =>
+      orAborted(copies.sweep(this.#unusedOwners), signal)
+    if (await limited(clock, 'the sweep', limits, sweep).catch(() => false)) await keep()
+    else this.#sweepAtMs = clock.nowMs() + SWEEP_MS
   }
 
   /** Keeps the znode of an upload until its add is durable, or can no longer arrive. */

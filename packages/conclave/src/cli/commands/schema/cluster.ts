@@ -171,6 +171,12 @@ export const Status = z.object({
     .nullable()
     .describe('`null` if there are queues, but no leader answers for them.'),
   store: contract.StoreHealth.optional(),
+  singleCopies: z
+    .array(z.object({ host: z.string(), inputs: Count, results: Count, ofJobs: Count }))
+    .optional()
+    .describe(
+      'How many large values of queued tasks and of jobs only one host has. Absent if none is known.',
+    ),
   damage: DamagedRecords.optional().describe('`conclave doctor` reads all records, and may find more.'),
   versionProblems: z
     .array(z.string())

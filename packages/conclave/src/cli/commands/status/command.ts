@@ -6,6 +6,7 @@ import type {
   NodeReport,
   QueueStats,
   ServedQueue,
+  SingleCopies,
   StoreHealth,
 } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
@@ -26,6 +27,7 @@ import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { describeQueues } from './describe-queues.ts'
 import { describeStore } from './describe-store.ts'
 import { describeReleases, releasesOf, type Release } from './releases.ts'
+import { describeSingleCopies, singleCopiesOf } from './single-copies.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { joinShown, paint, shown, type Shown } from '../../terminal/shown.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -46,6 +48,7 @@ interface LiveStatus extends ClusterStatus {
   /** `null` if the cluster has queues, but no leader answers for them. */
   readonly queues: readonly QueueStats[] | null
   readonly store: StoreHealth | undefined
+  readonly singleCopies?: readonly SingleCopies[] | undefined
 }
 
 /** `conclave status`: what a cluster is doing. */
@@ -66,7 +69,7 @@ async function status(options: StatusOptions, command: Command): Promise<void> {
       queuesIfServed(cluster, signal),
     ])
     await using _ = live
-    const now = await statusOf(live, queues)
+    const now = { ...(await statusOf(live, queues)), singleCopies: await singleCopiesOf(cluster, live) }
     const isLeaderReached = !live.silent.includes(now.leader?.nodeId ?? '')
     const output = await LineWriter.open(undefined)
     await output.write(
@@ -139,6 +142,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ]),
     ...describeQueues(status.queues),
     ...describeStore(status.store),
+    ...describeSingleCopies(status.singleCopies),
     ...describeDamage(status.damage ?? []),
     ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
   ]
