@@ -22,6 +22,7 @@ import { backupFailed, type BackupInfo } from './backup-records.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { backupIncomplete, gapsOf } from './gaps.ts'
 import { localFolderOf, saveValues } from './large-values.ts'
+import { readOldIds } from './old-ids.ts'
 import { saveJobs } from './save-jobs.ts'
 import { ObjectSaver } from './save-objects.ts'
 import { QueueSaver, type Cut } from './save-queues.ts'
@@ -90,8 +91,13 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   const local = folder === undefined ? undefined : new ValueFiles(zk.platform.disk, folder)
   const { missingHosts, ...values } = await saveValues({ ...source, local, signal }, writer, saved, objects)
   const damage = [...saved.damage, ...(await findLosses(copier, signal))]
-  const [{ next }, { acl }, lockToken] = await copier.ask(() =>
-    Promise.all([readCounter(zk, layout), zk.getAcl(layout.root), fencingTokenOf(zk, '/', cut.zxid)]),
+  const [{ next }, { acl }, lockToken, oldIds] = await copier.ask(() =>
+    Promise.all([
+      readCounter(zk, layout),
+      zk.getAcl(layout.root),
+      fencingTokenOf(zk, '/', cut.zxid),
+      readOldIds(zk, layout),
+    ]),
   )
   await assertUndisturbed()
   const gaps = gapsOf({ damage, ...values })
@@ -114,6 +120,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     takenAtMs: cut.atMs,
     // Nodes up to release 0.3.0 use zxids as tokens.
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
+    ...oldIds,
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),
     missingHosts,

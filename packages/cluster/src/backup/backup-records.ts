@@ -47,6 +47,9 @@ export interface Moment {
   readonly takenAtMs: number
   /** Above all ids and fencing tokens until then. */
   readonly nextNumber: number
+  /** The version of the znode `producers`, and whether nodes up to 0.3.0 ran. Both are absent in backups of 0.4.0. */
+  readonly producers?: number | undefined
+  readonly hasOldNodes?: boolean | undefined
   /** The highest fencing token of the locks and elections outside of clusters until then, in decimal. */
   readonly lockToken?: string | undefined
   /** Whether `auth` or `sasl` protected the cluster. */

@@ -5,6 +5,7 @@ import { applyOnce } from '../store/apply-once.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 import { decodeLastRestore, encodeLastRestore } from '../store/restoring.ts'
 import { untilAnswered } from '../store/until-answered.ts'
+import { prepareProducers } from './old-ids.ts'
 import { listPaths, undefinedIfGone } from './znode-copier.ts'
 
 const DELETES_PER_WRITE = 250
@@ -14,6 +15,8 @@ const DELETES_PER_WRITE = 250
  * No leader works, and no process adds anything, while the mark is there. A later restore takes the right over.
  */
 export class ClusterRewrite {
+  /** The version that the znode `producers` had at `begin`, and will have at `end`. */
+  producers = 0
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #signal: AbortSignal | undefined
@@ -37,15 +40,19 @@ export class ClusterRewrite {
     await this.#ask(() => this.#endTerm())
     // An empty address tells producers to register again. Without their folder they cannot, and the inbox takes no frame.
     await this.#ask(() => zk.setData(queues.keeper, null).catch(undefinedIfGone))
+    this.producers = (await this.#ask(() => zk.exists(queues.producers)))?.version ?? 0
     await this.remove([queues.producers])
     return mtime
   }
 
+  get fence(): Extract<TransactionOp, { op: 'check' }> {
+    return { op: 'check', path: this.#layout.root, expectedVersion: this.#version }
+  }
+
   /** Applies a transaction once. See `applyOnce`. */
   async write(ops: readonly TransactionOp[]): Promise<void> {
-    const fence: TransactionOp = { op: 'check', path: this.#layout.root, expectedVersion: this.#version }
     try {
-      await applyOnce(this.#zk, [fence, ...ops], { isFence: index => index === 0, signal: this.#signal })
+      await applyOnce(this.#zk, [this.fence, ...ops], { isFence: index => index === 0, signal: this.#signal })
     } catch (error) {
       throw error instanceof MultiError && error.index === 0 ? this.#takenOver() : error
     }
@@ -87,7 +94,10 @@ export class ClusterRewrite {
       const { restoreId, isRestoring } = decodeLastRestore(now.data, root)
       if (restoreId !== this.#restoreId) throw this.#takenOver()
       if (!isRestoring) return
-      const ops: TransactionOp[] = hasQueues === null ? [] : [{ op: 'create', path: queues.producers }]
+      const ops: TransactionOp[] =
+        hasQueues === null
+          ? []
+          : await prepareProducers({ zk, layout: this.#layout }, this.producers, this.fence)
       await zk.multi([{ op: 'setData', path: root, data, expectedVersion: this.#version }, ...ops])
     })
   }

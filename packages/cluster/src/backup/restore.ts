@@ -12,6 +12,7 @@ import { BackupReader } from './backup-reader.ts'
 import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
+import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
 import { listPaths } from './znode-copier.ts'
@@ -81,6 +82,11 @@ export async function restore(
   await objects?.adopt()
   if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
   await restoreZnodes(backup, rewrite, { root: layout.root, existing })
+  rewrite.producers = producersAfter(backup.moment, rewrite.producers)
+  if (backup.info.hasQueues && hadOldNodes(backup.moment)) {
+    const lease = { check: rewrite.fence, signal: signal ?? new AbortController().signal }
+    await raiseTickets({ zk, layout, platform: zk.platform, lease }, floor)
+  }
   if (options.paused === true && backup.info.hasQueues) {
     await rewrite.remove([layout.queues.pauseAll])
     await rewrite.write([{ op: 'create', path: layout.queues.pauseAll }])

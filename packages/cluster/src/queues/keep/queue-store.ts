@@ -18,11 +18,15 @@ import { encodeManifest } from './stored-manifest.ts'
 /** Commits share the connection, so each transaction of the clean-up must be short. */
 const DELETES_PER_WRITE = 64
 
+export type StoreTerm = Pick<Term, 'zk' | 'layout' | 'platform'> & {
+  readonly lease: Pick<Term['lease'], 'check' | 'signal'>
+}
+
 /** Reads and writes the log and the pages of the queues. Each write fails if the leader has been deposed. */
 export class QueueStore {
   readonly #reader: RecordReader
   readonly #layout: QueueLayout
-  readonly #term: Term
+  readonly #term: StoreTerm
   readonly #notes = new NoteWriter()
   /** What the next fold makes obsolete: the number of commits in each generation, and the spare and the parts of the manifest. */
   readonly #generations = new Map<number, number>()
@@ -34,7 +38,7 @@ export class QueueStore {
   /** What earlier leaders have left behind. Only a fold needs it gone, because it may use the same names. */
   #leftovers: { readonly generations: number[]; readonly pages: string[] } = { generations: [], pages: [] }
 
-  constructor(term: Term) {
+  constructor(term: StoreTerm) {
     this.#reader = new RecordReader(term.zk, term.layout.queues, term.lease.signal)
     this.#layout = term.layout.queues
     this.#term = term

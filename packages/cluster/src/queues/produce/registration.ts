@@ -1,4 +1,4 @@
-import { NoNodeError, type TransactionOp } from '@conclave/client'
+import { NoAuthError, NoNodeError, type TransactionOp } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { ensureWholeCluster } from '../../store/access.ts'
 import { numberAt, reserveNumbers } from '../../store/counter.ts'
@@ -64,7 +64,8 @@ export class Registration {
       return new Registration(source, producer, count)
     }
     const orCreate = async (error: unknown): Promise<Registration> => {
-      if (!(error instanceof NoNodeError)) throw error
+      // Near the end of a restore, the folder exists, but takes no producer yet.
+      if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error
       await ensureQueues(source)
       return register()
     }
