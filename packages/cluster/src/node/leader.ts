@@ -165,7 +165,7 @@ export class Leader {
   }
 
   /** What the node's reports say about its term. */
-  report(): Pick<NodeReport, 'jobs' | 'omittedJobs' | 'sickWorkers' | 'stored'> {
+  report(): Pick<NodeReport, 'jobs' | 'omittedJobs' | 'sickWorkers' | 'stored' | 'downgradeObstacles'> {
     const { backlogs, sickWorkers } = this.#dispatcher.inspect()
     const jobs = backlogs.flatMap(({ backlogId, queue, ...progress }) =>
       queue === undefined ? [{ jobId: backlogId, ...progress }] : [],
@@ -174,6 +174,7 @@ export class Leader {
     return {
       ...reportedJobs(jobs, new Set(ready)),
       sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
+      downgradeObstacles: this.queues?.machine.wayBack.obstacles,
       stored: this.queues && storeContentsOf(this.queues.ledger),
     }
   }

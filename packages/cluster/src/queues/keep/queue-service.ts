@@ -16,6 +16,7 @@ import type { Commit, QueueEffect } from '../decide/effects.ts'
 import { QueueMachine, type FoldLimits } from '../decide/queue-machine.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import type { OldNodes } from '../model/old-nodes.ts'
 import { Archivist } from './archive/archivist.ts'
 import { ColdTasks } from './cold-tasks.ts'
 import { InboxReader } from './inbox-reader.ts'
@@ -204,6 +205,12 @@ export class QueueService {
 
   askParents(backlogId: string): void {
     this.machine.askParents(backlogId)
+    this.flushSoon()
+  }
+
+  setOldNodes(oldNodes: OldNodes): void {
+    this.machine.oldNodes = oldNodes
+    this.#archivist.advance()
     this.flushSoon()
   }
 
