@@ -260,8 +260,8 @@ test(
       await there('store', 'set', s3.url('prefix'))
       expect(await there('restore', first)).toContain("under the name 'cloud'")
       expect(await there('repair', '--dry-run')).toBe('Cluster cloud has 0 damaged records.\n')
-      // Besides the pages, there are the marker and the large value.
-      expect(await s3.objects('prefix')).toHaveLength(objects + 2)
+      // Besides the pages, there are the marker and the large value. The retired place has a marker and a claim.
+      expect(await s3.objects('prefix')).toHaveLength(objects + 4)
       expect(await there('backup', second)).toContain('Saved')
     }
     expect(await scene.cluster.restore(second, { force: true })).toMatchObject({ objects, lostObjects: 0 })

@@ -37,7 +37,8 @@ export interface DeleterParts {
 interface Book {
   readonly location: string
   readonly unused: UnusedObjects
-  readonly openedAtMs: number
+  /** Since when some entries wait for a sweep to confirm them. */
+  doubtedAtMs: number
   saved: { readonly revision: number; readonly atMs: number }
 }
 
@@ -90,7 +91,9 @@ export class ObjectDeleter {
 
   /** Call this when the setting has changed. A value may have got a new owner since the last sweep. */
   doubtValues(): void {
-    this.#book?.unused.doubt(name => !isPage(name))
+    if (this.#book === undefined) return
+    this.#book.unused.doubt(name => !isPage(name))
+    this.#book.doubtedAtMs = this.#parts.store.clock.nowMs()
   }
 
   /** Call this when the hold or the setting has changed. */
@@ -100,7 +103,7 @@ export class ObjectDeleter {
 
   /** No record may ever name these pages again. */
   removePages(names: readonly string[]): void {
-    for (const name of names) this.#unnamed.add(name)
+    for (const name of names) if (!this.isUnused(name)) this.#unnamed.add(name)
     if (names.length > 0) this.#chore.request()
   }
 
@@ -128,7 +131,7 @@ export class ObjectDeleter {
     const book = await this.#bookOf(setting, signal)
     const { revision, size } = book.unused
     await this.#enter(book, [...this.#unnamed], setting, signal)
-    if (store.clock.nowMs() - book.openedAtMs > INHERIT_MS) book.unused.forgetInherited()
+    if (store.clock.nowMs() - book.doubtedAtMs > INHERIT_MS) book.unused.forgetInherited()
     try {
       await this.#deleteDue(book, isPage, setting, signal)
     } finally {
@@ -153,8 +156,8 @@ export class ObjectDeleter {
     for (const { name } of this.#book?.unused.oldestFirst() ?? []) if (isPage(name)) this.#unnamed.add(name)
     unused.forget(this.#used)
     this.#used.clear()
-    const openedAtMs = this.#parts.store.clock.nowMs()
-    return (this.#book = { location, unused, openedAtMs, saved: { revision: 0, atMs: -Infinity } })
+    const doubtedAtMs = this.#parts.store.clock.nowMs()
+    return (this.#book = { location, unused, doubtedAtMs, saved: { revision: 0, atMs: -Infinity } })
   }
 
   /** An object's time begins after a claim. So each copy of the servers that needs the object has that time to notice the claim. */
