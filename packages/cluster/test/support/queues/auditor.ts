@@ -172,8 +172,9 @@ function contentOf({ tasks, catalogue, nextTicket }: Ledger, atMs: number): Map<
     )
     content.set(`queue ${name}`, plain({ stored, bytes, totals: Object.fromEntries(totals), keys }))
   }
+  // A fold on the way back drops empty mixed kinds without a record.
   for (const { number, kind, tasks: count } of catalogue.kinds.values())
-    content.set(`kind ${number}`, plain({ kind, count }))
+    if (count > 0 || !kind.isMixed) content.set(`kind ${number}`, plain({ kind, count }))
   for (const [slot, kind] of tasks.kinds.entries()) {
     if (kind === undefined) continue
     const columns = [tasks.tickets, tasks.addedAtMs, tasks.dueAtMs, tasks.details]
