@@ -1,6 +1,6 @@
 import { findZooKeeper, TestProcess } from '@conclave/testing'
 import { existsSync, readdirSync } from 'node:fs'
-import { delimiter, dirname, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, join, resolve } from 'node:path'
 
 /** `scripts/unpack-peers.sh` unpacks Curator and kazoo here. All npm scripts start in the root folder. */
 const HOME = resolve('.cache', 'peers')
@@ -31,8 +31,9 @@ export async function compileCurator(source: string, folder: string): Promise<vo
   if (code !== 0) throw new Error(`${source} does not compile: ${compiling.stderr}`)
 }
 
-/** The compiler does not expand `*` in a class path. */
+/** The compiler does not expand `*` in a class path, and does not follow the manifest of Debian's `zookeeper.jar`. */
 function expand(entry: string): string[] {
+  if (basename(entry) === 'zookeeper.jar') return [entry, join(dirname(entry), 'zookeeper-jute.jar')]
   if (!entry.endsWith('*')) return [entry]
   return readdirSync(dirname(entry)).map(name => join(dirname(entry), name))
 }
