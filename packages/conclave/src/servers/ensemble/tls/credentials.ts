@@ -111,13 +111,14 @@ export function trustFiles({ chain }: Authority, hosts: readonly string[]): Reco
 export function writeCredentials({ folder, files }: Pick<Credentials, 'folder' | 'files'>): void {
   for (const [name, text] of Object.entries(files)) {
     const path = join(folder, name)
-    const draft = `${path}.new`
+    // With a shared name, one command could publish the unfinished draft of another.
+    const draft = `${path}.${randomBytes(8).toString('hex')}.new`
     try {
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-      rmSync(draft, { force: true })
       writeFileSync(draft, text, { mode: 0o600, flag: 'wx', flush: true })
       renameSync(draft, path)
     } catch (error) {
+      if (existsSync(draft)) rmSync(draft)
       throw new UsageError(`cannot write ${path} (${codeOf(error)})`, error)
     }
   }
