@@ -96,6 +96,7 @@ export async function tellInstallation(
   }
   say(`Wrote the files for ${servers.length} servers. To install and start them on Debian or Ubuntu, run:`)
   for (const { host } of servers) await print(installCommand(host, out))
+  say('A new ensemble serves once all its servers run. Without install.sh, start Java through run-server.sh.')
   say(`Then connect with ${connection}`)
 }
 
