@@ -70,7 +70,7 @@ export { auditDirectChange } from './audit/direct-changes.ts'
 export { holdStoreOf } from './objects/store-hold.ts'
 export { findDamage } from './repair/find-damage.ts'
 export { repairCluster } from './repair/repair-cluster.ts'
-export type { Damage } from './store/damage.ts'
+export { isUnreadable, type Damage } from './store/damage.ts'
 export type { AgentInfo, ClusterStatus, JobInfo, WorkerInfo } from './observe/status.ts'
 export {
   isTaskNamed,

@@ -1,13 +1,20 @@
 import { abortAfter, ConclaveError, forShell, messageOf } from '@conclave/core'
-import { DELETES_PER_REQUEST, REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
+import {
+  DELETES_PER_REQUEST,
+  REQUEST_MS,
+  type ClusterStore,
+  type SettingChange,
+} from '../objects/cluster-store.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
 import { MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-names.ts'
 import { retire } from '../objects/retired-places.ts'
 import { isStoreNotFound, storeUnusable } from '../objects/store-errors.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
+import { DeposedError } from '../store/deposed-error.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { splitName } from '../values/value-files.ts'
 import type { BackupReader } from './backup-reader.ts'
+import type { ClusterRewrite } from './cluster-rewrite.ts'
 
 const PAGES_IN_FLIGHT = 8
 
@@ -91,10 +98,10 @@ export class RestoredObjects implements AsyncDisposable {
   }
 
   /** Makes the place the cluster's store. No leader may work. */
-  async adopt(): Promise<void> {
+  async adopt(rewrite: ClusterRewrite): Promise<void> {
     // The write may succeed although its reply gets lost.
     this.#isAdopted = true
-    await this.#store.change(async present => {
+    const next: SettingChange = async present => {
       const setting = { place: this.#place, earlier: [] }
       if (present?.place === undefined || present.place.id === this.#place.id) return setting
       // After a failure, the place only stays for ever.
@@ -102,7 +109,10 @@ export class RestoredObjects implements AsyncDisposable {
       if (old === undefined) return { ...setting, copiedFrom: [present.place] }
       this.#replaced = old.bytes > 0 ? old.place : undefined
       return { ...setting, retired: [...(present.retired ?? []), old] }
-    }, this.#signal)
+    }
+    await this.#store.change(next, this.#signal, { fence: rewrite.fence }).catch((error: unknown) => {
+      throw error instanceof DeposedError ? rewrite.takenOver() : error
+    })
   }
 
   /** The location of the objects that the cluster had before. The leader deletes them like other unused objects. */

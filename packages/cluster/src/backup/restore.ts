@@ -66,20 +66,16 @@ export async function restore(
   await using objects = url === undefined ? undefined : await RestoredObjects.prepare(source, url, signal)
   await objects?.write(backup)
   const rewrite = new ClusterRewrite(zk, layout, signal)
-  const serverTimeMs = await rewrite.begin()
-  if (!mayReplace) {
-    // A task may have arrived since the first look.
-    await ask(() => refuseData(source)).catch(async (error: unknown) => {
-      await rewrite.end()
-      throw error
-    })
-  }
+  // A task may have arrived since the first look, or another restore may have finished.
+  const serverTimeMs = await rewrite.begin(
+    options.force === true ? undefined : () => ask(() => refuseData(source)),
+  )
   // The clock of these servers may be behind the clock of those that went on after the backup.
   const floor = Math.max(backup.moment.nextNumber, numberAt(Math.max(serverTimeMs, clock.wallMs())))
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
   const lockTokens = await ask(() => keepLockTokensRising(source, backup.moment, signal))
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
-  await objects?.adopt()
+  await objects?.adopt(rewrite)
   if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
   await restoreZnodes(backup, rewrite, { root: layout.root, existing })
   rewrite.producers = producersAfter(backup.moment, rewrite.producers)

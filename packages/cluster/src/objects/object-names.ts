@@ -15,6 +15,11 @@ export function objectAt(location: string): string | undefined {
   return name === undefined ? undefined : `${folder}/${name}`
 }
 
+/** Returns the name under which a repair keeps a damaged object. */
+export function setAsideOf(name: string): string {
+  return `${SET_ASIDE}/${name.replace('/', '-')}`
+}
+
 export function pageObjectOf(firstTicket: number, number: number): string {
   return `${PAGES}/${firstTicket}-${number}`
 }

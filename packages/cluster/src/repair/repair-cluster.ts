@@ -1,18 +1,16 @@
-import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
-import { ConclaveError, deferred, orAborted, TimeoutError } from '@conclave/core'
+import type { ZooKeeper } from '@conclave/client'
+import { codeOf, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { objectAt, termOfObject } from '../objects/object-names.ts'
-import { healSetting } from '../objects/spare-setting.ts'
 import { LOST } from '../queues/model/lost.ts'
 import { decodeRepair, type RepairRequest } from '../queues/keep/queue-repair.ts'
-import { isZnodeOf, keepCopy, type Damage } from '../store/damage.ts'
-import { writeClusterId } from '../store/cluster-id.ts'
+import { isUnreadable, isZnodeOf, keepCopy, type Damage } from '../store/damage.ts'
 import { ClusterLayout } from '../store/layout.ts'
-import { replaceSecret } from '../store/secret-seal.ts'
 import { findDamage } from './find-damage.ts'
+import { giveUp } from './give-up.ts'
+import { repairFailed, takeRepairRight, type RepairRight } from './repair-right.ts'
 import { StoreCheck, type DamageOptions } from './store-check.ts'
-import { removeEntry } from '../store/roster.ts'
 
 /** The leader may have to load full queues twice. */
 const ANSWER_TIMEOUT_MS = 120_000
@@ -22,16 +20,9 @@ const BACK = 'nothing, because the object is back'
 const PATHS_PER_REQUEST = 1_000
 const UNHEALED: readonly string[] = [LOST.outcomes, LOST.inbox, LOST.nothing]
 
-function repairFailed(reason: string): ConclaveError {
-  return new ConclaveError(`the queues are not repaired: ${reason}`, {
-    code: 'REPAIR_FAILED',
-    retryable: true,
-  })
-}
-
 /**
  * Copies each damaged record into the cluster's folder `set-aside`, and lets the cluster go on without it. Returns these records.
- * Only a leader can repair the queues.
+ * Only a leader can repair the queues. Objects that cannot be read now come last in the list, and stay as they are.
  *
  * @internal
  */
@@ -42,7 +33,10 @@ export async function repairCluster(
   options: DamageOptions = {},
 ): Promise<Damage[]> {
   const layout = new ClusterLayout(cluster)
-  const found = await findDamage(zk, cluster, signal, options)
+  if ((await zk.exists(layout.root)) === null) return []
+  await using right = await takeRepairRight(zk, layout)
+  const all = await findDamage(zk, cluster, signal, options)
+  const found = all.filter(damage => !isUnreadable(damage))
   await using store = await StoreCheck.open({ zk, layout }, options, signal)
   const isBelow = (folder: string) => (damage: Damage) => damage.path.startsWith(`${folder}/`)
   const ofQueues = found.filter(damage => isBelow(layout.queues.root)(damage) || isPage(layout, damage))
@@ -55,30 +49,18 @@ export async function repairCluster(
 
   const frames = ofQueues.filter(isBelow(layout.queues.inbox))
   const others = found.filter(damage => !ofQueues.includes(damage))
-  const remove = (path: string): Promise<unknown> =>
-    zk.deleteRecursive(path, { signal }).catch((error: unknown) => {
-      if (!(error instanceof NoNodeError)) throw error
-    })
-  for (const { path } of frames) await remove(path)
+  for (const { path } of frames) await giveUp({ zk, layout }, right, path)
   const repaired: Damage[] = []
   for (let at = 0; at < ofQueues.length; at += PATHS_PER_REQUEST)
-    repaired.push(...(await repairQueues(zk, layout, ofQueues.slice(at, at + PATHS_PER_REQUEST), signal)))
-  const setAside = async (damage: Damage): Promise<void> => {
-    if (!isZnodeOf(layout, damage.path)) return
-    if (damage.path === layout.store) return void (await healSetting({ zk, layout }))
-    if (damage.path === layout.secret) return replaceSecret({ zk, layout })
-    if (damage.path === layout.values) return writeClusterId({ zk, layout })
-    const jobId = damage.path.slice(layout.jobs.length + 1).split('/')[0]!
-    const path = isBelow(layout.jobs)(damage) ? layout.job(jobId) : damage.path
-    await removeEntry({ zk, layout }, path)
-    // A producer may have created the folder again.
-    if (path !== layout.queues.root) await remove(path)
-  }
-  for (const damage of others) await setAside(damage)
+    repaired.push(
+      ...(await repairQueues(zk, layout, right, ofQueues.slice(at, at + PATHS_PER_REQUEST), signal)),
+    )
+  for (const { path } of others) if (isZnodeOf(layout, path)) await giveUp({ zk, layout }, right, path)
   if (found.length > 0)
     await new AuditTrail(zk, layout).record('cluster.repair', cluster, { records: found.length })
-  if (((await zk.exists(layout.roster))?.dataLength ?? 0) > 0) await zk.setData(layout.roster, null)
-  return [...repaired, ...others]
+  if (((await zk.exists(layout.roster))?.dataLength ?? 0) > 0)
+    await right.apply([{ op: 'setData', path: layout.roster, data: null }])
+  return [...repaired, ...others, ...all.filter(isUnreadable)]
 }
 
 function isPage(layout: ClusterLayout, { path }: Damage): boolean {
@@ -88,20 +70,25 @@ function isPage(layout: ClusterLayout, { path }: Damage): boolean {
 async function repairQueues(
   zk: ZooKeeper,
   layout: ClusterLayout,
+  right: RepairRight,
   found: readonly Damage[],
   signal: AbortSignal | undefined,
 ): Promise<Damage[]> {
   const request: RepairRequest = { paths: found.map(({ path }) => path) }
   try {
-    await zk.create(layout.repair, JSON.stringify(request), { mode: 'ephemeral', signal })
+    await right.apply([
+      { op: 'create', path: layout.repair, data: JSON.stringify(request), mode: 'ephemeral' },
+    ])
   } catch (error) {
-    throw error instanceof NodeExistsError ? repairFailed('another repair is running') : error
+    throw codeOf(error) === 'NODE_EXISTS' ? repairFailed('another repair is running') : error
   }
   try {
     const options = { signal, timeoutMs: ANSWER_TIMEOUT_MS }
     const { givenUp = [], intact = [] } = await limited(zk.platform.clock, 'the repair', options, ended =>
       answerAt(zk, layout.repair, ended),
     )
+    // The answer may belong to a later repair.
+    await right.apply([])
     // A leader that serves the queues has in its memory what it has loaded. That holds for neither outcomes nor the inbox.
     const isHealed = ({ path, lost }: Damage): boolean =>
       !UNHEALED.includes(lost) && !givenUp.some(each => each.path === path)
@@ -112,11 +99,13 @@ async function repairQueues(
     }
     return [...found.map(damage => ({ ...damage, lost: lostWith(damage) })), ...unknown]
   } catch (error) {
+    if (codeOf(error) === 'NO_NODE') await right.apply([])
     throw error instanceof TimeoutError
       ? repairFailed('the leader does not answer; it may be too old')
       : error
   } finally {
-    await zk.delete(layout.repair).catch(() => {})
+    // Without the right, the request may be that of a later repair. Our own ends with the session at the latest.
+    await right.apply([{ op: 'delete', path: layout.repair }]).catch(() => {})
   }
 }
 

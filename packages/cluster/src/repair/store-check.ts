@@ -2,10 +2,10 @@ import type { ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
 import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
-import { objectAt, PAGES, SET_ASIDE, valueOfObject, VALUES } from '../objects/object-names.ts'
+import { objectAt, PAGES, setAsideOf, valueOfObject, VALUES } from '../objects/object-names.ts'
 import { lossesOfObjects, namedObjects } from '../queues/keep/named-objects.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
-import { MISSING, type Damage } from '../store/damage.ts'
+import { CHANGED, MISSING, type Damage } from '../store/damage.ts'
 import type { ClusterLayout } from '../store/layout.ts'
 
 const PAGES_IN_FLIGHT = 8
@@ -78,14 +78,17 @@ export class StoreCheck implements AsyncDisposable {
     return this.#attempt(async objects => {
       if ((await zk.exists(layout.storedValues)) === null) return []
       const names = (await objects.list(VALUES)).filter(name => valueOfObject(name) !== undefined)
-      return [...(await this.#problemsOf(objects, names, 1))].flatMap(([name, problem]) => {
+      const found: Damage[] = []
+      for (const [name, problem] of await this.#problemsOf(objects, names, 1)) {
+        if (problem === MISSING || (problem === CHANGED && (await isSetAside(objects, name)))) continue
         const lost = `a large value of ${valueOfObject(name)!.owner}, unless a node has a copy`
-        return problem === MISSING ? [] : { path: objects.describe(name), problem, lost }
-      })
+        found.push({ path: objects.describe(name), problem, lost })
+      }
+      return found
     })
   }
 
-  /** Keeps a copy of a damaged object. It also deletes a large value, so that a node can put its own copy there. */
+  /** Keeps a copy of a damaged object. The object stays, because a node may be replacing it by an intact value. */
   async setAside(path: string): Promise<void> {
     const name = objectAt(path)
     // The place of a copy belongs to its original.
@@ -93,8 +96,7 @@ export class StoreCheck implements AsyncDisposable {
     await this.#attempt(async objects => {
       const { bytes, found } = await objects.read(name)
       if (bytes === undefined || 'data' in found) return []
-      await objects.put(`${SET_ASIDE}/${name.replace('/', '-')}`, bytes)
-      if (valueOfObject(name) !== undefined) await objects.delete([name])
+      await objects.put(setAsideOf(name), bytes)
       return []
     })
   }
@@ -131,4 +133,9 @@ export class StoreCheck implements AsyncDisposable {
       return []
     }
   }
+}
+
+async function isSetAside(objects: CommandObjects, name: string): Promise<boolean> {
+  const [{ bytes }, copy] = await Promise.all([objects.read(name), objects.read(setAsideOf(name))])
+  return bytes !== undefined && copy.bytes !== undefined && Buffer.compare(bytes, copy.bytes) === 0
 }

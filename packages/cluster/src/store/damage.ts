@@ -23,6 +23,32 @@ export const FORBIDDEN = 'may not be read'
 export const UNREADABLE = 'cannot be read now'
 export const LOST_SETTINGS = "the settings of 'conclave scale' and 'conclave drain'"
 
+interface DamageTotals {
+  readonly records: number
+  /** How many tasks are at risk, as far as the records tell. */
+  readonly tasks: number
+}
+
+/** @internal */
+export function isUnreadable({ problem }: Damage): boolean {
+  return problem.startsWith(UNREADABLE)
+}
+
+/** The totals of the unlisted records follow the list. Earlier releases skip that entry. */
+export function encodeDamage(all: readonly Damage[]): string {
+  const rest = all.slice(MAX_LISTED)
+  const totals: DamageTotals[] = rest.length === 0 ? [] : [{ records: rest.length, tasks: tasksIn(rest) }]
+  return JSON.stringify([...all.slice(0, MAX_LISTED), ...totals])
+}
+
+/** Adds the records that the published list leaves out. */
+export function totalsOf(listed: readonly Damage[], published: Uint8Array | null): DamageTotals {
+  const list = parseJson(published)
+  const last: unknown = Array.isArray(list) ? list.at(-1) : undefined
+  const unlisted = (name: keyof DamageTotals): number => (isRecord(last) && Number(last[name])) || 0
+  return { records: listed.length + unlisted('records'), tasks: tasksIn(listed) + unlisted('tasks') }
+}
+
 /** Reads the list that the leader publishes. */
 export function decodeDamage(data: Uint8Array | null): Damage[] {
   const list = parseJson(data)

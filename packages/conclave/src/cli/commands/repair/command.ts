@@ -31,7 +31,7 @@ Example:
 
 async function repair(options: RepairValues, command: Command): Promise<void> {
   const { cluster: name, dryRun = false, json = false } = options
-  const { findDamage, repairCluster } = await import('@conclave/cluster')
+  const { findDamage, isUnreadable, repairCluster } = await import('@conclave/cluster')
   const { resolveTarget, storeOptionsOf } = await import('../../../library/connect.ts')
   await withCluster(options, command, async ({ zk }, signal) => {
     const damage = await (dryRun ? findDamage : repairCluster)(zk, name, signal, {
@@ -41,15 +41,21 @@ async function repair(options: RepairValues, command: Command): Promise<void> {
     const output = await LineWriter.open(undefined)
     if (json) await output.write(toJson(damage))
     else {
-      for (const { path, problem, lost } of damage)
+      for (const each of damage)
         await output.write(
-          shown`${paint(path, 'bad')} ${problem}\n  ${dryRun ? 'At risk' : 'Lost'}: ${lost}.`,
+          shown`${paint(each.path, 'bad')} ${each.problem}\n  ${dryRun || isUnreadable(each) ? 'At risk' : 'Lost'}: ${each.lost}.`,
         )
     }
     await output.end()
     if (json) return
-    const records = count(damage.length, 'damaged record')
-    if (damage.length === 0 || dryRun) say(`Cluster ${name} has ${records}.`)
-    else say(`Set aside ${records}. The copies are below /conclave/${name}/set-aside.`)
+    const waiting = damage.filter(isUnreadable).length
+    const records = count(damage.length - waiting, 'damaged record')
+    if (damage.length > waiting && !dryRun)
+      say(`Set aside ${records}. The copies are below /conclave/${name}/set-aside.`)
+    else if (damage.length > waiting || waiting === 0) say(`Cluster ${name} has ${records}.`)
+    if (waiting > 0)
+      say(
+        `The store does not give ${count(waiting, 'object')} now. A repair gives such an object up only after you have deleted it.`,
+      )
   })
 }

@@ -1,0 +1,61 @@
+import type { ZooKeeper } from '@conclave/client'
+import { codeOf } from '@conclave/core'
+import { removeJob } from '../jobs/remove-job.ts'
+import { healSetting } from '../objects/spare-setting.ts'
+import { writeClusterId } from '../store/cluster-id.ts'
+import { examineLeaf } from '../store/deletion.ts'
+import type { ClusterLayout } from '../store/layout.ts'
+import { deleteWithEntry, isLost, removeEntry, singlesOf } from '../store/roster.ts'
+import { replaceSecret } from '../store/secret-seal.ts'
+import { fleetDamage, scheduleDamage } from './damaged-records.ts'
+import type { RepairRight } from './repair-right.ts'
+
+interface Source {
+  readonly zk: ZooKeeper
+  readonly layout: ClusterLayout
+}
+
+/** Removes or replaces a damaged znode that needs no leader. It spares whatever has taken the place of that znode. */
+export async function giveUp(source: Source, right: RepairRight, path: string): Promise<void> {
+  const { layout } = source
+  await right.apply([])
+  if (path === layout.store) return void (await healSetting(source))
+  if (path === layout.secret) return replaceSecret(source)
+  if (path === layout.values) return writeClusterId(source)
+  await remove(source, right, path).catch((error: unknown) => {
+    if (codeOf(error) !== 'NO_NODE') throw error
+  })
+}
+
+async function remove(source: Source, right: RepairRight, damaged: string): Promise<void> {
+  const { zk, layout } = source
+  const jobId = damaged.startsWith(`${layout.jobs}/`)
+    ? damaged.slice(layout.jobs.length + 1).split('/')[0]
+    : undefined
+  const path = jobId === undefined ? damaged : layout.job(jobId)
+  const isSchedule = path.startsWith(`${layout.schedules}/`)
+  const hasEntry = jobId !== undefined || isSchedule || singlesOf(layout).includes(path)
+  if (hasEntry && (await isLost(source, path))) return removeEntry(source, path)
+  if (jobId !== undefined) return removeJob(source, jobId, ({ stat }) => stat.czxid < right.zxid)
+  // A producer may have created the folder again.
+  if (path === layout.queues.root) return
+  if (!hasEntry) {
+    // Only a repair or a restore lets the name of a frame or of a value's copy be used again.
+    const { children } = await zk.getChildren(path).catch((error: unknown) => {
+      if (codeOf(error) !== 'NO_AUTH') throw error
+      return { children: [] }
+    })
+    const paths = [...children.map(name => `${path}/${name}`), path]
+    return void (await right.apply(paths.map(each => ({ op: 'delete', path: each }))))
+  }
+  const znode = await examineLeaf(zk, path)
+  try {
+    if (isSchedule) {
+      if (scheduleDamage(path, znode.data).length > 0) await deleteWithEntry(source, znode)
+    } else if (fleetDamage(path, znode.data).length > 0)
+      await right.apply([{ op: 'setData', path, data: null, expectedVersion: znode.stat.version }])
+  } catch (error) {
+    if (codeOf(error) !== 'BAD_VERSION') throw error
+    await remove(source, right, damaged)
+  }
+}
