@@ -5,7 +5,7 @@ import { ensureWholeCluster } from '../store/access.ts'
 import { untilAnswered } from '../store/until-answered.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
-import type { SettingChange } from '../objects/cluster-store.ts'
+import { ANSWER_MS, type SettingChange } from '../objects/cluster-store.ts'
 import type { OpenS3 } from '../objects/object-store.ts'
 import { settingAt, settingOfCopy } from '../objects/setting-changes.ts'
 import { storeUnusable } from '../objects/store-errors.ts'
@@ -146,10 +146,10 @@ async function checkNodes(
 ): Promise<void> {
   const client = new ValueClient(source)
   const ask = async (node: Parameters<ValueClient['findStore']>[0]): Promise<string | true | undefined> => {
-    const reply = await client.findStore(node, place)
-    return reply?.type === 'noStore'
-      ? `${node.nodeId}: ${reply.reason}`
-      : reply?.type === 'ready' || undefined
+    const reply = await client.findStore(node, place, { timeoutMs: ANSWER_MS, objects: [] })
+    if (reply?.type !== 'probed' && reply?.type !== 'noStore') return reply?.type === 'ready' || undefined
+    const reason = reply.type === 'noStore' ? reply.reason : Object.values(reply.failures)[0]
+    return reason === undefined || `${node.nodeId}: ${reason}`
   }
   const nodes = await orAborted(client.nodes(), signal)
   const answers = await orAborted(Promise.all(nodes.map(node => ask(node.place))), signal)

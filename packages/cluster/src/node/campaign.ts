@@ -21,6 +21,7 @@ import { observeLeader } from '../members/observe-leader.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
 import type { ClusterStore } from '../objects/cluster-store.ts'
 import type { StoreGuard } from '../objects/store-guard.ts'
+import { StoreWatch } from '../objects/store-watch.ts'
 import { Scheduler } from '../schedules/scheduler.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import { clusterKeys } from '../secret/secret.ts'
@@ -31,6 +32,8 @@ import { ensureCluster } from '../store/access.ts'
 import { WORKERS_SERVICE } from '../store/layout.ts'
 import { holdOffice, type Office } from '../store/office.ts'
 import type { NodeValues } from '../values/node-values.ts'
+import { ValueClient } from '../values/value-client.ts'
+import { askCandidates } from './ask-candidates.ts'
 import { Candidacy } from './candidacy.ts'
 import type { RoleChange } from './cluster-node.ts'
 import { Leader } from './leader.ts'
@@ -74,8 +77,10 @@ export class Campaign {
   readonly #resigning = new AbortController()
   #running: Promise<void> | undefined
   #registration: Registration | undefined
-  /** Whether the last term ended because the node is drained. */
+  /** Whether the last term ended because the node is drained, or cannot use the store. */
   #hasResigned = false
+  /** Ends the present term, if this node is elected. */
+  #resign: (() => void) | undefined
   /** Aborts when this node must give up its candidacy, because it sees another store than the cluster's. */
   #permission = new AbortController().signal
   #change: RoleChange = { role: 'worker' }
@@ -140,6 +145,8 @@ export class Campaign {
     this.#running = this.#campaign(signal).catch((error: unknown) => {
       if (!signal.aborted) this.#parts.onFailure(error)
     })
+    // It rejects only when the node leaves.
+    this.#watchStore(signal).catch(() => {})
   }
 
   /** Resigns, unless nobody else could record the results of the running tasks. `left` resolves when the worker has left. */
@@ -151,6 +158,20 @@ export class Campaign {
     this.#running = this.#running?.then(() => this.#campaignAsLastResort(hasLeft.signal))
     await left
     hasLeft.abort()
+  }
+
+  #watchStore(signal: AbortSignal): Promise<never> {
+    const { zk, network, line, store, options } = this.#parts
+    const client = new ValueClient({ zk, network, layout: options.layout })
+    return new StoreWatch({
+      store,
+      logger: this.#logger,
+      wantedUrl: options.storeUrl,
+      hasValueStore: options.valueStore !== undefined,
+      askCandidates: async (...question) =>
+        this.#resign === undefined ? new Map() : askCandidates({ line, client }, ...question),
+      resign: () => this.#resign?.(),
+    }).run(signal)
   }
 
   /** If all other nodes leave too, a leaving node must lead to record the results of its own tasks. */
@@ -292,6 +313,10 @@ export class Campaign {
     const { platform, logger, layout, nodeId, cron, storeUrl } = this.#parts.options
     const over = deferred<unknown>()
     const isElected = this.role === 'leader'
+    const resign = (): void => {
+      this.#hasResigned = true
+      over.resolve(undefined)
+    }
     const term = { platform, logger, zk, layout, lease, nodeId }
     const workers = registry.instances(WORKERS_SERVICE)
     const isJobStalled = (id: string): boolean =>
@@ -318,8 +343,7 @@ export class Campaign {
         // Nobody would replace a stand-in.
         if (!isElected) return
         this.#logger.log('info', 'the node is drained, so another one leads')
-        this.#hasResigned = true
-        over.resolve(undefined)
+        resign()
       },
       onFailure: error => {
         this.#logger.log('warn', 'the term ends', { reason: messageOf(error) })
@@ -330,6 +354,7 @@ export class Campaign {
     workers.on('changed', worker => leader.workerAdded(worker))
     workers.on('removed', worker => leader.workerRemoved(worker.id))
     this.#leader = leader
+    if (isElected) this.#resign = resign
     const ended = AbortSignal.any([lease.signal, signal, this.#permission])
     ended.addEventListener('abort', () => over.resolve(undefined), { once: true })
     if (ended.aborted) over.resolve(undefined)
@@ -342,6 +367,7 @@ export class Campaign {
       return lease.signal.aborted ? undefined : error
     } finally {
       this.#leader = undefined
+      this.#resign = undefined
       await leader.close()
     }
   }

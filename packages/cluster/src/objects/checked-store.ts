@@ -13,6 +13,11 @@ export class CheckedStore implements ObjectStore {
     this.#location = location
   }
 
+  /** For probes, which must tell a failed write from a failed read of the marker. */
+  get unchecked(): ObjectStore {
+    return this.#store
+  }
+
   async mark(data: Uint8Array, signal: AbortSignal): Promise<void> {
     await this.#store.put(MARKER, data, signal)
     // Credentials may allow only writes.

@@ -15,6 +15,8 @@ export class FolderStore implements ObjectStore {
   readonly #root: string
   /** Oldest first. */
   readonly #waiting = new Set<() => void>()
+  /** The reads that the disk has not answered, by name. All attempts at a file that hangs take one turn together. */
+  readonly #reads = new Map<string, Promise<unknown>>()
   #inFlight = 0
 
   constructor(platform: Pick<Platform, 'disk' | 'clock' | 'random'>, folder: string) {
@@ -70,14 +72,23 @@ export class FolderStore implements ObjectStore {
 
   close(): void {}
 
-  #reading<T>(
+  async #reading<T>(
     name: string,
     signal: AbortSignal,
     use: (file: DiskFile) => Promise<T>,
   ): Promise<T | undefined> {
-    return this.#inTurn(signal, async () => {
+    const read = async (): Promise<T | undefined> => {
       const file = await this.#unlessAbsent(this.#platform.disk.open(join(this.#root, name), 'read'))
       return file && use(file).finally(() => file.close())
+    }
+    while (this.#reads.has(name)) await orAborted(this.#reads.get(name)!, signal)
+    return this.#inTurn(signal, () => {
+      const answer = read()
+      this.#reads.set(
+        name,
+        Promise.allSettled([answer]).then(() => this.#reads.delete(name)),
+      )
+      return answer
     })
   }
 

@@ -1,7 +1,7 @@
 import { Backoff, messageOf, sleep, type Platform } from '@conclave/core'
 import { DeposedError } from '../store/deposed-error.ts'
 
-const BACKOFF = { baseMs: 100, maxMs: 5_000 }
+export const BACKOFF = { baseMs: 100, maxMs: 5_000 }
 /** A request for one page that takes this long counts as trouble. */
 export const SLOW_MS = 2_000
 

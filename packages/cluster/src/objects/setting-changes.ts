@@ -1,5 +1,6 @@
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { beginReading } from './place-readers.ts'
+import { proveStore } from './store-probe.ts'
 import { placesOf, type PresentSetting, type StorePlace, type StoreSetting } from './store-setting.ts'
 import { isS3 } from './store-url.ts'
 
@@ -22,6 +23,7 @@ export async function settingAt(
 ): Promise<StoreSetting | undefined> {
   const unseen = abandons ? undefined : present?.unseen
   const own = present?.isCopied === false ? present.place : undefined
+  if (own === undefined || store.urlOf(own) !== url || abandons) await proveStore(store, url, signal)
   if (present === undefined || own === undefined) {
     const earlier = present === undefined || abandons ? [] : placesOf(present)
     return { place: await store.prepare(url, signal), earlier, unseen }

@@ -10,15 +10,18 @@ export interface TermObjects {
   readonly isOpen: boolean
   /** Whether all pages must return, because the operator has taken the store away. */
   readonly isClosing: boolean
-  /** Why the store does not answer now. */
+  /** Why the store answers no read now. A failed write or delete is only an `obstacle`. */
   readonly trouble: string | undefined
+  /** The objects that fail or hang although the store answers, with the reasons. Their reads go on. */
+  readonly unreadable: ReadonlyMap<string, string>
   /** Why no page moves there now, for the error of a full queue. */
   readonly obstacle?: string | undefined
-  /** Calls the listener when one of these four has changed. */
+  /** Calls the listener when one of these five has changed. */
   onChange(listener: () => void): void
   /** Resolves to the name of a new object. No other term uses that name. */
   write(data: Uint8Array): Promise<string>
-  read(name: string): Promise<Found>
+  /** Calls `onUnreadable` once if the object is or becomes `unreadable`. Other work must not wait for the answer then. */
+  read(name: string, onUnreadable?: () => void): Promise<Found>
   /** Call this when a durable commit or manifest has stopped naming these objects, or if none has ever named them. */
   remove(names: readonly string[]): void
   /** Removes the objects of earlier terms, except these. Call it once, with all that the loaded ledger names. */

@@ -10,10 +10,11 @@ import { LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { ObjectDeleter } from './object-deleter.ts'
 import { decodeObject, encodeObject } from './object-frame.ts'
 import { pageObjectOf, PAGES, termOfObject } from './object-names.ts'
+import { ObjectReads } from './object-reads.ts'
 import { Retries, SLOW_MS } from './retries.ts'
 import { healSetting } from './spare-setting.ts'
 import { createStoreHold } from './store-hold.ts'
-import type { PresentSetting } from './store-setting.ts'
+import { placesOf, type PresentSetting } from './store-setting.ts'
 import { StoreUpkeep } from './store-upkeep.ts'
 import { below } from './store-url.ts'
 import type { Found, TermObjects } from './term-objects.ts'
@@ -38,6 +39,7 @@ export class TermStore implements TermObjects, Duty {
   readonly #options: TermStoreOptions
   readonly #onEmpty: () => Promise<void>
   readonly #retries: Retries
+  readonly #reads: ObjectReads
   readonly #closing = new AbortController()
   readonly #listeners: (() => void)[] = []
   /** Resolves after the first look at the setting. */
@@ -63,6 +65,23 @@ export class TermStore implements TermObjects, Duty {
     this.#onEmpty = onEmpty
     this.#options = options
     this.#retries = new Retries(options.platform, () => this.#tell())
+    this.#reads = new ObjectReads({
+      platform: options.platform,
+      get: name =>
+        this.#send(
+          isPresent,
+          async (store, setting, limit) => setting.place && store.open(setting).get(name, limit),
+        ),
+      check: timeoutMs =>
+        this.#send(
+          isPresent,
+          (store, setting, limit) =>
+            Promise.all(placesOf(setting).map(place => store.at(place).check(limit))),
+          timeoutMs,
+        ),
+      onChange: () => this.#tell(true),
+      signal: this.#closing.signal,
+    })
     this.#deleter =
       options.store &&
       new ObjectDeleter({
@@ -85,11 +104,19 @@ export class TermStore implements TermObjects, Duty {
   }
 
   get trouble(): string | undefined {
-    return this.#retries.trouble
+    return this.#reads.trouble
+  }
+
+  get unreadable(): ReadonlyMap<string, string> {
+    return this.#reads.unreadable
+  }
+
+  get #anyTrouble(): string | undefined {
+    return this.trouble ?? this.#retries.trouble
   }
 
   get obstacle(): string | undefined {
-    if (this.trouble !== undefined) return `the store does not answer: ${this.trouble}`
+    if (this.#anyTrouble !== undefined) return `the store does not answer: ${this.#anyTrouble}`
     if (this.#setting?.place === undefined || this.isClosing)
       return "the cluster has no store: see 'conclave store set'"
     return this.#hasOldNode === true ? 'the store stays unused until all nodes are upgraded' : undefined
@@ -123,7 +150,7 @@ export class TermStore implements TermObjects, Duty {
     this.#closing.abort()
     this.#version.abort()
     this.#started.resolve()
-    if (this.#options.store !== undefined) this.#options.store.meter.termTrouble = undefined
+    this.#options.store?.meter.noteTerm(undefined, [])
   }
 
   onChange(listener: () => void): void {
@@ -137,10 +164,12 @@ export class TermStore implements TermObjects, Duty {
     this.#writesInFlight++
     try {
       const frame = await encodeObject(name, data)
-      await this.#send(isOwn, async (store, setting, limit) => {
-        await this.#deleter!.awaitClaim(setting, limit)
-        await store.open(setting).put(name, frame, limit)
-      })
+      const put = (): Promise<void> =>
+        this.#send(isOwn, async (store, setting, limit) => {
+          await this.#deleter!.awaitClaim(setting, limit)
+          await store.open(setting).put(name, frame, limit)
+        })
+      await this.#retries.run(put, this.#closing.signal, SLOW_MS)
       this.#deleter!.markWritten()
       return name
     } finally {
@@ -148,17 +177,24 @@ export class TermStore implements TermObjects, Duty {
     }
   }
 
-  async read(name: string): Promise<Found> {
-    const frame = await this.#send(
-      setting => setting !== undefined,
-      async (store, setting, limit) => setting.place && store.open(setting).get(name, limit),
-    )
+  async read(name: string, onUnreadable?: () => void): Promise<Found> {
+    const frame = await this.#reads.read(name, onUnreadable)
     if (frame === undefined) return { problem: MISSING }
     const data = await decodeObject(name, frame)
     return data === undefined ? { problem: CHANGED } : { data }
   }
 
+  /** Makes one attempt. Rejects while the objects move, because a list can miss them then. */
+  listPages(): Promise<readonly string[]> {
+    return this.#send(
+      isSettled,
+      (store, setting, limit) => listAll(store.open(setting), PAGES, limit),
+      LIST_MS,
+    )
+  }
+
   remove(names: readonly string[]): void {
+    this.#reads.forget(names)
     this.#deleter?.removePages(names)
   }
 
@@ -201,28 +237,26 @@ export class TermStore implements TermObjects, Duty {
     })
   }
 
-  /** Repeats a request until it has an answer from the store that the cluster has at that time. */
-  #send<T>(
+  /** Makes one attempt, and another one if the cluster gets another store meanwhile. */
+  async #send<T>(
     fits: (setting: PresentSetting | undefined) => boolean,
     request: (store: ClusterStore, setting: PresentSetting, limit: AbortSignal) => Promise<T>,
+    timeoutMs = REQUEST_MS,
   ): Promise<T> {
     const { store, layout } = this.#options
-    const send = async (): Promise<T> => {
-      await this.start()
-      for (;;) {
-        const [setting, { signal }] = [this.#setting, this.#version]
-        this.#closing.signal.throwIfAborted()
-        if (!fits(setting))
-          throw new Error(`the cluster has objects, but ${layout.store} names no store for them`)
-        try {
-          const answer = await store!.request(REQUEST_MS, signal, limit => request(store!, setting!, limit))
-          if (!signal.aborted) return answer
-        } catch (error) {
-          if (!signal.aborted) throw error
-        }
+    await this.start()
+    for (;;) {
+      const [setting, { signal }] = [this.#setting, this.#version]
+      this.#closing.signal.throwIfAborted()
+      if (!fits(setting))
+        throw new Error(`the cluster has objects, but ${layout.store} names no store for them`)
+      try {
+        const answer = await store!.request(timeoutMs, signal, limit => request(store!, setting!, limit))
+        if (!signal.aborted) return answer
+      } catch (error) {
+        if (!signal.aborted) throw error
       }
     }
-    return this.#retries.run(send, this.#closing.signal, SLOW_MS)
   }
 
   async #untilSetting(
@@ -311,19 +345,25 @@ export class TermStore implements TermObjects, Duty {
     })
   }
 
-  #tell(): void {
-    const { isOpen, isClosing, trouble, obstacle } = this
+  #tell(haveReadsChanged = false): void {
+    const { isOpen, isClosing, obstacle } = this
+    const trouble = this.#anyTrouble
     const { logger, store } = this.#options
     const told = this.#told
     if (this.#closing.signal.aborted) return
-    if (isOpen === told.isOpen && isClosing === told.isClosing && obstacle === told.obstacle) return
+    const isSame = isOpen === told.isOpen && isClosing === told.isClosing && obstacle === told.obstacle
+    if (isSame && !haveReadsChanged) return
     this.#told = { isOpen, isClosing, trouble, obstacle }
-    if (store !== undefined) store.meter.termTrouble = trouble
+    store?.meter.noteTerm(trouble, [...this.unreadable.keys()])
     if (told.trouble === undefined && trouble !== undefined)
       logger.log('warn', 'the store does not answer', { reason: trouble })
     if (told.trouble !== undefined && trouble === undefined) logger.log('info', 'the store answers again')
     for (const listener of this.#listeners) listener()
   }
+}
+
+function isPresent(setting: PresentSetting | undefined): boolean {
+  return setting !== undefined
 }
 
 function isOwn(setting: PresentSetting | undefined): boolean {

@@ -14,7 +14,7 @@ import {
 } from '../store/fleet-records.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
-import { CHANGED, decodeDamage, type Damage } from '../store/damage.ts'
+import { CHANGED, decodeDamage, totalsOf, type Damage } from '../store/damage.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../store/layout.ts'
 import {
   isUnencryptedCandidate,
@@ -67,6 +67,8 @@ export interface ClusterStatus {
   readonly versionProblems?: readonly string[] | undefined
   /** The damaged records that the leader or this call has found. Absent if there are none. */
   readonly damage?: readonly Damage[] | undefined
+  /** All damaged records, and the tasks that they put at risk. `damage` lists only 100 of the queues' records. */
+  readonly damageTotals?: { readonly records: number; readonly tasks: number } | undefined
 }
 
 interface Source {
@@ -163,7 +165,10 @@ export function statusOf(
   return {
     ...status,
     ...(versionProblems.length > 0 && { versionProblems }),
-    ...(damage.length > 0 && { damage }),
+    ...(damage.length > 0 && {
+      damage,
+      damageTotals: totalsOf(damage, cache.current.get(layout.damage)?.data ?? null),
+    }),
   }
 }
 

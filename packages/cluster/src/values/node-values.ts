@@ -3,6 +3,7 @@ import { limited } from '@conclave/recipes'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import type { ClusterStore } from '../objects/cluster-store.ts'
+import { probeStore } from '../objects/store-probe.ts'
 import { StoreMeter } from '../objects/store-meter.ts'
 import type { SweptValues } from '../objects/value-sweep.ts'
 import { CopyKeeper, type CopyKeeperOptions } from './copy-keeper.ts'
@@ -11,6 +12,7 @@ import { handOver } from './hand-over.ts'
 import { RESTART_MS } from './patience.ts'
 import { reclaimFolder } from './reclaim-folder.ts'
 import { isQueuedOwner } from './queued-owner.ts'
+import { StoreDownloads } from './store-downloads.ts'
 import { PUT_MS } from './stored-values.ts'
 import { ValueClient, type ValueSource } from './value-client.ts'
 import { storeKeyOf, ValueFiles } from './value-files.ts'
@@ -47,6 +49,7 @@ export class NodeValues implements SweptValues {
   readonly store: ValueStore | undefined
   readonly #meter: StoreMeter
   readonly #options: NodeValuesOptions
+  readonly #downloads: StoreDownloads
   readonly #files: ValueFiles
   readonly #marks: FolderMarks
   readonly #client: ValueClient
@@ -61,6 +64,7 @@ export class NodeValues implements SweptValues {
     this.store = store
     this.folder = clusterFolderOf(folder, clusterId)
     this.#options = options
+    this.#downloads = new StoreDownloads(options.zk.platform.clock)
     this.#files = new ValueFiles(zk.platform.disk, this.folder)
     this.#marks = new FolderMarks(options, this.folder)
     // A task fails for good without its input, so it waits longer than a reader, who can ask again.
@@ -145,6 +149,7 @@ export class NodeValues implements SweptValues {
         const store = this.#options.store!
         await store.request(PUT_MS, undefined, async limit => store.at(place).check(limit))
       },
+      probeStore: (place, probe) => probeStore(this.#options.store!, place, probe),
       keepInStore: async (jobId, hash) => {
         if (this.store !== undefined)
           await this.#client.copy(jobId, () => this.#files.chunks(jobId, hash), { copies: 1 })
@@ -185,10 +190,15 @@ export class NodeValues implements SweptValues {
     return { ...key, places: [self, ...(copy?.places ?? [])] }
   }
 
-  /** Makes sure that this host has the value. Throws `ValueLostError`. */
+  /** Makes sure that this host has the value. Throws `ValueLostError`, and for a queue `RetryLaterError`. */
   async obtain(jobId: string, reference: ValueReference): Promise<void> {
     if (await this.#isIntact(jobId, reference.hash)) return
-    await this.#files.write(jobId, this.#client.read(jobId, reference, this.#closing.signal))
+    const download = (onStoreDown?: (reason: string) => void): Promise<unknown> =>
+      this.#files.write(jobId, this.#client.read(jobId, reference, this.#closing.signal, onStoreDown))
+    const mayPostpone = isQueuedOwner(jobId) && reference.places.length === 0 && this.store === undefined
+    await (mayPostpone
+      ? this.#downloads.run(`${jobId}.${reference.hash}`, reference.bytes, download)
+      : download())
   }
 
   async #isIntact(jobId: string, hash: string): Promise<boolean> {

@@ -5,7 +5,7 @@ import { limited } from '@conclave/recipes'
 import { CandidateLine } from '../members/candidate-line.ts'
 import { listAll } from '../objects/checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
-import { valueObjectOf, VALUES } from '../objects/object-names.ts'
+import { SET_ASIDE, setAsideOf, valueObjectOf, VALUES } from '../objects/object-names.ts'
 import { PlaceHistory } from '../objects/place-history.ts'
 import type { PresentSetting } from '../objects/store-setting.ts'
 import { below } from '../objects/store-url.ts'
@@ -73,13 +73,14 @@ export class StoredValues {
   /** Rejects only if the signal aborts, or the connection closes. */
   async get(owner: string, { hash, bytes }: ValueKey, signal?: AbortSignal): Promise<StoredValue> {
     const store = this.#store
+    const name = valueObjectOf(owner, hash)
     try {
       const setting = await store.read(signal)
       if (setting?.place === undefined) return {}
-      const name = valueObjectOf(owner, hash)
       const data = await store.request(REQUEST_MS + bytes / BYTES_PER_MS, signal, limit =>
         store.open(setting).get(name, limit),
       )
+      store.meter.noteValue(name, undefined)
       if (data !== undefined && hashOf(data) === hash) return { data }
       return {
         problem: `${below(store.locationOf(setting.place), name)} ${data === undefined ? MISSING : CHANGED}`,
@@ -87,6 +88,7 @@ export class StoredValues {
     } catch (error) {
       signal?.throwIfAborted()
       store.signal.throwIfAborted()
+      store.meter.noteValue(name, messageOf(error))
       return { trouble: messageOf(error) }
     }
   }
@@ -109,13 +111,17 @@ export class StoredValues {
     const unknown = (): readonly string[] => names.filter(name => !known.has(name))
     if (unknown().length === 0) return []
     const listed = await store
-      .request(uploads ? REQUEST_MS : PUT_MS, undefined, limit => listAll(store.open(setting), VALUES, limit))
+      .request(uploads ? REQUEST_MS : PUT_MS, undefined, limit =>
+        Promise.all([VALUES, SET_ASIDE].map(folder => listAll(store.open(setting), folder, limit))),
+      )
       .catch(() => undefined)
     if (listed === undefined) return unknown()
-    const objects = new Set(listed)
+    const objects = new Set(listed.flat())
     for (const name of unknown()) {
       const { jobId, hash } = splitName(name)
-      if (objects.has(valueObjectOf(jobId, hash))) known.add(name)
+      const object = valueObjectOf(jobId, hash)
+      // A repair leaves a damaged value in its place.
+      if (objects.has(object) && !objects.has(setAsideOf(object))) known.add(name)
     }
     for (const name of uploads ? unknown() : []) {
       const { jobId, hash } = splitName(name)

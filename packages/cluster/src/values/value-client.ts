@@ -1,6 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { ConclaveError, formatEndpoint, shuffle, sleep } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
+import type { Probe } from '../objects/store-probe.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import type { ClusterLayout } from '../store/layout.ts'
@@ -94,9 +95,14 @@ export class ValueClient {
 
   /**
    * Yields the bytes of a value. If a node dies meanwhile, continues with another one. Throws `ValueLostError` if no host has the
-   * value, or if a host that has it is away for too long. Waits for as long as the cluster's store is down.
+   * value, or if a host that has it is away for too long. Waits for as long as the cluster's store is down, unless `onStoreDown` throws.
    */
-  async *read(jobId: string, reference: ValueReference, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *read(
+    jobId: string,
+    reference: ValueReference,
+    signal?: AbortSignal,
+    onStoreDown?: (reason: string) => void,
+  ): AsyncGenerator<Uint8Array> {
     const stored = await this.#store?.get(storeKeyOf(jobId, reference.hash))
     if (stored !== undefined) return yield stored
     const { clock } = this.#zk.platform
@@ -135,6 +141,7 @@ export class ValueClient {
       if (data !== undefined) return yield data.subarray(offset)
       // This process may never reach the store, so the word of a node counts.
       if (trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))) {
+        onStoreDown?.(trouble)
         await sleep(clock, LOOK_AGAIN_MS, signal)
         continue
       }
@@ -247,8 +254,8 @@ export class ValueClient {
   }
 
   /** Asks a node whether it finds a place of a store. Returns `undefined` if the node cannot be reached. */
-  findStore(node: ValuePlace, place: StorePlace): Promise<ValueReply | undefined> {
-    return this.#visit(node, async link => (await link.request({ type: 'findStore', place })).reply)
+  findStore(node: ValuePlace, place: StorePlace, probe: Probe): Promise<ValueReply | undefined> {
+    return this.#visit(node, async link => (await link.request({ type: 'findStore', place, probe })).reply)
   }
 
   /** Returns all nodes of the cluster. */

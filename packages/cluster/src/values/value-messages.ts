@@ -1,3 +1,4 @@
+import type { Failures, Probe } from '../objects/store-probe.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
 
 /** What a process asks the `values` service of a node. The bytes of `write` are a line in Base64. Each request has one reply. */
@@ -12,7 +13,7 @@ export type ValueRequest =
   /** Asks a drained node to copy its values to other hosts. It fails on nodes that are too old for this. */
   | { readonly type: 'handOver' }
   /** Asks whether the node finds this place of a store. The reply is `ready` or `noStore`. It fails on nodes up to release 0.3.0. */
-  | { readonly type: 'findStore'; readonly place: StorePlace }
+  | { readonly type: 'findStore'; readonly place: StorePlace; readonly probe?: Probe }
 
 /** The bytes of `chunk` are a line in Base64. */
 export type ValueReply =
@@ -24,6 +25,8 @@ export type ValueReply =
   | { readonly type: 'handedOver' }
   /** The hand-over has left values that no other host has. */
   | { readonly type: 'stranded'; readonly reason: string }
+  /** The reply to `findStore` with a probe. Nodes of release 0.4.0 ignore the probe. */
+  | { readonly type: 'probed'; readonly failures: Failures }
   | { readonly type: 'noStore'; readonly reason: string }
   /** The node does not have the value, and the cluster's store does not answer the node. */
   | { readonly type: 'storeDown'; readonly reason: string }

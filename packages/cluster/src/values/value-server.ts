@@ -1,5 +1,6 @@
 import { messageOf } from '@conclave/core'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
+import type { Failures, Probe } from '../objects/store-probe.ts'
 import type { StorePlace } from '../objects/store-setting.ts'
 import type { ValueFiles, ValueWriter } from './value-files.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
@@ -11,6 +12,7 @@ export interface ServedValues {
   readonly read: (jobId: string, hash: string, offset: number) => Promise<Buffer | string | undefined>
   /** Rejects if this node cannot use the place. */
   readonly findStore: (place: StorePlace) => Promise<void>
+  readonly probeStore: (place: StorePlace, probe: Probe) => Promise<Failures>
   /** With a `valueStore`, nobody replaces or hands over the copies on disks. So a value must not rely on them. */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
   readonly onWritten: () => void
@@ -74,6 +76,8 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
         return send(reason === undefined ? { type: 'handedOver' } : { type: 'stranded', reason })
       }
       case 'findStore':
+        if (request.probe !== undefined)
+          return send({ type: 'probed', failures: await values.probeStore(request.place, request.probe) })
         return findStore(request.place).then(
           () => send({ type: 'ready' }),
           (error: unknown) => send({ type: 'noStore', reason: messageOf(error) }),

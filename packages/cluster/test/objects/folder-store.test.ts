@@ -56,7 +56,10 @@ test('folder store - a drive that hangs gets three requests, and each caller can
   const disk: Disk = { ...nodePlatform.disk, open: () => (opens++, answer.promise) }
   const store = new FolderStore({ ...nodePlatform, disk }, '/hanging')
   const limit = new AbortController()
-  const reads = Array.from({ length: 10 }, () => store.get('pages/1', limit.signal).catch(String))
+  const read = (number: number) => store.get(`pages/${number}`, limit.signal).catch(String)
+  const reads = [1, 1, 1, 1, 1].map(read)
+  expect(opens).toBe(1)
+  reads.push(...[2, 3, 4, 5, 6].map(read))
   limit.abort('too late')
   expect([await Promise.all(reads), opens]).toEqual([Array(10).fill('too late'), 3])
   const next = store.get('pages/1', NEVER)

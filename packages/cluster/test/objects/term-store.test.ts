@@ -60,13 +60,16 @@ test('store - a term begins while the store is down, and its requests wait and s
   scene.memory.fail = true
   const term = await scene.lead()
   const troubles: unknown[] = []
-  term.onChange(() => troubles.push(term.trouble))
+  term.onChange(() => troubles.push(term.obstacle))
   const writing = term.write(PAGE)
   await scene.advance(10_000)
   scene.memory.fail = false
   expect(scene.memory.pages()).toEqual([])
   const name = await scene.passing(writing)
-  expect([scene.memory.pages(), troubles]).toEqual([[name], ['the store is down', undefined]])
+  expect([scene.memory.pages(), troubles]).toEqual([
+    [name],
+    ['the store does not answer: the store is down', undefined],
+  ])
 })
 
 test('store - a request that hangs is trouble, and is sent again', async () => {
@@ -75,10 +78,10 @@ test('store - a request that hangs is trouble, and is sent again', async () => {
   scene.memory.delayMs = 10 * REQUEST_MS
   const writing = term.write(PAGE)
   await scene.advance(SLOW_MS + 500)
-  expect(term.trouble).toBe('the store has not answered for 2 s')
+  expect(term.obstacle).toContain('the store has not answered for 2 s')
   scene.memory.delayMs = 0
   await scene.advance(REQUEST_MS)
-  expect([scene.memory.pages(), term.trouble]).toEqual([[await writing], undefined])
+  expect([scene.memory.pages(), term.obstacle]).toEqual([[await writing], undefined])
 })
 
 test('store - the end of the term rejects a request that waits', async () => {
@@ -86,7 +89,7 @@ test('store - the end of the term rejects a request that waits', async () => {
   const term = await scene.lead()
   scene.memory.fail = true
   const writing = term.write(PAGE)
-  await scene.until(() => term.trouble !== undefined, 'trouble')
+  await scene.until(() => term.obstacle !== undefined, 'trouble')
   term.close()
   await expect(writing).rejects.toThrow()
   expect(scene.failures).toEqual([])
@@ -132,7 +135,9 @@ test('store - deletes wait for a backup, and go in batches', async () => {
   expect(scene.memory.pages()).toHaveLength(1_002)
   await scene.zk.delete(backup)
   await scene.until(() => scene.memory.pages().length === 0, 'the deletes')
-  const deletes = scene.memory.requests.filter(({ type }) => type === 'delete')
+  const deletes = scene.memory.requests.filter(
+    ({ type, names }) => type === 'delete' && names[0]!.startsWith('pages/'),
+  )
   expect(deletes.map(({ names }) => names.length)).toEqual([1_000, 2])
 })
 
@@ -283,9 +288,9 @@ test('store - a setting that is damaged with its spare is trouble, and does not 
   await scene.zk.delete(scene.coordination.layout.storeSpare)
   await scene.zk.setData(scene.coordination.layout.store, '{')
   const term = await scene.lead()
-  expect([term.isOpen, term.trouble]).toEqual([
+  expect([term.isOpen, term.obstacle]).toEqual([
     false,
-    `the setting of the store in /conclave/test/store ${CHANGED}`,
+    `the store does not answer: the setting of the store in /conclave/test/store ${CHANGED}`,
   ])
   await scene.passing(scene.control.set(MEMORY_URL, { abandon: true }))
   await scene.until(() => term.isOpen, 'the store to open')

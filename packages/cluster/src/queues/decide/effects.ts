@@ -57,7 +57,13 @@ export type QueueEffect =
   | { readonly type: 'removeJob'; readonly jobId: string }
   /** See `TermObjects`. `takeEffects` must follow each `done`. */
   | { readonly type: 'writeObject'; readonly data: Buffer; readonly done: (name: string) => void }
-  | { readonly type: 'readObject'; readonly name: string; readonly done: (found: Found) => void }
+  | {
+      readonly type: 'readObject'
+      readonly name: string
+      readonly done: (found: Found) => void
+      /** See `TermObjects.read`. */
+      readonly onUnreadable: () => void
+    }
   | { readonly type: 'removeObjects'; readonly names: readonly string[] }
   | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
   | { readonly type: 'loanLost'; readonly loan: Loan; readonly problem: string }

@@ -9,7 +9,7 @@ import { StoreUnavailableError } from '../model/errors.ts'
 import type { Frame, TaskView } from '../model/messages.ts'
 import { nameKeyOf, ShelvedNames, type KnownNames, type NameHolder } from '../shelf/shelved-names.ts'
 import type { ShelfCache } from './shelf-cache.ts'
-import { withinStoreTime } from './store-time.ts'
+import { unreadableError, withinStoreTime } from './store-time.ts'
 
 /** How long a frame waits for the store. A producer gives up its link after three seconds. */
 export const FRAME_PATIENCE_MS = 1_500
@@ -47,12 +47,17 @@ export class ColdTasks {
   /** In the order of their reads. */
   readonly #names = new Map<Shelf, ShelvedNames>()
   #nameBytes = 0
-  /** How many waits have outlasted the patience of their frames, and still go on. */
-  #overdue = 0
+  /** The waits that have outlasted the patience of their frames, and still go on. Other frames of their queues do not wait. */
+  readonly #overdue = new Set<ReadonlySet<string>>()
+  /** Each ends a wait when its shelf becomes unreadable. */
+  readonly #waits = new Map<() => void, Shelf>()
 
   constructor(options: ColdTasksOptions) {
     this.#options = options
     this.#cache = options.cache
+    options.objects.onChange(() => {
+      for (const [end, shelf] of this.#waits) if (this.#isUnreadable(shelf)) end()
+    })
   }
 
   /**
@@ -75,7 +80,7 @@ export class ColdTasks {
       if (!isPatient) notes.clear()
     }
     const needs = look()
-    if (needs !== undefined && this.#overdue === 0 && objects.trouble === undefined)
+    if (needs !== undefined && !this.#isOverdue(needs) && objects.trouble === undefined)
       return this.#waitBriefly(needs, notes, look, finish)
     finish(false)
     return undefined
@@ -98,7 +103,7 @@ export class ColdTasks {
   /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
   async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
     const { reach, searches } = this.#options.machine
-    const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf))
+    const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf), shelf)
     if (reach.shelfOf(id) !== shelf) return undefined
     if (tasks === undefined || reach.hasErrands(shelf)) return this.bring(id, shelf).then(() => undefined)
     return searches.inspect(tasks.find(task => task.id === id)!)
@@ -108,7 +113,7 @@ export class ColdTasks {
   async bring(id: TaskId, shelf: Shelf): Promise<void> {
     const { reach, shelving } = this.#options.machine
     reach.pin(id)
-    await this.#inTime(this.#return(shelf))
+    await this.#inTime(this.#return(shelf), shelf)
     if (shelving.problemOf(shelf) !== undefined) throw this.#lossOf(shelf)
   }
 
@@ -130,8 +135,9 @@ export class ColdTasks {
         await Promise.race([work, late.promise])
         if (!progress.isOver) continue
         if (progress.reads >= MIN_READS) return finish(true)
-        this.#overdue++
-        const onSettled = (): void => void this.#overdue--
+        const queues = queuesOf(needs)
+        this.#overdue.add(queues)
+        const onSettled = (): void => void this.#overdue.delete(queues)
         work.then(onSettled, onSettled)
         break
       }
@@ -143,7 +149,8 @@ export class ColdTasks {
 
   /** `look` returns the shelves that it needs. Waiting for a lost shelf would not help. */
   #needsOf(notes: NameNotes, look: (known: KnownNames) => Iterable<Shelf>): Needs | undefined {
-    const isLost = (shelf: Shelf): boolean => this.#options.machine.shelving.problemOf(shelf) !== undefined
+    const isLost = (shelf: Shelf): boolean =>
+      this.#options.machine.shelving.problemOf(shelf) !== undefined || this.#isUnreadable(shelf)
     const reads = new Map<Shelf, Set<string>>()
     const shelves = look((shelf, type, name) => {
       const key = nameKeyOf(type, name)
@@ -164,21 +171,19 @@ export class ColdTasks {
     notes: NameNotes,
     progress: { reads: number; isOver: boolean },
   ): Promise<void> {
+    const bring = (shelf: Shelf): Promise<void> => this.#unlessUnreadable(shelf, () => this.#return(shelf))
     const unread = reads.entries()
     const read = async (): Promise<void> => {
       for (const [shelf, keys] of unread) {
         if (progress.isOver) return
-        const names = await this.#readNames(shelf)
+        const names = await this.#unlessUnreadable(shelf, () => this.#readNames(shelf))
         progress.reads++
         // Only a return finds out that a shelf is lost, and reports it.
-        if (names === undefined) await this.#return(shelf)
+        if (names === undefined) await bring(shelf)
         else for (const key of keys) note(notes, shelf, names, key)
       }
     }
-    await Promise.all([
-      ...returns.map(shelf => this.#return(shelf)),
-      ...Array.from({ length: READERS }, read),
-    ])
+    await Promise.all([...returns.map(bring), ...Array.from({ length: READERS }, read)])
   }
 
   /** Resolves to `undefined` if the object is missing or damaged. */
@@ -202,16 +207,39 @@ export class ColdTasks {
     return new Promise(resolve => machine.shelving.bring(shelf, resolve))
   }
 
-  #inTime<T>(work: Promise<T>): Promise<T> {
-    return withinStoreTime(work, this.#options.objects, this.#options.clock)
+  #isUnreadable(shelf: Shelf): boolean {
+    return this.#options.objects.unreadable.has(shelf.summary.object)
+  }
+
+  #isOverdue(needs: Needs): boolean {
+    return [...this.#overdue].some(queues => [...queuesOf(needs)].some(name => queues.has(name)))
+  }
+
+  async #unlessUnreadable<T>(shelf: Shelf, work: () => Promise<T>): Promise<T | undefined> {
+    if (this.#isUnreadable(shelf)) return undefined
+    const { promise, resolve } = deferred<undefined>()
+    const end = (): void => resolve(undefined)
+    this.#waits.set(end, shelf)
+    return Promise.race([work(), promise]).finally(() => this.#waits.delete(end))
+  }
+
+  #inTime<T>(work: Promise<T>, shelf?: Shelf): Promise<T> {
+    return withinStoreTime(work, this.#options.objects, this.#options.clock, shelf && [shelf.summary.object])
   }
 
   #lossOf(shelf: Shelf): StoreUnavailableError {
     const { machine, objects } = this.#options
-    return new StoreUnavailableError(
-      `${objects.describe(shelf.summary.object)} ${machine.shelving.problemOf(shelf)!}`,
+    return (
+      unreadableError(objects, [shelf.summary.object]) ??
+      new StoreUnavailableError(
+        `${objects.describe(shelf.summary.object)} ${machine.shelving.problemOf(shelf)!}`,
+      )
     )
   }
+}
+
+function queuesOf({ returns, reads }: Needs): ReadonlySet<string> {
+  return new Set([...returns, ...reads.keys()].map(({ kind }) => kind.queue.name))
 }
 
 function note(notes: NameNotes, shelf: Shelf, names: ShelvedNames, key: string): readonly NameHolder[] {

@@ -22,7 +22,7 @@ interface KnownPage {
 }
 
 export interface FindOptions {
-  /** Gets the outcomes that the servers have, before the search waits for the store. */
+  /** Gets the outcomes so far, before the search waits for the store, and before it fails there. */
   readonly onPaged?: (found: ReadonlyMap<number, Outcome>) => void
   /** Whether the caller needs the outcomes of this bundle. Default: all. */
   readonly needs?: (located: Located) => boolean
@@ -87,8 +87,15 @@ export class OutcomeArchive {
       const found = await this.#findInPages(ids)
       onPaged?.(found)
       if (stored === undefined) return found
-      const located = await stored.locate(volumes, Float64Array.from(ids.filter(id => !found.has(id))).sort())
-      for (const outcome of await stored.outcomesAt(located.filter(needs))) found.set(outcome.id, outcome)
+      const rest = Float64Array.from(ids.filter(id => !found.has(id))).sort()
+      try {
+        await stored.find(volumes, rest, needs, outcomes => {
+          for (const outcome of outcomes) found.set(outcome.id, outcome)
+        })
+      } catch (error) {
+        onPaged?.(found)
+        throw error
+      }
       return found
     })
   }

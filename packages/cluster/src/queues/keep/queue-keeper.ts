@@ -19,6 +19,7 @@ import type { StoredQueues } from './ledger-loader.ts'
 import { checkInbox } from './missing-frames.ts'
 import { namedObjects } from './named-objects.ts'
 import { OldNodeWatch } from './old-node-watch.ts'
+import { ObjectCensus } from './object-census.ts'
 import { pauseAll } from './pause-all.ts'
 import { QueueRepair } from './queue-repair.ts'
 import { QueueService, type QueueDispatch } from './queue-service.ts'
@@ -152,13 +153,21 @@ export class QueueKeeper implements Duty {
     // A damaged record may name further objects.
     if (loaded.damage.length === 0 && !hasOldDamage) void this.#sweep(loaded.ledger)
     const offsetMs = written!.stat.mtime - writtenAtMs
+    const census = new ObjectCensus({
+      ledger: loaded.ledger,
+      objects: this.#objects,
+      repair: this.#repair,
+      clock: platform.clock,
+      signal,
+    })
+    census.run().catch((error: unknown) => signal.aborted || this.#options.onFailure(error))
     this.#service = new QueueService({
       term: this.#options,
       store,
       objects: this.#objects,
       dispatch,
       ledger: loaded.ledger,
-      onDamage: damage => this.#repair.report(damage),
+      onDamage: damage => (this.#repair.report(damage), census.suspect(damage.path)),
       onReleased: path => this.#repair.withdraw(path),
       position: { ...loaded.position, firstTicket: this.#options.firstTicket },
       offsetMs,
@@ -201,16 +210,22 @@ export class QueueKeeper implements Duty {
     await this.service?.rewrite(new Set())
   }
 
-  /** Resolves to the paths of the objects that are intact after all. */
+  /** Resolves to the paths of the objects that the store has, or may have. */
   async #setAside(paths: readonly string[]): Promise<ReadonlySet<string>> {
     const [intact, lost] = [new Set<string>(), new Set<string>()]
     const objects: string[] = []
     for (const path of new Set(paths)) {
       const name = isZnodeOf(this.#options.layout, path) ? undefined : objectAt(path)
       if (name === undefined) continue
+      const unreadable = deferred()
+      const found = await Promise.race([this.#objects.read(name, unreadable.resolve), unreadable.promise])
+      if (found === undefined) {
+        intact.add(path)
+        continue
+      }
       // The command may see the store at another path.
       objects.push(this.#objects.describe(name))
-      if ('problem' in (await this.#objects.read(name))) lost.add(objects.at(-1)!)
+      if ('problem' in found) lost.add(objects.at(-1)!)
       else intact.add(path)
     }
     this.#service?.repairShelves(lost)

@@ -1,7 +1,16 @@
 import { NoNodeError, type Watcher } from '@conclave/client'
 import { codeOf, isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../store/apply-fenced.ts'
-import { decodeDamage, isZnodeOf, keepCopy, MAX_LISTED, MISSING, type Damage } from '../../store/damage.ts'
+import {
+  decodeDamage,
+  encodeDamage,
+  isUnreadable,
+  isZnodeOf,
+  keepCopy,
+  MAX_LISTED,
+  MISSING,
+  type Damage,
+} from '../../store/damage.ts'
 import type { Term } from '../../store/duty.ts'
 import { untilAnswered } from '../../store/until-answered.ts'
 import { LOST, stopsAllQueues } from '../model/lost.ts'
@@ -31,6 +40,9 @@ export class QueueRepair {
   readonly #onChange: Watcher = () => this.#enqueue(() => this.#answer())
   readonly #known = new Map<string, Damage>()
   #work: Promise<void> = Promise.resolve()
+  #isPublishPlanned = false
+  /** An earlier publication would replace the list of the last term before `announce` has read it. */
+  #hasAnnounced = false
 
   /** `signal` aborts when the term ends. */
   constructor(term: Term, signal: AbortSignal, setAside: SetAside) {
@@ -66,7 +78,8 @@ export class QueueRepair {
       const earlier = decodeDamage((await this.#read(layout.damage)) ?? null)
       const listed = new Set(listedPages.map(number => layout.queues.page(number)))
       for (const damage of earlier)
-        if (!listed.has(damage.path) && !stopsAllQueues(damage)) this.#note(damage)
+        if (!listed.has(damage.path) && !stopsAllQueues(damage) && !isUnreadable(damage)) this.#note(damage)
+      this.#hasAnnounced = true
       if (earlier.length + this.#known.size > 0) await this.#publish()
     })
     return this.#work
@@ -78,12 +91,14 @@ export class QueueRepair {
   }
 
   report(damage: Damage): void {
-    if (this.#note(damage)) this.#enqueue(() => this.#publish())
+    if (this.#note(damage)) this.#publishSoon()
   }
 
-  /** The leader has read an object after all, or no longer needs it. */
-  withdraw(path: string): void {
-    if (this.#known.delete(path)) this.#enqueue(() => this.#publish())
+  /** The leader has read an object after all, or no longer needs it. With `problem`, a report of another problem stays. */
+  withdraw(path: string, problem = ''): void {
+    if (this.#known.get(path)?.problem.startsWith(problem) !== true) return
+    this.#known.delete(path)
+    this.#publishSoon()
   }
 
   /** Whether an earlier load has reported a znode that no repair has set aside. */
@@ -95,19 +110,27 @@ export class QueueRepair {
   #note({ path, problem, lost }: Damage): boolean {
     if (this.#known.has(path)) return false
     this.#known.set(path, { path, problem, lost })
-    this.#term.logger.log('error', "a record of the queues is damaged; 'conclave repair' sets it aside", {
-      path,
-      problem,
-      lost,
-    })
+    const message = isUnreadable({ path, problem, lost })
+      ? 'an object of the store cannot be read, so its tasks wait'
+      : "a record of the queues is damaged; 'conclave repair' sets it aside"
+    this.#term.logger.log('error', message, { path, problem, lost })
     // The next fold deletes the record.
     this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
     return true
   }
 
+  #publishSoon(): void {
+    if (this.#isPublishPlanned || !this.#hasAnnounced) return
+    this.#isPublishPlanned = true
+    this.#enqueue(() => {
+      this.#isPublishPlanned = false
+      return this.#publish()
+    })
+  }
+
   async #publish(): Promise<void> {
     const { zk, layout, lease } = this.#term
-    const data = JSON.stringify([...this.#known.values()].slice(0, MAX_LISTED))
+    const data = encodeDamage([...this.#known.values()])
     await untilAnswered(zk, () => zk.ensurePath(layout.damage), this.#signal)
     await applyFenced(zk, lease.check, [{ op: 'setData', path: layout.damage, data }])
   }
@@ -121,7 +144,7 @@ export class QueueRepair {
     )
     const request = stat === null ? undefined : decodeRepair((await this.#read(layout.repair)) ?? null)
     if (request === undefined || request.givenUp !== undefined) return
-    const known = [...this.#known.values()]
+    const known = [...this.#known.values()].filter(damage => !isUnreadable(damage))
     const paths = [...request.paths, ...known.map(({ path }) => path)]
     const intact = await this.#setAside(paths)
     for (const { path } of known) this.#known.delete(path)
@@ -132,6 +155,8 @@ export class QueueRepair {
       givenUp: known.filter(({ path }) => !intact.has(path)).slice(0, MAX_LISTED),
       intact: request.paths.filter(path => intact.has(path)),
     } satisfies RepairRequest)
+    // The command may have given up, and another may have asked since.
+    if ((await untilAnswered(zk, () => zk.exists(layout.repair), this.#signal))?.czxid !== stat!.czxid) return
     await applyFenced(zk, lease.check, [{ op: 'setData', path: layout.repair, data }]).catch(
       (error: unknown) => {
         // The command has not waited.

@@ -53,8 +53,16 @@ export class ShelfCache {
   async #read(shelf: Shelf, isKept: boolean): Promise<readonly ShelvedView[] | undefined> {
     if (this.#reads < PARALLEL_READS) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
+    let hasTurn = true
+    const passTurn = (): void => {
+      if (!hasTurn) return
+      hasTurn = false
+      const next = this.#waiting.shift()
+      if (next === undefined) this.#reads--
+      else next()
+    }
     try {
-      const content = contentOf(shelf, await this.#options.objects.read(shelf.summary.object))
+      const content = contentOf(shelf, await this.#options.objects.read(shelf.summary.object, passTurn))
       if (typeof content === 'string') return undefined
       const views = shelvedViewsOf(shelf, content)
       if (isKept) this.#cached.set(shelf, views)
@@ -62,9 +70,7 @@ export class ShelfCache {
       return views
     } finally {
       this.#reading.delete(shelf)
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#reads--
-      else next()
+      passTurn()
     }
   }
 

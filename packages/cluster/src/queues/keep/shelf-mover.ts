@@ -50,7 +50,10 @@ export class ShelfMover {
       case 'writeObject':
         return this.#then(objects.write(effect.data), effect.done)
       case 'readObject':
-        return this.#then(objects.read(effect.name), effect.done)
+        return this.#then(
+          objects.read(effect.name, () => this.#then(Promise.resolve(), effect.onUnreadable)),
+          effect.done,
+        )
       case 'removeObjects':
         for (const name of effect.names) this.#options.onReleased?.(objects.describe(name))
         return objects.remove(effect.names)

@@ -37,7 +37,8 @@ export class ShelfReader {
   async read(shelf: Shelf): Promise<readonly ShelvedView[]> {
     const { machine, shelves, cache, objects, clock } = this.#options
     if (!shelves.has(shelf) || machine.shelving.problemOf(shelf) !== undefined) return []
-    const tasks = cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock))
+    const tasks =
+      cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock, [shelf.summary.object]))
     // The object may be gone because the shelf has returned. Otherwise the machine finds the same problem, and reports it.
     return tasks ?? this.#untilBack([shelf], () => [])
   }
@@ -97,7 +98,7 @@ export class ShelfReader {
     for (const shelf of others) withdrawals.push(machine.shelving.bring(shelf!, ignore))
     flush()
     if (first === undefined) return act()
-    return withinStoreTime(acted.promise, objects, clock).catch((error: unknown) => {
+    return withinStoreTime(acted.promise, objects, clock, [first.summary.object]).catch((error: unknown) => {
       for (const withdraw of withdrawals) withdraw()
       throw error
     })

@@ -14,6 +14,8 @@ export class LoanReader {
   /** When to read each loan. `Infinity` while its read is in flight. */
   readonly #unread = new Map<Loan, number>()
   readonly #problems = new Map<Loan, string>()
+  /** Their reads go on, and do not count in `reads`. */
+  readonly #unreadable = new Set<Loan>()
   readonly #kinds = new Map<Loan, KindEntry>()
   readonly #waiting: (() => void)[] = []
   reads = 0
@@ -31,7 +33,11 @@ export class LoanReader {
 
   /** Whether some object is neither read nor known to have a problem. */
   get isPending(): boolean {
-    return this.#unread.size > this.#problems.size
+    return this.#unread.size > 0 && this.#pending.length > 0
+  }
+
+  get #pending(): Loan[] {
+    return [...this.#unread.keys()].filter(loan => !this.#problems.has(loan) && !this.#unreadable.has(loan))
   }
 
   get wakeAtMs(): number {
@@ -73,7 +79,7 @@ export class LoanReader {
     this.#unread.set(loan, Infinity)
     const done = (found: Found): void => {
       const { tasks, scheduler, ports } = this.#state
-      this.reads--
+      if (!this.#unreadable.delete(loan)) this.reads--
       if (!loan.isUnread) return
       if ('problem' in found) return this.#lose(loan, found.problem)
       const content = unlessDamaged(() => new ShelfObject(loan.object, found.data))
@@ -84,7 +90,12 @@ export class LoanReader {
       scheduler.reconsiderBehind(rows, ports.now())
       this.#forget(loan)
     }
-    this.#state.effects.push({ type: 'readObject', name: loan.object, done })
+    const onUnreadable = (): void => {
+      this.reads--
+      this.#unreadable.add(loan)
+      this.#holdKinds()
+    }
+    this.#state.effects.push({ type: 'readObject', name: loan.object, done, onUnreadable })
   }
 
   #lose(loan: Loan, problem: string): void {
@@ -113,8 +124,7 @@ export class LoanReader {
 
   /** Later tasks must not overtake those whose inputs are on their way. */
   #holdKinds(): void {
-    const pending = [...this.#unread.keys()].filter(loan => !this.#problems.has(loan))
-    this.#state.scheduler.awaitInputs(new Set(pending.map(loan => this.#kinds.get(loan)!)))
+    this.#state.scheduler.awaitInputs(new Set(this.#pending.map(loan => this.#kinds.get(loan)!)))
     if (!this.isPending) for (const done of this.#waiting.splice(0)) done()
   }
 }

@@ -35,6 +35,8 @@ export class Shelving {
   readonly #demand: Demand
   readonly #departures: Departures
   readonly #returning = new Set<Shelf>()
+  /** Their reads go on, but nothing waits for them besides their own tasks and order keys. */
+  readonly #unreadable = new Set<Shelf>()
   readonly #asked = new Map<Shelf, Set<() => void>>()
   /** What is wrong with the object of a shelf. */
   readonly #problems = new Map<Shelf, string>()
@@ -154,23 +156,36 @@ export class Shelving {
     return this.#store.isOpen && !this.#store.isClosing && !this.#state.scheduler.shelfWaits.isIndexing
   }
 
+  get #hasRoom(): boolean {
+    return this.#departures.roomBytes > -this.#limits.frontBytes
+  }
+
+  /** A write that fails makes no room, so no read waits for it. */
+  get #isMakingRoom(): boolean {
+    return this.#departures.isMoving && this.#store.obstacle === undefined
+  }
+
+  get #mayGrow(): boolean {
+    return this.#hasRoom || (!this.#isMakingRoom && this.#state.fill < 1)
+  }
+
   #next(): Shelf | undefined {
     const { ledger, errands, fill } = this.#state
     const isBusy = (shelf: Shelf): boolean =>
-      this.#returning.has(shelf) || (this.#problems.has(shelf) && !this.#demand.urgent.has(shelf))
+      this.#returning.has(shelf) ||
+      this.#unreadable.has(shelf) ||
+      (this.#problems.has(shelf) && !this.#demand.urgent.has(shelf))
     const firstOf = (shelves: Iterable<Shelf>): Shelf | undefined => {
       for (const shelf of shelves) if (!isBusy(shelf)) return shelf
       return undefined
     }
     // Further shelves wait while others make room for them.
-    const hasRoom = this.#departures.roomBytes > -this.#limits.frontBytes
-    const mayGrow = hasRoom || (!this.#departures.isMoving && fill < 1)
     return (
-      (hasRoom || !this.#departures.isMoving
+      (this.#hasRoom || !this.#isMakingRoom
         ? (firstOf(this.#asked.keys()) ?? firstOf(errands.shelves))
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
-      (mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
+      (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
       (fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
     )
   }
@@ -179,12 +194,20 @@ export class Shelving {
     this.#returning.add(shelf)
     const done = (found: Found): void => {
       this.#returning.delete(shelf)
+      const wasUnreadable = this.#unreadable.delete(shelf)
       if (!this.#state.ledger.shelves.has(shelf)) return
+      // Thousands of objects may become readable at once.
+      if (wasUnreadable && (!this.#mayGrow || this.#state.isCongested)) return this.onDue(shelf.row)
       const content = contentOf(shelf, found)
       if (typeof content === 'string') this.#lose(shelf, content)
       else this.#return(shelf, content)
     }
-    this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done })
+    const onUnreadable = (): void => {
+      if (!this.#returning.delete(shelf) || !this.#state.ledger.shelves.has(shelf)) return
+      this.#unreadable.add(shelf)
+      this.#leaveLines(shelf)
+    }
+    this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done, onUnreadable })
   }
 
   #return(shelf: Shelf, { object, goneRows }: ShelfContent): void {
@@ -221,16 +244,21 @@ export class Shelving {
 
   /** The lines go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
   #lose(shelf: Shelf, problem: string): void {
-    const { ledger, scheduler, ports, effects } = this.#state
+    const { scheduler, ports, effects } = this.#state
     this.#demand.urgent.delete(shelf)
     scheduler.timers.set(shelf.row, ports.now() + LOOK_AGAIN_MS)
     if (this.#problems.has(shelf)) return
     this.#problems.set(shelf, problem)
+    this.#leaveLines(shelf)
+    effects.push({ type: 'shelfLost', shelf, problem })
+    this.#answer(shelf)
+  }
+
+  #leaveLines(shelf: Shelf): void {
+    const { ledger, scheduler, ports } = this.#state
     ledger.shelves.leaveLines(shelf)
     scheduler.reviewLines(ports.now())
     scheduler.shelfWaits.review()
-    effects.push({ type: 'shelfLost', shelf, problem })
-    this.#answer(shelf)
   }
 
   #answer(shelf: Shelf): void {

@@ -8,7 +8,7 @@ import {
 } from '../../tasks/journal-entry.ts'
 import type { JobSummary, MapInputs, MapOptions, MappedJob } from '../../tasks/mapped-job.ts'
 import type { Ending, TaskEnd } from '../../tasks/outcome.ts'
-import { postponementOf } from '../../tasks/retry-later.ts'
+import { postponementOf, RetryLaterError } from '../../tasks/retry-later.ts'
 import { reviveError } from '../../tasks/step-errors.ts'
 import type {
   RestartOptions,
@@ -298,7 +298,11 @@ export class Replay {
       this.#step({
         type: 'interrupted',
         name,
-        error: JSON.stringify({ name: 'Error', message } satisfies TaskError),
+        error: JSON.stringify(
+          cause instanceof RetryLaterError
+            ? describeThrown(cause)
+            : ({ name: 'Error', message } satisfies TaskError),
+        ),
       })
     }
   }

@@ -37,6 +37,7 @@ export class PlainObjects implements TermObjects {
   isOpen = true
   isClosing = false
   trouble: string | undefined
+  readonly unreadable = new Map<string, string>()
   readonly #listeners: (() => void)[] = []
   #waiting: (() => void)[] = []
 

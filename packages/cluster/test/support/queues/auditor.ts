@@ -115,7 +115,7 @@ export class Auditor {
     return new StoredOutcomes({
       ledger,
       reader,
-      objects: { trouble: undefined },
+      objects: { trouble: undefined, unreadable: new Map(), describe: String },
       clock,
       scanBytes: 0,
       now: () => ledger.atMs,

@@ -104,15 +104,21 @@ export class Archivist {
   async giveUp(paths: ReadonlySet<string>): Promise<void> {
     const { ledger, archive, objects, signal } = this.#options
     for (const path of paths) this.#repaired.add(path)
+    const isUnreadable = (name: string): boolean => objects.unreadable.has(name)
     // A merge may replace a volume meanwhile, and take over its bundles.
     for (let isDone = false; !isDone;) {
       const done = await archive.reading(() =>
-        inParallel(ledger.archive.volumes, volume => this.#giveUpIn(volume, paths)),
+        inParallel(
+          ledger.archive.volumes,
+          async volume => volume.contents.every(isUnreadable) || this.#giveUpIn(volume, paths),
+        ),
       )
       isDone = done.every(Boolean)
     }
     this.advance()
-    while (objects.isOpen && this.#machine.hasWorn) await orAborted(this.#finished.promise, signal)
+    // A merge may wait for an unreadable object.
+    while (objects.isOpen && objects.unreadable.size === 0 && this.#machine.hasWorn)
+      await orAborted(this.#finished.promise, signal)
   }
 
   async #giveUpIn(volume: Volume, paths: ReadonlySet<string>): Promise<boolean> {

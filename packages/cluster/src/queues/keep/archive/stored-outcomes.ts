@@ -1,5 +1,4 @@
 import { onNextTurn, type Clock } from '@conclave/core'
-import type { TermObjects } from '../../../objects/term-objects.ts'
 import { outcomesIn } from '../../archive/bundle.ts'
 import {
   isNamed,
@@ -14,14 +13,15 @@ import type { Ledger } from '../../ledger/ledger.ts'
 import { hashKey } from '../../ledger/outcome-summary.ts'
 import type { Volume } from '../../ledger/outcome-volumes.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
-import { withinStoreTime } from '../store-time.ts'
+import { StoreUnavailableError } from '../../model/errors.ts'
+import { withinStoreTime, type StoreView } from '../store-time.ts'
 import { inParallel } from './in-parallel.ts'
 import type { VolumeReader } from './volume-reader.ts'
 
 export interface StoredOutcomesOptions {
   readonly ledger: Pick<Ledger, 'archive'>
   readonly reader: VolumeReader
-  readonly objects: Pick<TermObjects, 'trouble'>
+  readonly objects: StoreView
   readonly clock: Clock
   /** See `ArchiveLimits`. */
   readonly scanBytes: number
@@ -58,6 +58,25 @@ export class StoredOutcomes {
     return (await inParallel(covering, volume => this.#locateIn(volume, 'ids', ids))).flat()
   }
 
+  /** Hands over the outcomes of each bundle as it arrives. An unreadable object fails the search only after all others are read. */
+  async find(
+    volumes: readonly Volume[],
+    ids: Float64Array,
+    needs: (located: Located) => boolean,
+    onFound: (outcomes: readonly Outcome[]) => void,
+  ): Promise<void> {
+    let failure: StoreUnavailableError | undefined
+    const note = (error: unknown): never[] => {
+      if (!(error instanceof StoreUnavailableError) || this.#options.objects.trouble !== undefined)
+        throw error
+      failure ??= error
+      return []
+    }
+    const located = await inParallel(volumes, volume => this.locate([volume], ids).catch(note))
+    await inParallel(located.flat().filter(needs), each => this.outcomesAt([each]).then(onFound, note))
+    if (failure !== undefined) throw failure
+  }
+
   /** Returns the bundles that may have this key. */
   async bundlesWithKey(volume: Volume, key: string): Promise<BundleEntry[]> {
     return (await this.#locateIn(volume, 'keys', Float64Array.of(hashKey(key)))).map(({ bundle }) => bundle)
@@ -72,16 +91,22 @@ export class StoredOutcomes {
 
   /** Damaged contents count as empty. */
   async contents(volume: Volume): Promise<Contents> {
-    return (await this.#inTime(this.#options.reader.contents(volume))) ?? { bundles: [], ids: [], keys: [] }
+    return (
+      (await this.#inTime(this.#options.reader.contents(volume), volume.contents)) ?? {
+        bundles: [],
+        ids: [],
+        keys: [],
+      }
+    )
   }
 
   block(volume: Volume, entry: BlockEntry): Promise<IndexBlock | undefined> {
-    return this.#inTime(this.#options.reader.block(volume, entry))
+    return this.#inTime(this.#options.reader.block(volume, entry), entry.copies)
   }
 
   /** Returns the outcomes of a bundle that have these sorted ids, or all. */
   async outcomes(volume: Volume, bundle: BundleEntry, ids?: Float64Array): Promise<Outcome[]> {
-    const pages = await this.#inTime(this.#options.reader.bundle(volume, bundle))
+    const pages = await this.#inTime(this.#options.reader.bundle(volume, bundle), [bundle.object])
     // A cached bundle needs no I/O, and the leader must get its turn between two bundles.
     await new Promise<void>(onNextTurn)
     return outcomesIn(pages ?? [], bundle.object, ids)
@@ -107,7 +132,7 @@ export class StoredOutcomes {
     return [...located.values()].filter(({ bundle }) => this.isKept(volume, bundle))
   }
 
-  #inTime<T>(read: Promise<T>): Promise<T> {
-    return withinStoreTime(read, this.#options.objects, this.#options.clock)
+  #inTime<T>(read: Promise<T>, copies: readonly string[]): Promise<T> {
+    return withinStoreTime(read, this.#options.objects, this.#options.clock, copies)
   }
 }

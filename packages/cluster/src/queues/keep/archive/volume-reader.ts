@@ -1,3 +1,4 @@
+import { deferred } from '@conclave/core'
 import type { Found, TermObjects } from '../../../objects/term-objects.ts'
 import { hasChecksum } from '../../../store/checksum.ts'
 import { CHANGED, type Damage } from '../../../store/damage.ts'
@@ -71,8 +72,8 @@ export class VolumeReader {
     loss: Pick<ObjectDamage, 'volume' | 'part' | 'lost'>,
   ): Promise<T | undefined> {
     const problems: Pick<ObjectDamage, 'object' | 'problem'>[] = []
-    for (const object of copies) {
-      const decoded = decodeFound(await this.#objects.read(object), object, decode)
+    for await (const [object, found] of this.#answers(copies)) {
+      const decoded = decodeFound(found, object, decode)
       if (decoded.problem !== undefined) {
         problems.push({ object, problem: decoded.problem })
         continue
@@ -85,6 +86,23 @@ export class VolumeReader {
     this.#cache.delete(copies[0]!)
     for (const each of problems) this.#onDamage({ ...loss, ...each })
     return undefined
+  }
+
+  /** Yields the copies in turn. An unreadable copy comes last, whenever the store gives it. */
+  async *#answers(copies: readonly string[]): AsyncGenerator<readonly [string, Found]> {
+    const late = new Map<string, Promise<readonly [string, Found]>>()
+    for (const name of copies) {
+      const unreadable = deferred()
+      const read = this.#objects.read(name, unreadable.resolve).then(found => [name, found] as const)
+      const answer = await Promise.race([read, unreadable.promise])
+      if (answer === undefined) late.set(name, read)
+      else yield answer
+    }
+    while (late.size > 0) {
+      const answer = await Promise.race(late.values())
+      late.delete(answer[0])
+      yield answer
+    }
   }
 
   #keep(name: string, bytes: number): void {

@@ -178,6 +178,10 @@ export const Status = z.object({
       'How many large values of queued tasks and of jobs only one host has. Absent if none is known.',
     ),
   damage: DamagedRecords.optional().describe('`conclave doctor` reads all records, and may find more.'),
+  damageTotals: z
+    .object({ records: z.number(), tasks: z.number() })
+    .optional()
+    .describe('All damaged records, also those that `damage` does not list, and their tasks.'),
   versionProblems: z
     .array(z.string())
     .optional()

@@ -1,6 +1,5 @@
 import type {
   ClusterStatus,
-  Damage,
   LeaderInfo,
   MixedCode,
   NodeReport,
@@ -143,17 +142,25 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ...describeQueues(status.queues),
     ...describeStore(status.store),
     ...describeSingleCopies(status.singleCopies),
-    ...describeDamage(status.damage ?? []),
+    ...describeDamage(status),
     ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
   ]
   return joinShown(lines, '\n')
 }
 
-function describeDamage(damage: readonly Damage[]): readonly Shown[] {
-  if (damage.length === 0) return []
+function describeDamage({
+  damage = [],
+  damageTotals,
+}: Pick<ClusterStatus, 'damage' | 'damageTotals'>): readonly Shown[] {
+  if (damageTotals === undefined) return []
+  const { records, tasks } = damageTotals
+  const risk = tasks === 0 ? '' : `, ${count(tasks, 'task')} at risk`
   return [
-    shown`damage   ${paint(`${count(damage.length, 'record')}; 'conclave repair' sets damaged records aside`, 'bad')}`,
+    shown`damage   ${paint(`${count(records, 'record')}${risk}; 'conclave repair' sets damaged records aside`, 'bad')}`,
     ...damage.map(({ path, problem, lost }) => shown`  ${path} ${problem}\n    at risk: ${lost}`),
+    ...(records > damage.length
+      ? [shown`  'conclave repair --dry-run' lists the other ${String(records - damage.length)}`]
+      : []),
   ]
 }
 

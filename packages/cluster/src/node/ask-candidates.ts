@@ -1,0 +1,26 @@
+import type { CandidateLine } from '../members/candidate-line.ts'
+import type { Failures, Probe } from '../objects/store-probe.ts'
+import type { StorePlace } from '../objects/store-setting.ts'
+import type { ValueClient } from '../values/value-client.ts'
+
+/** Lets the candidates behind the leader probe the store. A drained node would give the lead back at once. */
+export async function askCandidates(
+  { line, client }: { readonly line: CandidateLine; readonly client: ValueClient },
+  place: StorePlace,
+  probe: Probe,
+  own: Failures,
+): Promise<ReadonlyMap<string, Failures>> {
+  const waiting = new Set((await line.read()).slice(1).map(({ node }) => node?.nodeId))
+  const nodes = (await client.nodes()).filter(node => !node.isDrained && waiting.has(node.place.nodeId))
+  const answers = new Map<string, Failures>()
+  // A node of release 0.4.0 only reads the marker.
+  const { read: _, ...untried } = own
+  await Promise.all(
+    nodes.map(async node => {
+      const reply = await client.findStore(node.place, place, probe)
+      if (reply?.type === 'probed') answers.set(node.place.nodeId, reply.failures)
+      if (reply?.type === 'ready') answers.set(node.place.nodeId, untried)
+    }),
+  )
+  return answers
+}

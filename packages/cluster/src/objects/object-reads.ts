@@ -1,0 +1,145 @@
+import { Backoff, deferred, messageOf, sleep, type Platform, type Timer } from '@conclave/core'
+import { BACKOFF, SLOW_MS } from './retries.ts'
+
+/** A failure counts once, and `SLOW_MS` of silence twice. A single failure may be the end of an outage. */
+const MAX_STRIKES = 3
+/** The store has this long to show that it answers. */
+const CHECK_MS = SLOW_MS / 2
+/** Thousands of objects may fail, and their attempts must leave the connections to the other reads. */
+const MAX_RETRIES_IN_FLIGHT = 4
+
+export interface ObjectReadsOptions {
+  readonly platform: Pick<Platform, 'clock' | 'random'>
+  /** Makes one attempt. */
+  readonly get: (name: string) => Promise<Uint8Array | undefined>
+  /** Rejects unless the store answers within this time. */
+  readonly check: (timeoutMs: number) => Promise<unknown>
+  readonly onChange: () => void
+  /** Aborts when the term ends. */
+  readonly signal: AbortSignal
+}
+
+interface Read {
+  readonly name: string
+  readonly answer: Promise<Uint8Array | undefined>
+  readonly listeners: (() => void)[]
+  strikes: number
+  isNeeded: boolean
+}
+
+/** Repeats the reads of a term until the store answers. It tells an object that fails from a store that is down. */
+export class ObjectReads {
+  /** Why the store answers no read now. */
+  trouble: string | undefined
+  /** The objects that fail or hang although the store answers, with the reasons. */
+  readonly unreadable = new Map<string, string>()
+  readonly #options: ObjectReadsOptions
+  readonly #reads = new Map<string, Read>()
+  readonly #waiting: (() => void)[] = []
+  #retries = 0
+  #checking: Promise<boolean> | undefined
+
+  constructor(options: ObjectReadsOptions) {
+    this.#options = options
+  }
+
+  /** See `TermObjects.read`. */
+  read(name: string, onUnreadable?: () => void): Promise<Uint8Array | undefined> {
+    let read = this.#reads.get(name)
+    if (read === undefined) {
+      const { promise, resolve, reject } = deferred<Uint8Array | undefined>()
+      read = { name, answer: promise, listeners: [], strikes: 0, isNeeded: true }
+      this.#reads.set(name, read)
+      this.#repeat(read).then(resolve, reject)
+    }
+    if (this.unreadable.has(name)) onUnreadable?.()
+    else if (onUnreadable !== undefined) read.listeners.push(onUnreadable)
+    return read.answer
+  }
+
+  /** Nothing names these objects any more. One that is unreadable counts as missing. */
+  forget(names: readonly string[]): void {
+    for (const name of names) if (this.#reads.has(name)) this.#reads.get(name)!.isNeeded = false
+  }
+
+  async #repeat(read: Read): Promise<Uint8Array | undefined> {
+    const { platform, signal, onChange } = this.#options
+    const { name } = read
+    const backoff = new Backoff(platform.random, BACKOFF)
+    try {
+      while (read.isNeeded || !this.unreadable.has(name)) {
+        try {
+          const data = await (this.unreadable.has(name) ? this.#retry(name) : this.#attempt(read))
+          this.#setTrouble(undefined)
+          return data
+        } catch (error) {
+          signal.throwIfAborted()
+          if (!this.unreadable.has(name)) this.#judge(read, await this.#check(), messageOf(error), 1)
+        }
+        await sleep(platform.clock, backoff.nextDelayMs(), signal)
+      }
+      return undefined
+    } finally {
+      this.#reads.delete(name)
+      if (this.unreadable.delete(name)) onChange()
+    }
+  }
+
+  async #attempt(read: Read): Promise<Uint8Array | undefined> {
+    const { platform, get } = this.#options
+    let timer: Timer | undefined
+    let isOver = false
+    const watch = (): void => {
+      timer = platform.clock.setTimer(SLOW_MS - CHECK_MS, () => {
+        const checking = this.#check()
+        timer = platform.clock.setTimer(CHECK_MS, () => void checking.then(onSilence))
+      })
+    }
+    const onSilence = (storeAnswers: boolean): void => {
+      if (isOver) return
+      this.#judge(read, storeAnswers, `the store has not answered for ${SLOW_MS / 1000} s`, 2)
+      if (!this.unreadable.has(read.name)) watch()
+    }
+    watch()
+    try {
+      return await get(read.name)
+    } finally {
+      isOver = true
+      timer?.cancel()
+    }
+  }
+
+  async #retry(name: string): Promise<Uint8Array | undefined> {
+    if (this.#retries < MAX_RETRIES_IN_FLIGHT) this.#retries++
+    else await new Promise<void>(resolve => this.#waiting.push(resolve))
+    try {
+      return await this.#options.get(name)
+    } finally {
+      const next = this.#waiting.shift()
+      if (next === undefined) this.#retries--
+      else next()
+    }
+  }
+
+  #check(): Promise<boolean> {
+    return (this.#checking ??= Promise.allSettled([this.#options.check(CHECK_MS)]).then(([{ status }]) => {
+      this.#checking = undefined
+      return status === 'fulfilled'
+    }))
+  }
+
+  #judge(read: Read, storeAnswers: boolean, reason: string, strikes: number): void {
+    read.strikes = storeAnswers ? read.strikes + strikes : 0
+    this.#setTrouble(storeAnswers ? undefined : reason)
+    if (read.strikes < MAX_STRIKES) return
+    this.unreadable.set(read.name, reason)
+    for (const listener of read.listeners.splice(0)) listener()
+    this.#options.onChange()
+  }
+
+  #setTrouble(trouble: string | undefined): void {
+    if (trouble === this.trouble) return
+    this.trouble = trouble
+    this.#options.onChange()
+  }
+}
