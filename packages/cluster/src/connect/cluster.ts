@@ -49,7 +49,7 @@ export interface SubmitOptions extends Optional<JobOptions> {
   readonly jobId?: string | undefined
   /** The submission waits while all jobs together hold more than this on the servers. Default 256 MiB. */
   readonly budgetBytes?: number | undefined
-  /** Aborts the submission, and removes what it has already written. */
+  /** Aborts the submission, and removes what it has already written. A complete job with a `jobId` stays: others may rely on it. */
   readonly signal?: AbortSignal | undefined
 }
 

@@ -28,7 +28,7 @@ export interface JobRecord extends JobOptions {
   readonly taskCount: number
   /** Bytes in the input segments, counted into the cluster's budget. */
   readonly inputBytes: number
-  /** When the job was submitted, by the submitter's clock, in milliseconds since the epoch. */
+  /** When the submission created the job, by the submitter's clock, in milliseconds since the epoch. */
   readonly submittedAtMs: number
   /** Present once the job is finished or cancelled. */
   readonly end?: JobEnd | undefined

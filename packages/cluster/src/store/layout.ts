@@ -61,6 +61,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /jobs/<id>/results/N result segments, numbered without a gap from 0
  *                        /jobs/<id>/begun     tasks that a leader has begun in its own process
  *                        /jobs/<id>/attempts-N failed attempts of the tasks without a result, one page for 256 tasks
+ *                        /jobs/<id>/mark-<id> tells the job from other jobs of that id: see `deletion.ts`
  *                        /jobs/<id>/submitter ephemeral, while the inputs are being written
  */
 export class ClusterLayout {

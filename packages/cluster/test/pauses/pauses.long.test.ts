@@ -1,0 +1,30 @@
+import '../support/pauses/virtual-modules.ts'
+import { expect, test } from 'vitest'
+import { findFaults, nameOf, play, type Pause } from '../support/pauses/pauses.ts'
+import { STORIES } from '../support/pauses/stories.ts'
+
+/** `npm run test:pauses` asks for all pauses. A fault names its own pause, whose run then prints the logs. */
+const { CONCLAVE_ALL_PAUSES: wantsAll, CONCLAVE_PAUSE: only } = process.env
+const HARMFUL = /^(multi|delete|setData|disk\.|store\.delete|leader\.(frame|change))/
+
+/** By default, each process pauses before the first request of each kind that can do harm. */
+function choose(pauses: readonly Pause[]): readonly Pause[] {
+  if (wantsAll !== undefined) return pauses
+  if (only !== undefined) return pauses.filter(pause => nameOf(pause) === only)
+  const kindOf = ({ process, request, length }: Pause) =>
+    `${process} ${request.replaceAll(/[\da-f-]{8,}|\d+/g, '')} ${length}`
+  return pauses
+    .filter(({ request, side }) => side === 'before' && HARMFUL.test(request))
+    .filter((pause, at, all) => all.findIndex(other => kindOf(other) === kindOf(pause)) === at)
+}
+
+test.each(STORIES.map(story => [story.title, story] as const))(
+  'pauses - no promise breaks when %s',
+  async (title, story) => {
+    const pauses = choose(await play(story))
+    const faults = await findFaults(story, pauses)
+    if (wantsAll !== undefined) console.log([`${pauses.length} pauses: ${title}`, ...faults].join('\n'))
+    expect(faults).toEqual([])
+  },
+  wantsAll === undefined ? undefined : 0,
+)
