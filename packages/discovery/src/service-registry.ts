@@ -1,4 +1,4 @@
-import { BadVersionError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { MultiError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
 import type { WaitOptions } from '@conclave/recipes'
@@ -6,6 +6,7 @@ import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts
 import { SharedList } from './cache/shared-list.ts'
 import { WatchedInstances } from './cache/watched-instances.ts'
 import { znodeNameOf } from './durable/durable-record.ts'
+import { RecordStore } from './durable/record-store.ts'
 import { importOnce } from './import-once.ts'
 import { Registration } from './registration.ts'
 import { ServiceProvider, type ServiceProviderOptions } from './provider/service-provider.ts'
@@ -125,12 +126,18 @@ export class ServiceRegistry {
         const { data, stat } = await this.#zk.getData(path)
         const changed = withMaintenance(data, name, isInMaintenance)
         if (changed === undefined) return false
-        await this.#zk.setData(path, changed, { expectedVersion: stat.version })
+        const identity = await new RecordStore(this.#zk, this.#basePath).identityOf(path, data)
+        if ((await this.#zk.exists(path))?.mzxid !== stat.mzxid) continue
+        await this.#zk.multi([
+          ...identity,
+          { op: 'setData', path, data: changed, expectedVersion: stat.version },
+        ])
         return true
       } catch (error) {
         if (error instanceof NoNodeError) return false
-        // The owner has changed the description in the meantime.
-        if (!(error instanceof BadVersionError)) throw error
+        if (!(error instanceof MultiError)) throw error
+        // The owner has changed or ended the registration in the meantime.
+        if (error.code !== 'BAD_VERSION' && error.code !== 'NO_NODE') throw error.cause
       }
     }
   }

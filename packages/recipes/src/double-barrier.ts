@@ -84,10 +84,10 @@ export class DoubleBarrier {
    * stay until their sessions expire. If all have died, nobody has removed their `ready`.
    */
   async #awaitEarlierUse(watch: Watcher, signal: AbortSignal): Promise<true | undefined> {
-    const children = await this.#children(signal, watch)
+    const { children, version } = await this.#list(signal, watch)
     if (!children.includes(READY)) return true
     if (children.length > 1) return undefined
-    await this.#delete(READY, signal)
+    await this.#endUse(version, signal)
     return true
   }
 
@@ -95,7 +95,7 @@ export class DoubleBarrier {
     if (!(await this.#createOwn(signal))) return true
     const ready = childPath(this.#path, READY)
     if ((await this.#zk.exists(ready, { watch, signal })) !== null) return true
-    const members = (await this.#children(signal)).filter(name => name !== READY)
+    const members = (await this.#list(signal)).children.filter(name => name !== READY)
     if (members.length < this.#count) return undefined
     const start = [
       { op: 'create', path: ready },
@@ -141,16 +141,19 @@ export class DoubleBarrier {
     this.#member = undefined
     /** The members of this use of the barrier. A fast member may already have entered for the next use. */
     let members: readonly string[] | undefined
+    let version: number | undefined
     try {
       await limited(this.#zk.platform.clock, `leaving ${this.#path}`, options, signal =>
         until(this.#zk, signal, async watch => {
-          const children = (await this.#children(signal)).filter(name => name !== READY).sort()
+          const listing = await this.#list(signal)
+          const children = listing.children.filter(name => name !== READY).sort()
           // The session has ended since `enter`, so the others do not wait for this member.
           const isOut = this.#sessionId !== this.#zk.session.sessionId || !children.includes(own)
           if (members === undefined && isOut) return true
           members ??= children
+          version ??= listing.version
           const present = children.filter(name => members!.includes(name))
-          return this.#tryLeave(own, present, watch, signal)
+          return this.#tryLeave(own, { children: present, version }, watch, signal)
         }),
       )
     } catch (error) {
@@ -165,7 +168,7 @@ export class DoubleBarrier {
    */
   async #tryLeave(
     own: string,
-    present: readonly string[],
+    { children: present, version }: Listing,
     watch: Watcher,
     signal: AbortSignal,
   ): Promise<true | undefined> {
@@ -173,7 +176,7 @@ export class DoubleBarrier {
     const isLast = first === own && present.length === 1
     if (first !== own || isLast) await this.#delete(own, signal)
     if (first === undefined || isLast) {
-      await this.#delete(READY, signal)
+      await this.#endUse(version, signal)
       return true
     }
     const awaited = first === own ? present.at(-1) : first
@@ -184,18 +187,34 @@ export class DoubleBarrier {
     return undefined
   }
 
-  async #children(signal: AbortSignal, watch?: Watcher): Promise<string[]> {
+  async #list(signal: AbortSignal, watch?: Watcher): Promise<Listing> {
     try {
-      return [...(await this.#zk.getChildren(this.#path, { signal, watch })).children]
+      const { children, stat } = await this.#zk.getChildren(this.#path, { signal, watch })
+      return { children, version: stat.version }
     } catch (error) {
-      if (error instanceof NoNodeError) return []
+      if (error instanceof NoNodeError) return { children: [], version: 0 }
       throw error
     }
+  }
+
+  /** Deletes `ready`, unless it belongs to a later use of the barrier. */
+  async #endUse(expectedVersion: number, signal: AbortSignal): Promise<void> {
+    const ops = [
+      { op: 'check', path: this.#path, expectedVersion },
+      { op: 'delete', path: childPath(this.#path, READY) },
+    ] as const
+    await this.#zk.multi(ops, { signal }).catch(ignoreIf('NO_NODE')).catch(ignoreIf('BAD_VERSION'))
   }
 
   #delete(name: string, signal: AbortSignal): Promise<void> {
     return this.#zk.delete(childPath(this.#path, name), { signal }).catch(ignoreIf('NO_NODE'))
   }
+}
+
+interface Listing {
+  readonly children: readonly string[]
+  /** Rises each time that the barrier opens. */
+  readonly version: number
 }
 
 function ignoreIf(code: string): (error: unknown) => void {

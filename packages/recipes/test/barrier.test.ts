@@ -219,3 +219,16 @@ describe('double barrier', () => {
     expect(() => new DoubleBarrier(clients[0]!, '/barrier', 0)).toThrow('a whole number of members')
   })
 })
+
+test('double barrier - a member that leaves late spares the next use', async () => {
+  const [late, next] = clients.map(zk => new DoubleBarrier(zk, '/stage', 1))
+  await late!.enter()
+  processes[0]!.delay(100, 'out')
+  const leaving = late!.leave()
+  // Its own znode is gone, and the end of its use is on the way.
+  await simulated.clock.advance(250)
+  await next!.enter()
+  await simulated.clock.advance(100)
+  await leaving
+  expect(await clients[1]!.exists('/stage/ready')).not.toBeNull()
+})

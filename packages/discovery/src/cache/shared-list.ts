@@ -1,7 +1,6 @@
-import { isTransient, MultiError, type ZooKeeper } from '@conclave/client'
+import { isTransient, MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { Backoff, deferred, orAborted, sleep } from '@conclave/core'
 import {
-  guaranteedDelete,
   LeaderElection,
   limited,
   NodeCache,
@@ -112,25 +111,24 @@ export class SharedList implements InstanceSource {
       if (!signal.aborted) throw error
     } finally {
       await source.close()
-      // After a lost lease, the list may already belong to the next leader.
-      if (!lease.signal.aborted) await guaranteedDelete(this.#zk, this.#listPath)
+      await this.#write(lease, undefined, lease.signal).catch(() => {})
     }
   }
 
-  /** Replaces the list, even if it belongs to an earlier leader whose session is still alive. */
-  async #write(lease: Lease, data: Buffer, signal: AbortSignal): Promise<void> {
+  /** Replaces or deletes the list, even if it belongs to an earlier leader whose session is still alive. */
+  async #write(lease: Lease, data: Buffer | undefined, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const path = this.#listPath
     const backoff = new Backoff(zk.platform.random)
-    for (;;) {
+    while (!signal.aborted) {
       try {
         const stat = await zk.exists(path)
         const isOwn = stat?.ephemeralOwner === zk.session.sessionId
-        await zk.multi([
-          lease.check,
-          ...(stat === null || isOwn ? [] : [{ op: 'delete', path } as const]),
-          isOwn ? { op: 'setData', path, data } : { op: 'create', path, data, mode: 'ephemeral' },
-        ])
+        const ops: TransactionOp[] = [lease.check]
+        if (stat !== null && (!isOwn || data === undefined)) ops.push({ op: 'delete', path })
+        if (data !== undefined)
+          ops.push(isOwn ? { op: 'setData', path, data } : { op: 'create', path, data, mode: 'ephemeral' })
+        await zk.multi(ops)
         return
       } catch (error) {
         // The lease is lost, and its signal will abort shortly.

@@ -26,7 +26,10 @@ export interface DurableRecord extends DurableDescription {
   readonly registeredAtMs: number
   readonly checks: readonly StoredCheck[]
   readonly maintenance: Maintenance | undefined
-  /** The name of the znode that each renewal of the instance writes. */
+  /**
+   * The name of the znode that each renewal of the instance writes. It also tells this registration from a later one. Releases
+   * before 0.5.0 give it only to instances with a time to live.
+   */
   readonly renewal: string | undefined
 }
 
@@ -65,7 +68,7 @@ export function registered(
     registeredAtMs: earlier?.registeredAtMs ?? nowMs,
     checks: (description.checks ?? []).map(check => storedCheck(check, earlier, newName)),
     maintenance: earlier?.maintenance,
-    renewal: description.ttlMs === undefined ? undefined : (earlier?.renewal ?? newName()),
+    renewal: earlier?.renewal ?? newName(),
   }
 }
 

@@ -43,6 +43,14 @@ export class RecordStore {
     return `${this.#basePath}.renewals/${baseName(parentPath(instancePath))}/${renewal}`
   }
 
+  /** Returns operations that fail once another registration has the place of this one. Only durable instances have any. */
+  async identityOf(path: string, data: Buffer | null): Promise<TransactionOp[]> {
+    const paths = renewalsOf(toDurableRecord(parseJson(data))).map(name => this.renewalPath(path, name))
+    // Somebody may have deleted a renewal by hand.
+    const stats = await Promise.all(paths.map(each => this.#zk.exists(each)))
+    return paths.filter((_, at) => stats[at] !== null).map(each => ({ op: 'check', path: each }))
+  }
+
   /** Calls `decide` again if somebody else was faster. Returns whether the change was made. */
   async change(path: string, decide: Decide, signal: AbortSignal): Promise<boolean> {
     /** Renewals whose znodes somebody has deleted by hand. */
