@@ -1,12 +1,21 @@
-import { cpSync, existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, lstatSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Cluster } from '@conclave/cluster'
+import { repairCluster, type Cluster } from '@conclave/cluster'
 import { nodeDisk } from '@conclave/core'
+import { EmbeddedServer } from '@conclave/server'
 import { ApacheZooKeeper, eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, joinCluster } from 'conclave'
 import { expect, test } from 'vitest'
-import { addBacklog, expectBacklog, filesOf, NODE, untilUnused } from './support/shelved-scene.ts'
+import { builtRelease } from '../releases/built-release.ts'
+import {
+  addBacklog,
+  expectBacklog,
+  filesOf,
+  NODE,
+  untilUnused,
+  type Backlog,
+} from './support/shelved-scene.ts'
 import { TaskCluster } from './support/task-cluster.ts'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
@@ -31,7 +40,7 @@ const ENGINES: Record<string, (data: string) => Promise<{ connect: string; stop:
         `${port}`,
       ])
       await eventually(() => (server.stdout + server.stderr).includes(`${port}`), { what: 'the server' })
-      return { connect: `127.0.0.1:${port}`, stop: async () => server[Symbol.asyncDispose]() }
+      return { connect: `127.0.0.1:${port}`, stop: () => server.terminate() }
     },
     'Apache ZooKeeper': async dataDir => {
       const server = await ApacheZooKeeper.start({ dataDir })
@@ -154,4 +163,64 @@ test('copies - a stale copy of the store that no host can complete is reported, 
   rmSync(scene.path('store'), { recursive: true })
   await task.runNow()
   expect(await task.result()).toHaveLength(400_000)
+})
+
+test("copies - a repair and a restore on a copy without a leader leave the original's objects alone", async () => {
+  await using folder = temporaryFolder()
+  const at = (name: string): string => join(folder.path, name)
+  const add = async (cluster: Cluster): Promise<string[]> => {
+    await untilOpen(cluster)
+    await cluster.queue('q').add('echo', 'x'.repeat(400_000), { delayMs: 86_400_000 })
+    await cluster.backup(at('backup'))
+    return filesOf(cluster, 'values')
+  }
+  const [damaged] = await run('conclave server', at('data'), add)
+  copyFolder(at('data'), at('copy'))
+  await run('conclave server', at('data'), add)
+  writeFileSync(damaged!, 'other')
+  const place = join(damaged!, '../..')
+  const before = readdirSync(place, { recursive: true })
+  await using server = await EmbeddedServer.start({ dataDir: at('copy'), port: 0 })
+  await using copy = await connectCluster({ connect: server.connectString })
+  await repairCluster(copy.zk, 'default')
+  await copy.restore(at('backup'), { force: true, valuesFolder: at('values') })
+  const { retired, copiedFrom } = await copy.store.get()
+  expect([retired, copiedFrom, readdirSync(place, { recursive: true })]).toEqual([undefined, [place], before])
+})
+
+test('copies - a leader of 0.4.0 in between causes none, and unused objects give way on a full disk', async () => {
+  const release = await builtRelease('701fe708')
+  await using scene = await TaskCluster.start()
+  const { cluster, connect } = scene
+  await cluster.store.set(scene.path('store'))
+  const first = await scene.join(NODE)
+  const backlog = await addBacklog(cluster)
+  await first.close()
+  const args = [
+    'join',
+    '--tasks',
+    fileURLToPath(NODE.tasks as URL),
+    '--connect',
+    connect,
+    '--values-folder',
+    scene.path(''),
+  ]
+  const old = new TestProcess(process.execPath, [join(release, 'packages/conclave/bin/conclave.js'), ...args])
+  let later: Backlog
+  try {
+    await Promise.race([
+      expectBacklog(cluster, backlog),
+      old.ended.then(() => expect.unreachable(old.stderr)),
+    ])
+    await eventually(async () => (await filesOf(cluster)).length === 0)
+    later = await addBacklog(cluster)
+  } finally {
+    await old.terminate()
+  }
+  const pages = await filesOf(cluster)
+  await scene.join({ ...NODE, platform: { disk: { ...nodeDisk, freeBytes: async () => 0 } } })
+  await expectBacklog(cluster, later)
+  await eventually(() => !pages.some(page => existsSync(page)), { what: 'free space', timeoutMs: 120_000 })
+  expect(scene.logs).toContainEqual(expect.objectContaining({ limit: 'free space' }))
+  expect(readdirSync(scene.path('store'))).toHaveLength(1)
 })

@@ -79,7 +79,12 @@ export class FolderStore implements ObjectStore {
   ): Promise<T | undefined> {
     const read = async (): Promise<T | undefined> => {
       const file = await this.#unlessAbsent(this.#platform.disk.open(join(this.#root, name), 'read'))
-      return file && use(file).finally(() => file.close())
+      if (file === undefined) return undefined
+      try {
+        return await use(file)
+      } finally {
+        await file.close()
+      }
     }
     while (this.#reads.has(name)) await orAborted(this.#reads.get(name)!, signal)
     return this.#inTurn(signal, () => {

@@ -1,7 +1,7 @@
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { beginReading } from './place-readers.ts'
 import { proveStore } from './store-probe.ts'
-import { placesOf, type PresentSetting, type StorePlace, type StoreSetting } from './store-setting.ts'
+import { placesOf, type PresentSetting, type StoreSetting } from './store-setting.ts'
 import { isS3 } from './store-url.ts'
 
 interface MoveOptions {

@@ -3,6 +3,8 @@ import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
 import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store.ts'
 import { CommandObjects } from '../objects/command-objects.ts'
 import { objectAt, PAGES, setAsideOf, valueOfObject, VALUES } from '../objects/object-names.ts'
+import { PlaceHistory } from '../objects/place-history.ts'
+import type { PresentSetting } from '../objects/store-setting.ts'
 import { lossesOfObjects, namedObjects } from '../queues/keep/named-objects.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
 import { CHANGED, MISSING, type Damage } from '../store/damage.ts'
@@ -29,7 +31,7 @@ export class StoreCheck implements AsyncDisposable {
   readonly #options: DamageOptions
   readonly #store: ClusterStore
   #objects: CommandObjects | undefined
-  #isCopied = false
+  #setting: PresentSetting | undefined
 
   private constructor(source: Source, options: DamageOptions) {
     this.#source = source
@@ -49,7 +51,7 @@ export class StoreCheck implements AsyncDisposable {
       throw error
     })
     if (setting?.place !== undefined) check.#objects = new CommandObjects(check.#store, setting, signal)
-    check.#isCopied = setting?.isCopied === true
+    check.#setting = setting
     return check
   }
 
@@ -91,11 +93,13 @@ export class StoreCheck implements AsyncDisposable {
   /** Keeps a copy of a damaged object. The object stays, because a node may be replacing it by an intact value. */
   async setAside(path: string): Promise<void> {
     const name = objectAt(path)
-    // The place of a copy belongs to its original.
-    if (name === undefined || this.#isCopied) return
+    if (name === undefined) return
     await this.#attempt(async objects => {
       const { bytes, found } = await objects.read(name)
       if (bytes === undefined || 'data' in found) return []
+      // The place of a copy belongs to its original.
+      if ((await new PlaceHistory(this.#source, this.#store).look(this.#setting!, undefined)).state !== 'own')
+        return []
       await objects.put(setAsideOf(name), bytes)
       return []
     })
