@@ -40,7 +40,11 @@ test(
       const main = 'java -cp "lib/*" org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg'
       sandboxes.start(host, {
         image: 'zookeeper',
-        command: ['sh', '-ec', `cp /etc/zookeeper/myid /var/lib/zookeeper; exec ${main}`],
+        command: [
+          'sh',
+          '-ec',
+          `cp /etc/zookeeper/myid /var/lib/zookeeper; exec bash /etc/zookeeper/run-server.sh ${main}`,
+        ],
         env: {},
         mounts: [
           { source: join(home.source, 'ensemble', host), target: '/etc/zookeeper' },
