@@ -36,7 +36,7 @@ test.each(['3a6d54c', 'a778c4c', '701fe708'])(
     expect(await saved.run('backup', file)).toMatchObject({ code: 0 })
 
     await restored.cluster.restore(file, { valuesFolder: restored.folder })
-    await restored.join(checkouts[commit], 'b', '--label', 'later')
+    await restored.join(checkouts[commit], 'b', '--labels', 'later')
     await using next = await restored.connectWith(checkouts[commit])
     expect((await (await next.job(job.id)).results().next()).value.value === LARGE).toBe(true)
     expect(task === undefined || (await next.task(task.id).result()) === LARGE).toBe(true)

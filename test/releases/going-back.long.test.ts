@@ -53,7 +53,7 @@ test('node of 0.3.0 - can lead after any number of priorities, also if it was re
   await using oldCluster = await scene.connectWith(third)
   const oldQueue = oldCluster.queue('old')
   const queue = scene.cluster.queue('new', { defaults: { needs: ['new'] } })
-  const leader = await scene.join(TODAY, 'new', '--label', 'new')
+  const leader = await scene.join(TODAY, 'new', '--labels', 'new')
   const oldNode = await scene.join(third, 'old')
   await oldQueue.pause()
   await oldQueue.stats()

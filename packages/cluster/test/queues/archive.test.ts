@@ -315,3 +315,20 @@ test('archive - when the store closes, the newest outcomes return as far as they
   rig.takeOver()
   expect(await rig.lostIds()).toEqual(idsOf(3_000 - 100 * rig.pages.size))
 })
+
+test.each([
+  [50_000, 2],
+  [5_000_000, undefined],
+])(
+  'archive - beside an old node, all outcomes return to a room of %i bytes, or none',
+  async (room, format) => {
+    const rig = new ArchiveRig(SMALL, { bytes: 8 * room, tasks: 1_000 })
+    await rig.end(plain(3_000))
+    rig.ledger.hasOldReader = true
+    rig.objects.change({ isOpen: false })
+    await rig.pass(0)
+    await rig.pass(1_000)
+    expect(JSON.parse(rig.manifest).format).toBe(format)
+    expect(await rig.lostIds()).toEqual([])
+  },
+)

@@ -61,6 +61,19 @@ describe('shelves - a backlog', () => {
     expect(world.drain()).toEqual(ids)
   })
 
+  test('returns when a node of 0.3.0 joins, and stays if it was on its way', () => {
+    const world = new ShelfMachine()
+    const ids = world.add(1_000)
+    world.isPrompt = false
+    ids.push(...world.add(300))
+    expect(world.requests).not.toEqual([])
+    world.machine.oldNodes = { reason: 'beside an old node' }
+    world.isPrompt = true
+    world.pass(0)
+    expect([world.objects.size, world.ledger.storedFormat]).toEqual([0, undefined])
+    expect(world.drain()).toEqual(ids)
+  })
+
   test('counts towards a maxBytes that somebody has set', () => {
     const world = new ShelfMachine()
     world.configure({ maxBytes: 200_000 })

@@ -123,7 +123,9 @@ export class Departures {
     const done = (object: string): void => {
       const state = this.#state
       const leaving = this.#unchanged(departure).filter(row => written.has(row))
-      if (leaving.length > 0) shelve(state, leaving, { object, state: departure.state })
+      // A node of 0.3.0 may have joined during the write.
+      if (leaving.length > 0 && !state.ledger.hasOldReader)
+        shelve(state, leaving, { object, state: departure.state })
       else state.effects.push({ type: 'removeObjects', names: [object] })
       this.#writes--
       this.#hasShelved = true

@@ -74,7 +74,7 @@ export class Shelving {
   /** Up to this fill, shelves return although nobody needs them. An old node may have joined by mistake, so adds keep room. */
   get #returnFill(): number {
     if (this.#store.isClosing) return 1
-    return this.#state.ledger.hasOldReader && !this.#store.isOpen ? 1 / 2 : 0
+    return this.#state.ledger.hasOldReader ? 1 / 2 : 0
   }
 
   get wakeAtMs(): number {
@@ -87,8 +87,10 @@ export class Shelving {
     const { loans } = this.#state.tasks
     if (loans.size === 0) return Infinity
     if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
+    // A node of 0.3.0 cannot lead while an input is lent.
+    const lendMs = this.#state.ledger.hasOldReader ? 0 : 2 * LOAN_MS
     let atMs = Infinity
-    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + 2 * LOAN_MS)
+    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + lendMs)
     return atMs
   }
 
@@ -153,6 +155,7 @@ export class Shelving {
   }
 
   get #mayShelve(): boolean {
+    if (this.#state.ledger.hasOldReader) return false
     return this.#store.isOpen && !this.#store.isClosing && !this.#state.scheduler.shelfWaits.isIndexing
   }
 
