@@ -152,6 +152,8 @@ export const SLOW_TESTS = {
   'test/gateway/tls.test.ts': ['use renewed files'],
   'test/hostile/sessions.test.ts': ['a thousand wrong passwords'],
   'test/releases/a387db4/programs.test.ts': ['run has --max-attempts'],
+  'packages/cluster/test/queues/way-back.test.ts': ['beyond the kinds'],
+  'test/releases/701fe70/queues.test.ts': ['backup of'],
   'test/releases/a778c4c/queues.test.ts': ['keeps its settings and keys'],
   'test/server/hostile-bytes.test.ts': ['random requests disturb no other'],
   'test/testing/test-process.test.ts': ['do not outlive a test process'],

@@ -1,6 +1,6 @@
 // The tasks of the queues in the data folders. Journals contain the name of this file, so never rename it.
 
-export { echo, halts, picky } from './tasks.mjs'
+export { echo, halts, picky, repeatsOrHalts } from './tasks.mjs'
 import { halts, picky } from './tasks.mjs'
 
 const by = process.env.CONCLAVE_TEST_IS_WRITING === 'true' ? 'the release' : 'today'
@@ -49,4 +49,18 @@ export async function diesInStep(_input, { step }) {
 export async function recordsLarge(length, { step, waitFor }) {
   const value = await step('large', () => by.padEnd(length))
   return [value.trim(), value.length, await waitFor('go', CENTURY)]
+}
+
+export function logsAndFails(number, { log }) {
+  log(`a line by ${by}`)
+  return picky(number)
+}
+
+export async function loops(round, { restart, restarts, waitFor }) {
+  return round < 2 ? restart(round + 1) : [restarts, await waitFor('go', CENTURY)]
+}
+
+export function retriesStep(_input, { step }) {
+  const delayMs = CENTURY.timeoutMs
+  return step('fails', () => picky(1), { backoff: { delayMs, maxDelayMs: delayMs } })
 }
