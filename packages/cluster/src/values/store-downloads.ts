@@ -1,4 +1,4 @@
-import { ConclaveError, orAborted, TimeoutError, type Clock } from '@conclave/core'
+import { orAborted, TimeoutError, type Clock } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { RetryLaterError } from '../tasks/retry-later.ts'
 
@@ -26,9 +26,7 @@ export class StoreDownloads {
     download: (onStoreDown: (reason: string) => never) => Promise<unknown>,
   ): Promise<void> {
     const postpone = (reason = 'the store is slow'): never => {
-      const cause = new ConclaveError(`a large value is not available: ${reason}`, {
-        code: 'STORE_UNAVAILABLE',
-      })
+      const cause = new Error(`a large value is not available: ${reason}`)
       throw new RetryLaterError({ delayMs: RETRY_MS, cause })
     }
     if (this.#overdue.has(name)) postpone()
