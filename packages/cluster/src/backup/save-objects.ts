@@ -5,7 +5,6 @@ import type { StoreSetting } from '../objects/store-setting.ts'
 import { namedObjects } from '../queues/keep/named-objects.ts'
 import { UNREADABLE } from '../store/damage.ts'
 import type { StoreSource } from '../values/store-source.ts'
-import type { BackupOptions } from './back-up.ts'
 import type { BackupWriter } from './backup-writer.ts'
 import type { SavedCluster } from './saved-cluster.ts'
 
@@ -16,7 +15,14 @@ export class ObjectSaver {
   readonly #objects: CommandObjects
   readonly #allowsIncomplete: boolean
 
-  constructor({ store }: StoreSource, setting: StoreSetting, { signal, allowIncomplete }: BackupOptions) {
+  constructor(
+    { store }: StoreSource,
+    setting: StoreSetting,
+    {
+      signal,
+      allowIncomplete,
+    }: { readonly signal: AbortSignal; readonly allowIncomplete?: boolean | undefined },
+  ) {
     this.#objects = new CommandObjects(store, setting, signal)
     this.#allowsIncomplete = allowIncomplete === true
   }
