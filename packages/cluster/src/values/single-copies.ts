@@ -33,6 +33,7 @@ export async function findSingleCopies(
 ): Promise<readonly SingleCopies[] | undefined> {
   const source = { zk, layout: new ClusterLayout(cluster), platform: zk.platform, logger: silentLogger }
   const network = new ClusterNetwork(source)
+  await using _ = { [Symbol.asyncDispose]: () => network.close() }
   const list = async (place: ValuePlace): Promise<readonly string[] | undefined> => {
     try {
       await using link = new ValueLink(await network.open(), zk.platform.clock, place)
@@ -46,7 +47,7 @@ export async function findSingleCopies(
   const places = (await listNodes(zk, source.layout))
     .map(({ place }) => place)
     .filter(({ port }) => port !== 0)
-  const lists = await Promise.all(places.map(list)).finally(() => network.close())
+  const lists = await Promise.all(places.map(list))
   if (lists.includes(undefined)) return undefined
   /** `null` for a value with several copies. */
   const hosts = new Map<string, string | null>()
