@@ -18,6 +18,15 @@ type Line = readonly [code: string, name: string]
 /** A recorded signature may destructure a parameter with a new name. That says nothing about today's types. */
 const UNUSED_RENAMING = 'error TS2842:'
 
+/**
+ * The compiler cannot infer the type arguments of these members, so it cannot even compare them with an exact copy. They are compared
+ * with the given arguments instead. `sign` finds them in a record.
+ */
+const UNINFERABLE = [
+  { sign: 'queue: { <QueueTasks', member: 'queue', types: '<{ task(input: string): Date }>' },
+  { sign: 'run: StepFunction<Value, Options>', member: 'step', types: "<Date, 'rich', { attempts: 2 }>" },
+]
+
 const PRELUDE =
   "import type { Fits, Frozen, Gone, Nothing, Uncovered, Widened } from '../../../test/releases/surface/comparisons.ts'"
 
@@ -71,10 +80,17 @@ function programOf(record: string, isInput: boolean): readonly Line[] {
       node.typeParameters && !declaresValue(node)
         ? line.slice(node.typeParameters.start, node.typeParameters.end)
         : ''
+    const apart = UNINFERABLE.find(({ sign }) => line.includes(sign))
     const checks = names.map((name, number): Line => {
-      const list = isInput ? inputChecks(node, name, words) : otherChecks(node, name, words)
+      const list = isInput ? inputChecks(node, name, words) : otherChecks(node, name, words, apart?.member)
       return [`type Check${index}_${number}${generic} = [${list.join(', ')}]`, name]
     })
+    if (apart !== undefined) {
+      const [old, today] = bothSides(node, names[0]!, 'any')
+      const call = apart.member + apart.types
+      const check = `(old: ${old}, today: ${today}) => Fits<typeof today.${call}, typeof old.${call}>`
+      checks.push([`type Check${index} = ${check}`, names[0]!])
+    }
     return [[line, names[0]!], ...checks]
   })
   return [[PRELUDE, ''], ...withChecks]
@@ -86,7 +102,12 @@ function inputChecks(node: Node, name: string, directions: readonly string[]): r
   return [`Fits<${old}, ${today}>`]
 }
 
-function otherChecks(node: Node, name: string, directions: readonly string[]): readonly string[] {
+function otherChecks(
+  node: Node,
+  name: string,
+  directions: readonly string[],
+  except?: string,
+): readonly string[] {
   if (declaresValue(node)) {
     const [old, today] = [`typeof ${declaredName(node)}`, `typeof ${name}`]
     return [`Fits<${today}, ${old}>`, `Nothing<Gone<${old}, ${today}>>`]
@@ -99,7 +120,8 @@ function otherChecks(node: Node, name: string, directions: readonly string[]): r
   if (!directions.includes('out')) return checks
   const canGainCases = !['TSFunctionType', 'TSTypeLiteral', undefined].includes(node.typeAnnotation?.type)
   if (canGainCases) return [...checks, `Nothing<Uncovered<${old}, ${today}>>`]
-  return [...checks, `Fits<${today}, ${old}>`, `Nothing<Frozen<${anyOld}, ${anyToday}>>`]
+  const compared = except === undefined ? old : `Omit<${old}, '${except}'>`
+  return [...checks, `Fits<${today}, ${compared}>`, `Nothing<Frozen<${anyOld}, ${anyToday}>>`]
 }
 
 /** Refers to the recorded type and to today's type, with the same type arguments. */
