@@ -72,6 +72,17 @@ const KINDS: Record<string, Kind> = {
     ...LOST,
     namedAs: /jobs\/waiting/,
   },
+  // The servers count the lost children of a job, but do not name them.
+  'mark of a waiting job': {
+    paths: /^jobs\/waiting\/mark-.+$/,
+    missing: 'everywhere',
+    namedAs: /jobs\/waiting/,
+  },
+  'mark of a finished job': {
+    paths: /^jobs\/(done|rich)\/mark-.+$/,
+    missing: 'doctor',
+    namedAs: /jobs\/done/,
+  },
   'folder of inputs': { paths: /^jobs\/\w+\/inputs$/, missing: 'doctor' },
   'folder of results': { paths: /^jobs\/\w+\/results$/, missing: 'doctor' },
   'folder of jobs': { paths: /^jobs$/, missing: 'everywhere', namedAs: /jobs\// },
