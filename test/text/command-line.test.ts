@@ -178,8 +178,8 @@ describe('config', () => {
 
   test("config set - does not round another program's number", async () => {
     await cluster.zk.create('/foreign', '{"id":1234567890123456789}')
-    expect(await conclave(['config', 'set', '/foreign', 'a=1'])).toEqual(refusal('has a number at column 7'))
-    expect(String((await cluster.zk.getData('/foreign')).data)).toBe('{"id":1234567890123456789}')
+    expect(await conclave(['config', 'set', '/foreign', 'a=1'])).toMatchObject({ code: 0 })
+    expect(String((await cluster.zk.getData('/foreign')).data)).toBe('{"id":1234567890123456789,"a":1}')
   })
 
   test('arguments - one that is not UTF-8 is refused where the system shows its bytes', async () => {

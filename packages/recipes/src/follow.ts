@@ -1,5 +1,6 @@
 import { isTransient, type Watcher, type ZooKeeper } from '@conclave/client'
 import { Backoff, deferred, sleep } from '@conclave/core'
+import { lend } from './lend.ts'
 
 /** How to read a state that consists of several znodes. */
 export interface FollowedState<T> {
@@ -36,7 +37,7 @@ export async function* follow<T>(
       if (state === 'again') continue
       const isNew = last === undefined || !isSame(last.state, state)
       last = { state }
-      if (isNew) yield state
+      if (isNew) yield lend(state)
       await changed.promise
     }
   } finally {

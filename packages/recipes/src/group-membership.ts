@@ -3,6 +3,7 @@ import { checkOptions, TypedEmitter, UsageError, type OptionNames } from '@concl
 import { baseName, childPath } from '@conclave/protocol'
 import type { CachedZnode } from './caches/cached-tree.ts'
 import { TreeCache } from './caches/tree-cache.ts'
+import { lend } from './lend.ts'
 import { PersistentNode } from './persistent-node.ts'
 import { limited, type WaitOptions } from './wait.ts'
 
@@ -112,5 +113,5 @@ export class GroupMembership {
 }
 
 function toMember({ path, data }: CachedZnode): GroupMember {
-  return { id: baseName(path), data }
+  return { id: baseName(path), data: lend(data) }
 }

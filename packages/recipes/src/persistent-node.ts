@@ -19,6 +19,7 @@ import {
 } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { ensureContainer } from './ensure-container.ts'
+import { lend } from './lend.ts'
 import { limited, type WaitOptions } from './wait.ts'
 
 export interface PersistentNodeOptions {
@@ -91,7 +92,7 @@ export class PersistentNode {
 
   /** The newest data. The znode gets it as soon as a server can be reached. */
   get data(): Data {
-    return this.#data
+    return lend(this.#data)
   }
 
   /** Calls the listener at each event of that name. The returned function removes the listener. */

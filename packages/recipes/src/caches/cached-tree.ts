@@ -32,6 +32,8 @@ export class CachedTree {
   readonly #root: string
   readonly #maxDepth: number
   readonly #znodes = new Map<string, CachedZnode>()
+  /** What users get. No decision depends on it, because users can modify it. */
+  readonly #shown = new Map<string, CachedZnode>()
   /** The names of the cached children. Znodes without cached children have no entry. */
   readonly #children = new Map<string, Set<string>>()
   readonly #staleData = new WorkList()
@@ -47,7 +49,12 @@ export class CachedTree {
 
   /** The cached znodes, by path. */
   get znodes(): ReadonlyMap<string, CachedZnode> {
-    return this.#znodes
+    return this.#shown
+  }
+
+  /** The paths of the cached znodes. */
+  paths(): Iterable<string> {
+    return this.#znodes.keys()
   }
 
   /** The names of the cached children of a znode. */
@@ -102,7 +109,8 @@ export class CachedTree {
     const known = this.#znodes.get(path)
     // The parent is not cached yet. Reading its children will find this znode again.
     if (known === undefined && !this.#addToParent(path)) return []
-    this.#znodes.set(path, znode)
+    this.#znodes.set(path, { ...znode, stat: { ...stat } })
+    this.#shown.set(path, znode)
     // A server that has lost its data uses the same zxids again.
     const isSame = known?.stat.ctime === stat.ctime
     const hasNewList =
@@ -147,10 +155,13 @@ export class CachedTree {
 
   /** Removes a znode after its descendants. */
   #remove(path: string, changes: CacheChange[]): void {
-    const znode = this.#znodes.get(path)
-    if (znode === undefined) return
+    const known = this.#znodes.get(path)
+    if (known === undefined) return
+    const shown = this.#shown.get(path)
+    const znode = shown?.path === path ? shown : known
     for (const name of this.childrenOf(path)) this.#remove(childPath(path, name), changes)
     this.#znodes.delete(path)
+    this.#shown.delete(path)
     this.#children.delete(path)
     const siblings = this.#children.get(parentPath(path))
     siblings?.delete(baseName(path))

@@ -1,4 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
+import { lend } from '../lend.ts'
 import type { WaitOptions } from '../wait.ts'
 import type { CachedZnode } from './cached-tree.ts'
 import { TreeCache, type CacheEvents } from './tree-cache.ts'
@@ -25,12 +26,12 @@ export class NodeCache {
 
   /** The znode, or `undefined` if it does not exist. */
   get current(): CachedZnode | undefined {
-    return this.#cache.current.get(this.#path)
+    return lend(this.#cache.current.get(this.#path))
   }
 
   /** Calls the listener at each change. The returned function removes the listener. */
   on<Name extends keyof CacheEvents>(name: Name, listener: (znode: CacheEvents[Name]) => void): () => void {
-    return this.#cache.on(name, listener)
+    return this.#cache.on(name, znode => listener(lend(znode)))
   }
 
   /** Resolves when the znode was read. Rejects if the server refuses to show it, which closes the cache. */

@@ -86,7 +86,7 @@ export class TreeCache {
 
   /** The names of the cached children of a znode. */
   childrenOf(path: string): ReadonlySet<string> {
-    return this.#tree.childrenOf(path)
+    return new Set(this.#tree.childrenOf(path))
   }
 
   /** Calls the listener at each change. The returned function removes the listener. */
@@ -140,7 +140,7 @@ export class TreeCache {
     this.#tree.hasOneShotWatches = this.#maxDepth === 0
     while (this.#isOpen && !this.#tree.hasOneShotWatches) {
       try {
-        const watch = await this.#zk.watch(this.#path, { recursive: true, known: () => this.current.keys() })
+        const watch = await this.#zk.watch(this.#path, { recursive: true, known: () => this.#tree.paths() })
         if (!this.#isOpen) return void watch.close()
         this.#watch = watch
         return

@@ -12,6 +12,7 @@ import { orAborted } from '@conclave/core'
 import { childPath, parentPath, Permission } from '@conclave/protocol'
 import { decodeRecord, encodeRecord } from '../record-format.ts'
 import { versionFromJson, versionToJson, type StoredVersion } from './config-version.ts'
+import { textsOf } from './json-members.ts'
 
 /** The limits of each history. Servers keep everything in memory. */
 const MAX_VERSIONS = 100
@@ -65,7 +66,9 @@ export class ConfigHistory {
     const names = await this.#names(options)
     const name = stored.version.toString(16).padStart(16, '0')
     if (names.includes(name)) return
-    const data = encodeRecord(versionToJson(stored))
+    const origin = encodeRecord(versionToJson({ ...stored, value: undefined }))
+    // The parsed value may have lost digits that a rollback needs.
+    const data = stored.text === undefined ? origin : `${origin.slice(0, -1)},"value":${stored.text}}`
     const created = this.#zk.create(this.#pathOf(name), data, { acl, ...options })
     // A value can be so large that its origin does not fit into the same request.
     await ignoring(NodeExistsError, ignoring(RequestTooLargeError, created))
@@ -90,7 +93,9 @@ export class ConfigHistory {
   async #read(name: string): Promise<StoredVersion | undefined> {
     const read = this.#zk.getData(this.#pathOf(name))
     const found = await ignoring(NoAuthError, ignoring(NoNodeError, read))
-    return found && versionFromJson(decodeRecord(found.data, this.#pathOf(name)))
+    if (found === undefined) return undefined
+    const stored = versionFromJson(decodeRecord(found.data, this.#pathOf(name)))
+    return stored && { ...stored, text: textsOf(String(found.data)).get('value') }
   }
 
   /** The names of the versions, newest first. */

@@ -41,7 +41,9 @@ export async function readState(
     const isBehind = lastWrite !== null && lastWrite.version > stat.mzxid
     if (isBehind && reads < MAX_READS) continue
     const origin = originOf(lastWrite?.version === stat.mzxid ? lastWrite : undefined)
-    return { current: { value: parseJson(data), ...timesOf(stat), ...origin }, stat, lastWrite }
+    const value = parseJson(data)
+    const text = value === undefined ? undefined : new TextDecoder().decode(data!)
+    return { current: { value, text, ...timesOf(stat), ...origin }, stat, lastWrite }
   }
 }
 

@@ -1,4 +1,5 @@
-import { isRecord, messageOf } from '@conclave/core'
+import { messageOf } from '@conclave/core'
+import { copyOf } from '../lend.ts'
 import { InvalidConfigError } from './config-errors.ts'
 import type { SchemaResult, StandardSchemaV1 } from './standard-schema.ts'
 
@@ -20,11 +21,12 @@ export async function validate<T>(
   schema: StandardSchemaV1<unknown, T> | undefined,
   value: unknown,
 ): Promise<T> {
-  if (value === undefined) throw new InvalidConfigError(path, [{ message: 'the data are not JSON' }])
-  if (schema === undefined) return value as T
+  if (value === undefined) throw notJson(path)
+  if (schema === undefined) return copyOf(value) as T
   let result: SchemaResult<T>
   try {
-    result = await schema['~standard'].validate(value)
+    // A schema may modify its input, or pass parts of it to the user.
+    result = await schema['~standard'].validate(copyOf(value))
   } catch (cause) {
     throw new InvalidConfigError(path, [{ message: `the schema failed: ${messageOf(cause)}` }], cause)
   }
@@ -32,16 +34,6 @@ export async function validate<T>(
   return result.value
 }
 
-/**
- * Adds the stored fields that the schema has dropped to the next value. A program with an older schema therefore keeps the
- * fields that newer programs have added. `known` is the stored value after validation.
- */
-export function withUnknownFields(stored: unknown, known: unknown, next: unknown): unknown {
-  if (!isRecord(stored) || !isRecord(known) || !isRecord(next)) return next
-  const unknown = Object.entries(stored).filter(([name]) => !Object.hasOwn(known, name))
-  const merged = Object.entries(next).map(([name, value]) => [
-    name,
-    Object.hasOwn(stored, name) ? withUnknownFields(stored[name], known[name], value) : value,
-  ])
-  return Object.fromEntries([...unknown, ...merged]) as unknown
+export function notJson(path: string): InvalidConfigError {
+  return new InvalidConfigError(path, [{ message: 'the data are not JSON' }])
 }

@@ -15,10 +15,17 @@ export interface ConfigVersion<T = unknown> {
 export interface StoredVersion extends ConfigVersion {
   /** Identifies the write. A writer that has lost a reply searches for this id. */
   readonly writeId: string | undefined
+  /** The JSON of the value, as its author has written it. */
+  readonly text?: string | undefined
 }
 
 /** Converts a version for JSON. */
-export function versionToJson({ version, timeMs, ...rest }: ConfigVersion | StoredVersion): object {
+export function versionToJson({
+  version,
+  timeMs,
+  text: _text,
+  ...rest
+}: ConfigVersion & Partial<StoredVersion>): object {
   return { version: `0x${version.toString(16)}`, time: new Date(timeMs).toISOString(), ...rest }
 }
 

@@ -10,6 +10,7 @@ import {
   type ConclaveError,
   type OptionNames,
 } from '@conclave/core'
+import { lend } from '../lend.ts'
 import { limited, type WaitOptions } from '../wait.ts'
 import { InvalidConfigError, StaleConfigError } from './config-errors.ts'
 import { ConfigHistory } from './config-history.ts'
@@ -71,7 +72,7 @@ export class ConfigWatch<T> {
 
   /** The last valid version, or `null` if there is no configuration. */
   get current(): ConfigVersion<T> | null {
-    return this.#current ?? null
+    return lend(this.#current ?? null)
   }
 
   /**
@@ -202,7 +203,7 @@ export class ConfigWatch<T> {
     const isNew = this.#current === undefined || this.#current?.version !== version?.version
     this.#current = version
     this.#known.resolve()
-    if (isNew && !this.#closing.signal.aborted) this.#events.emit('changed', version)
+    if (isNew && !this.#closing.signal.aborted) this.#events.emit('changed', lend(version))
   }
 
   #report(problem: ConclaveError | undefined): void {

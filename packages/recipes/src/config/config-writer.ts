@@ -17,7 +17,7 @@ import type { StoredVersion } from './config-version.ts'
 import { readAgain } from './read-again.ts'
 
 /** The value that replaces the present one. `null` deletes it. */
-export type NextValue = { readonly value: unknown } | null
+export type NextValue = { readonly value: unknown; readonly text: string } | null
 
 /** A write whose reply was lost. */
 interface UnansweredWrite {
@@ -129,7 +129,7 @@ export class ConfigWriter {
       { signal },
     )
     const { mzxid: version, mtime: timeMs } = (results[1] as { readonly stat: Stat }).stat
-    const written = { value: next?.value, version, timeMs, author, writeId }
+    const written = { value: next?.value, text: next?.text, version, timeMs, author, writeId }
     // The value is stored. If this fails, the next writer repeats it.
     await this.#history.append(written, acl, { signal }).catch(() => {})
     return next && written
@@ -145,7 +145,7 @@ export class ConfigWriter {
     const path = this.#path
     const expectedVersion = stat?.version
     if (next === null && stat?.numChildren === 0) return { op: 'delete', path, expectedVersion }
-    const data = next && JSON.stringify(next.value)
+    const data = next && next.text
     return stat === null ? { op: 'create', path, data, acl } : { op: 'setData', path, data, expectedVersion }
   }
 }

@@ -5,10 +5,12 @@ import { pathProblem } from '@conclave/protocol'
 import { limited, type WaitOptions } from '../wait.ts'
 import { ConfigHistory } from './config-history.ts'
 import { readState } from './config-state.ts'
-import { throughJson, validate, withUnknownFields } from './config-value.ts'
-import type { ConfigVersion } from './config-version.ts'
+import { editedText, updatedText } from './config-update.ts'
+import { notJson, throughJson, validate } from './config-value.ts'
+import type { ConfigVersion, StoredVersion } from './config-version.ts'
 import { ConfigWatch, type ConfigWatchOptions } from './config-watch.ts'
 import { ConfigWriter } from './config-writer.ts'
+import { isSameJson } from './json-members.ts'
 import { readAgain } from './read-again.ts'
 import type { StandardSchemaV1 } from './standard-schema.ts'
 
@@ -92,24 +94,42 @@ export class Config<T = unknown, Input = T> {
    */
   async set(value: Input, options: ConfigWriteOptions = {}): Promise<ConfigVersion<T>> {
     const json = await this.#toJson(value)
-    return this.#replace('set', options, () => json)
+    return this.#replace('set', options, current => {
+      if (current?.text === undefined) return JSON.stringify(json)
+      if (isDeepStrictEqual(json, current.value)) return current.text
+      // A writer that names a version has edited that version.
+      return options.expectedVersion === undefined ? JSON.stringify(json) : editedText(current.text, json)
+    })
   }
 
   /**
    * Replaces the value by the result of `change`, which gets the present value, or `null` if there is none. Calls
-   * `change` again after a concurrent write. Stored fields that the schema has dropped stay.
+   * `change` again after a concurrent write. Whatever `change` does not touch keeps its stored text. If that is
+   * impossible, rejects with `InvalidConfigError`. A changed field is stored as `change` returns it, as input of the schema.
    */
   update(
     change: (value: T | null) => Input | Promise<Input>,
     options: ConfigWriteOptions = {},
   ): Promise<ConfigVersion<T>> {
     return this.#replace('update', options, async current => {
-      if (current === null) return this.#toJson(await change(null))
-      const known = (await this.#validate(current)).value
-      // `change` may modify its argument.
-      const knownJson = throughJson(this.path, known)
-      const next = throughJson(this.path, await change(known))
-      return this.#toJson(withUnknownFields(current.value, knownJson, next))
+      if (current === null) return JSON.stringify(await this.#toJson(await change(null)))
+      if (current.text === undefined) throw notJson(this.path)
+      return updatedText(this.path, this.#schema, current.text, change)
+    })
+  }
+
+  /** Like `update`, but `change` gets the stored JSON, so it can also pin a default or correct an invalid field. @internal */
+  updateInput(change: (json: unknown) => unknown, options: ConfigWriteOptions): Promise<ConfigVersion<T>> {
+    return this.#replace('update', options, async current => {
+      if (current === null) return JSON.stringify(await this.#toJson(change(null)))
+      if (current.text === undefined) throw notJson(this.path)
+      const text = await updatedText(this.path, undefined, current.text, change)
+      const stored = current.text
+      // A field of an object that only a default provides can need the other fields of that default.
+      return validate(this.path, this.#schema, JSON.parse(text)).then(
+        () => text,
+        () => updatedText(this.path, this.#schema, stored, change),
+      )
     })
   }
 
@@ -120,12 +140,15 @@ export class Config<T = unknown, Input = T> {
   rollback(version?: bigint, options: ConfigWriteOptions = {}): Promise<ConfigVersion<T>> {
     return this.#replace('rollback', options, async (current, signal) => {
       const kept = await readAgain(this.#zk, signal, () => this.#history.list({ signal }))
-      const old = kept.find(({ value, version: keptVersion }) =>
+      const old = kept.find(({ text, version: keptVersion }) =>
         version === undefined
-          ? value !== undefined && !isDeepStrictEqual(value, current?.value)
+          ? text !== undefined && !isSameJson(text, current?.text)
           : keptVersion === version,
       )
-      if (old?.value !== undefined) return this.#toJson(old.value)
+      if (old?.text !== undefined) {
+        await this.#validate(old)
+        return old.text
+      }
       const what = version === undefined ? 'other value' : `value of version 0x${version.toString(16)}`
       throw new UsageError(`the history of ${this.path} has no ${what}`)
     })
@@ -162,7 +185,7 @@ export class Config<T = unknown, Input = T> {
   async #replace(
     operation: string,
     options: ConfigWriteOptions,
-    decide: (current: ConfigVersion | null, signal: AbortSignal) => unknown,
+    decide: (current: StoredVersion | null, signal: AbortSignal) => string | Promise<string>,
   ): Promise<ConfigVersion<T>> {
     checkOptions(`${operation} ${this.path}`, options, WRITE_OPTIONS)
     const { expectedVersion, ...limits } = options
@@ -171,8 +194,10 @@ export class Config<T = unknown, Input = T> {
         if (expectedVersion !== undefined && expectedVersion !== (current?.version ?? null)) {
           throw new BadVersionError({ operation, path: this.path })
         }
-        const value = await decide(current, signal)
-        return isDeepStrictEqual(value, current?.value) ? undefined : { value }
+        const text = await decide(current, signal)
+        return text.trim() === current?.text?.trim()
+          ? undefined
+          : { value: JSON.parse(text) as unknown, text }
       }, signal),
     )
     return this.#validate(stored!)

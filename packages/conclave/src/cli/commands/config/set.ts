@@ -6,7 +6,6 @@ import { say } from '../../terminal/output.ts'
 import { reportStored } from './report-stored.ts'
 import { addConfigOptions, parseVersion, schemaOption, withConfig, type ConfigValues } from './options.ts'
 import { byteSource } from '../../input/byte-source.ts'
-import { checkStoredNumbers } from './stored-numbers.ts'
 
 interface SetOptions extends ConfigValues {
   readonly file?: string
@@ -53,10 +52,10 @@ async function set(
   const changes = whole === undefined ? words.map(parseChange) : []
   const change = (value: unknown): unknown =>
     changes.reduce((next, each) => withField(next, each.names, each.value), value)
-  await withConfig(name, options, command, async (config, zk) => {
+  await withConfig(name, options, command, async config => {
     const write = { signal, expectedVersion }
-    if (whole === undefined) await checkStoredNumbers(zk, config.path)
-    const stored = whole === undefined ? await config.update(change, write) : await config.set(whole, write)
+    const stored =
+      whole === undefined ? await config.updateInput(change, write) : await config.set(whole, write)
     for (const { notice } of changes) if (notice !== undefined) say(notice)
     await reportStored(name, stored, options)
   })
