@@ -1,6 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
 import { Lifecycle, TypedEmitter } from '@conclave/core'
-import { PersistentNode, type WaitOptions } from '@conclave/recipes'
+import { parentPath } from '@conclave/protocol'
+import { lend, PersistentNode, type WaitOptions } from '@conclave/recipes'
+import { announceDeparture } from './departures.ts'
 import { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
 import {
   encodeInstance,
@@ -13,6 +15,10 @@ import {
 interface Registered<Payload> {
   readonly instance: ServiceInstance<Payload>
   readonly health: HealthOptions | undefined
+  /** Where the instance takes changes of its maintenance while it fails its checks. @internal */
+  readonly failingPath?: string | undefined
+  /** Default `true`. @internal */
+  readonly hasProviders?: boolean | undefined
 }
 
 /**
@@ -25,11 +31,15 @@ export class Registration<Payload = unknown> {
   readonly #lifecycle: Lifecycle
   readonly #monitor: HealthMonitor | undefined
   readonly #events = new TypedEmitter<{ health: Health }>()
+  readonly #hasProviders: boolean
   #instance: ServiceInstance<Payload>
   /** Somebody else has taken the instance out of service. See `ServiceRegistry.setMaintenance`. */
   #isInMaintenance = false
   /** The znode, while the instance is listed. */
   #node: PersistentNode | undefined
+  readonly #failingPath: string | undefined
+  /** The znode, while the instance fails its checks. */
+  #standIn: PersistentNode | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
 
@@ -38,9 +48,12 @@ export class Registration<Payload = unknown> {
   /** @deprecated Use `ServiceRegistry.register`. */
   constructor(zk: ZooKeeper, path: string, instance: InstanceFields<Payload>)
   constructor(zk: ZooKeeper, path: string, given: Registered<Payload> | InstanceFields<Payload>) {
-    const options = 'instance' in given ? given : { instance: withDefaults(given), health: undefined }
+    const options: Registered<Payload> =
+      'instance' in given ? given : { instance: withDefaults(given), health: undefined }
     this.#zk = zk
     this.#path = path
+    this.#hasProviders = options.hasProviders ?? true
+    this.#failingPath = options.failingPath
     this.#instance = options.instance
     this.#lifecycle = new Lifecycle(`the registration of ${path}`)
     this.#monitor = options.health && new HealthMonitor(zk.platform, options.health)
@@ -48,12 +61,13 @@ export class Registration<Payload = unknown> {
 
   /** The present description. The znode gets it as soon as a server can be reached. */
   get instance(): ServiceInstance<Payload> {
-    return this.#isInMaintenance ? { ...this.#instance, status: 'outOfService' } : this.#instance
+    const instance = lend(this.#instance)
+    return this.#isInMaintenance ? { ...instance, status: 'outOfService' } : instance
   }
 
   /** The result of the health checks. An instance without checks is always healthy. */
   get health(): Health {
-    return this.#monitor?.current ?? { isHealthy: true, problem: undefined }
+    return lend(this.#monitor?.current) ?? { isHealthy: true, problem: undefined }
   }
 
   /** Calls the listener when the instance becomes healthy or unhealthy. The returned function removes it. */
@@ -79,7 +93,7 @@ export class Registration<Payload = unknown> {
       if (this.#zk.state === 'closed') return void this.unregister()
       // If the server refuses this, the next check tries it again.
       this.#follow().catch(() => {})
-      if (health.isHealthy !== isHealthy) this.#events.emit('health', health)
+      if (health.isHealthy !== isHealthy) this.#events.emit('health', { ...health })
       isHealthy = health.isHealthy
     })
   }
@@ -102,8 +116,11 @@ export class Registration<Payload = unknown> {
 
   /** Ends the registration. Resolves when the znode is gone. Idempotent. */
   unregister(): Promise<void> {
-    return this.#lifecycle.close(() => {
+    return this.#lifecycle.close(async () => {
       this.#monitor?.close()
+      if (!this.#hasProviders) return this.#follow()
+      const announcing = announceDeparture(this.#zk, parentPath(this.#path), this.#instance)
+      if (this.#zk.state === 'connected') await announcing
       return this.#follow()
     })
   }
@@ -116,8 +133,26 @@ export class Registration<Payload = unknown> {
     return encodeInstance(this.#instance, { isInMaintenance: this.#isInMaintenance })
   }
 
-  /** Lists the instance if it is wanted and healthy, and removes it otherwise. */
   async #follow(options: WaitOptions = {}): Promise<void> {
+    // Only maintenance needs the stand-in, so neither a refusal nor a missing server may hold up the registration.
+    const standIn = this.#followWithStandIn(options).catch(() => {})
+    await this.#followWithListing(options)
+    if (this.#zk.state === 'connected') await standIn
+  }
+
+  async #followWithStandIn(options: WaitOptions): Promise<void> {
+    const present = this.#standIn
+    if (this.#lifecycle.state !== 'started' || this.health.isHealthy) {
+      this.#standIn = undefined
+      return present?.close()
+    }
+    if (present !== undefined || this.#failingPath === undefined) return
+    this.#standIn = this.#createNode(this.#failingPath)
+    await this.#standIn.start(options)
+  }
+
+  /** Lists the instance if it is wanted and healthy, and removes it otherwise. */
+  async #followWithListing(options: WaitOptions): Promise<void> {
     const isWanted = this.#lifecycle.state === 'started' && this.health.isHealthy
     if (!isWanted) {
       if (this.#node !== undefined) this.#removal = this.#node.close()
@@ -125,7 +160,7 @@ export class Registration<Payload = unknown> {
       return this.#removal
     }
     if (this.#node !== undefined) return
-    const node = this.#createNode()
+    const node = this.#createNode(this.#path)
     this.#node = node
     try {
       await node.start(options)
@@ -135,8 +170,8 @@ export class Registration<Payload = unknown> {
     }
   }
 
-  #createNode(): PersistentNode {
-    return new PersistentNode(this.#zk, this.#path, {
+  #createNode(path: string): PersistentNode {
+    return new PersistentNode(this.#zk, path, {
       data: this.#data,
       merge: written => {
         this.#isInMaintenance = isInMaintenance(written)

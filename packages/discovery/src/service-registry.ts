@@ -1,7 +1,7 @@
 import { MultiError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
-import type { WaitOptions } from '@conclave/recipes'
+import { NodeCache, type WaitOptions } from '@conclave/recipes'
 import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts'
 import { SharedList } from './cache/shared-list.ts'
 import { WatchedInstances } from './cache/watched-instances.ts'
@@ -34,7 +34,7 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
  *
  * Znodes: `<basePath>/<serviceName>/<id>`, ephemeral, with the JSON of Apache Curator's service discovery. Imported
  * instances are persistent. `<basePath>.imported/<serviceName>` marks their services. `<basePath>.lists/<serviceName>`
- * belongs to `onlyLeaderWatches`.
+ * belongs to `onlyLeaderWatches`. `<basePath>.failing/<serviceName>/<id>` stands for an instance that fails its checks.
  *
  * @example
  * const registry = new ServiceRegistry(zk, '/services')
@@ -43,10 +43,18 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
 export class ServiceRegistry {
   readonly #zk: ZooKeeper
   readonly #basePath: string
+  #hasProviders = true
 
   constructor(zk: ZooKeeper, basePath: string) {
     this.#zk = zk
     this.#basePath = basePath
+  }
+
+  /** A registry whose instances announce no departure, because no provider follows them. @internal */
+  static withoutProviders(zk: ZooKeeper, basePath: string): ServiceRegistry {
+    const registry = new ServiceRegistry(zk, basePath)
+    registry.#hasProviders = false
+    return registry
   }
 
   /**
@@ -59,7 +67,12 @@ export class ServiceRegistry {
   ): Promise<Registration<Payload>> {
     const instance = describeInstance(description, this.#zk.platform)
     const path = childPath(this.#servicePath(instance.serviceName), instance.id)
-    const registration = new Registration<Payload>(this.#zk, path, { instance, health: description.health })
+    const registration = new Registration<Payload>(this.#zk, path, {
+      instance,
+      health: description.health,
+      hasProviders: this.#hasProviders,
+      failingPath: this.#failingPath(instance.serviceName, instance.id),
+    })
     await registration.start(options)
     return registration
   }
@@ -84,6 +97,8 @@ export class ServiceRegistry {
       {
         ...options,
         platform,
+        service:
+          options.keepLostMs === 0 ? undefined : new NodeCache(this.#zk, this.#servicePath(serviceName)),
       },
     )
   }
@@ -121,6 +136,18 @@ export class ServiceRegistry {
     // Only a durable instance can have a slash in its id.
     const name = id.includes('/') ? znodeNameOf(id) : id
     const path = childPath(this.#servicePath(serviceName), name)
+    // The instance can recover between the first two attempts.
+    for (const each of [path, this.#failingPath(serviceName, name), path]) {
+      if (await this.#setMaintenanceAt(each, name, isInMaintenance)) return true
+    }
+    return false
+  }
+
+  #failingPath(serviceName: string, id: string): string {
+    return `${this.#basePath}.failing/${serviceName}/${id}`
+  }
+
+  async #setMaintenanceAt(path: string, name: string, isInMaintenance: boolean): Promise<boolean> {
     for (;;) {
       try {
         const { data, stat } = await this.#zk.getData(path)

@@ -1,5 +1,5 @@
 import { ZooKeeper } from '@conclave/client'
-import { ServiceRegistry, type Registration } from '@conclave/discovery'
+import { DurableRegistry, ServiceCatalog, ServiceRegistry, type Registration } from '@conclave/discovery'
 import { SimulatedServer, type SimulatedProcess } from '@conclave/testing'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 
@@ -109,4 +109,76 @@ test('maintenance - its end leaves the status that the owner has chosen', async 
   await others.setMaintenance('web', 'a', false)
   await simulated.clock.advance(1_000)
   expect(await statuses()).toBe('outOfService')
+})
+
+test('maintenance - it ends and begins while the instance fails its checks', async () => {
+  isHealthy = true
+  await register()
+  await others.setMaintenance('web', 'a', true)
+  for (const status of ['up', 'outOfService']) {
+    isHealthy = false
+    await simulated.clock.advance(5_000)
+    expect(await others.setMaintenance('web', 'a', status !== 'up')).toBe(true)
+    expect(await statuses()).toBe('')
+    isHealthy = true
+    await simulated.clock.advance(5_000)
+    expect(await statuses()).toBe(status)
+  }
+})
+
+test.each([false, true])(
+  'provider - it keeps expired instances, but none that has left (shared list: %s)',
+  async onlyLeaderWatches => {
+    const registry = new ServiceRegistry(zk, '/services')
+    const all = await Promise.all(
+      ['a', 'b', 'c', 'd'].map(id => registry.register({ serviceName: 'web', id, address: '127.0.0.1' })),
+    )
+    await using provider = others.provider('web', { onlyLeaderWatches })
+    await provider.start()
+    await Promise.all(all.slice(0, 3).map(each => each.unregister()))
+    process.hold()
+    await simulated.clock.advance(10_000)
+    expect([await statuses(), provider.current.map(({ id }) => id)]).toEqual(['', ['d']])
+    process.heal()
+    await simulated.clock.advance(10_000)
+    await all[3]!.unregister()
+    await simulated.clock.advance(1_000)
+    expect(provider.current).toEqual([])
+  },
+)
+
+test('instances - a user may modify them', async () => {
+  isHealthy = true
+  const registration = await register()
+  await using provider = others.provider('web')
+  await using cache = others.instances('web')
+  await using catalog = new ServiceCatalog(other, '/services')
+  await using careless = others.provider('web', {
+    strategy: ([first]) => Object.assign(first!, { tags: ['chosen'] }),
+  })
+  await Promise.all([provider, cache, catalog, careless].map(each => each.start()))
+  expect(careless.pick()!.tags).toEqual([])
+  for (const get of [
+    () => registration.instance,
+    () => provider.pick()!,
+    () => cache.current[0]!,
+    () => catalog.service('web').instances[0]!,
+  ]) {
+    Object.assign(get().tags, ['modified'])
+    expect(get().tags).toEqual([])
+    expect(get()).toBe(get())
+  }
+})
+
+test('provider - it does not keep a durable instance that was deregistered', async () => {
+  await using catalog = new ServiceCatalog(zk, '/services')
+  await catalog.start()
+  const durable = new DurableRegistry(zk, catalog)
+  await durable.register({ serviceName: 'web', id: 'a/1', address: '127.0.0.1' })
+  await using provider = others.provider('web')
+  await provider.start()
+  expect(provider.current).toHaveLength(1)
+  await durable.deregister(catalog.withId('a/1')[0]!)
+  await simulated.clock.advance(1_000)
+  expect(provider.current).toEqual([])
 })

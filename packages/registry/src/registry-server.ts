@@ -55,7 +55,7 @@ export class RegistryServer {
     this.#settings = settingsOf(options)
     const { basePath, datacenter, logger, maxInstances, maxBytes, maxWaiting, allowed } = this.#settings
     const { clock } = zk.platform
-    const catalog = new ServiceCatalog(zk, basePath)
+    const catalog = ServiceCatalog.withoutCopies(zk, basePath)
     const registry = new DurableRegistry(zk, catalog, {
       maxInstances,
       maxBytes,

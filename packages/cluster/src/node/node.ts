@@ -295,7 +295,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     await Promise.all([this.#worker.start(), this.#health.start()])
     this.#listening = this.#worker.endpoint ?? listen
     this.#values.start()
-    const registry = new ServiceRegistry(zk, layout.root)
+    const registry = ServiceRegistry.withoutProviders(zk, layout.root)
     const { endpoint } = this
     if (this.#options.isIdGiven)
       await refuseTwin({ zk, layout, registry, platform, network: links, nodeId, endpoint })

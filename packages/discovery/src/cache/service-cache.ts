@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { TypedEmitter } from '@conclave/core'
-import type { WaitOptions } from '@conclave/recipes'
+import { lend, type WaitOptions } from '@conclave/recipes'
 import { encodeInstance, type ServiceInstance } from '../service-instance.ts'
 import type { InstanceSource } from './instance-source.ts'
 import { WatchedInstances } from './watched-instances.ts'
@@ -39,6 +39,11 @@ export class ServiceCache {
 
   /** The instances that are known now, in no order. */
   get current(): ServiceInstance[] {
+    return this.originals.map(lend)
+  }
+
+  /** Like `current`, without the cost of copies. Nobody may modify these instances. @internal */
+  get originals(): ServiceInstance[] {
     return [...this.#instances.values()]
   }
 
@@ -47,7 +52,7 @@ export class ServiceCache {
     name: Name,
     listener: (instance: ServiceCacheEvents[Name]) => void,
   ): () => void {
-    return this.#events.on(name, listener)
+    return this.#events.on(name, instance => listener(lend(instance)))
   }
 
   /** Resolves when all present instances have been read and reported. Rejects when the server refuses to list them. */

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { ClosedError, deferred, Lifecycle, orAborted, TypedEmitter } from '@conclave/core'
-import { limited, type WaitOptions } from '@conclave/recipes'
+import { lend, limited, type WaitOptions } from '@conclave/recipes'
 import { bytesOf, type CatalogInstance } from './catalog-instance.ts'
 import {
   CatalogMachine,
@@ -46,6 +46,7 @@ export class ServiceCatalog {
   readonly #waiters = new Map<string | undefined, Set<Waiter>>()
   readonly #byId = new MultiMap<CatalogInstance>()
   readonly #byCheck = new MultiMap<CatalogInstance>()
+  #lend: <T>(value: T) => T = lend
   #size = 0
   #bytes = 0
   #staleSinceMs: number | undefined
@@ -61,9 +62,28 @@ export class ServiceCatalog {
     this.#lifecycle = new Lifecycle(`the catalogue of ${basePath}`)
   }
 
+  /** A catalogue that copies nothing, for a server that modifies none of its values. @internal */
+  static withoutCopies(zk: ZooKeeper, basePath: string): ServiceCatalog {
+    const catalog = new ServiceCatalog(zk, basePath)
+    catalog.#lend = value => value
+    return catalog
+  }
+
+  /** The values of which users get copies. Nobody may modify them. @internal */
+  get originals(): Pick<ServiceCatalog, 'current' | 'service' | 'on'> {
+    const machine = this.#machine
+    return {
+      get current() {
+        return machine.snapshot
+      },
+      service: name => machine.service(name),
+      on: (name, listener) => this.#events.on(name, listener),
+    }
+  }
+
   /** All services. */
   get current(): CatalogSnapshot {
-    return this.#machine.snapshot
+    return this.#lend(this.#machine.snapshot)
   }
 
   /** The index of all services. */
@@ -94,22 +114,22 @@ export class ServiceCatalog {
 
   /** An unknown service has no instances, but it has an index. */
   service(name: string): CatalogService {
-    return this.#machine.service(name)
+    return this.#lend(this.#machine.service(name))
   }
 
   /** The instances with this id, of any service. */
   withId(id: string): readonly CatalogInstance[] {
-    return this.#byId.get(id)
+    return this.#byId.get(id).map(this.#lend)
   }
 
   /** The instances that have a check with this id. */
   withCheck(checkId: string): readonly CatalogInstance[] {
-    return this.#byCheck.get(checkId)
+    return this.#byCheck.get(checkId).map(this.#lend)
   }
 
   /** Calls the listener when an instance comes, changes or goes. The returned function removes the listener. */
   on(name: 'instance', listener: (change: InstanceChange) => void): () => void {
-    return this.#events.on(name, listener)
+    return this.#events.on(name, change => listener(this.#lend(change)))
   }
 
   /** Resolves when the copy is complete. Rejects if the server refuses to list the services. */

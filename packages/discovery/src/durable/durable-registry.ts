@@ -1,9 +1,10 @@
 import type { ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, type OptionNames } from '@conclave/core'
-import { baseName, childPath } from '@conclave/protocol'
+import { baseName, childPath, parentPath } from '@conclave/protocol'
 import type { CatalogInstance } from '../catalog/catalog-instance.ts'
 import type { ServiceCatalog } from '../catalog/service-catalog.ts'
 import { withQuorum } from '../catalog/with-quorum.ts'
+import { announceDeparture } from '../departures.ts'
 import { ServiceRegistry } from '../service-registry.ts'
 import {
   checkDurable,
@@ -136,8 +137,16 @@ export class DurableRegistry {
   }
 
   /** Removes an instance. Like all changes except maintenance, it rejects with `UsageError` if the instance is not durable. */
-  deregister({ id, path }: CatalogInstance): Promise<boolean> {
-    return this.#change(`deregistering ${id}`, path, record => record && { record: undefined })
+  deregister(instance: CatalogInstance): Promise<boolean> {
+    const { id, path, isDurable } = instance
+    return this.#write(`deregistering ${id}`, async signal => {
+      if (isDurable)
+        await orAborted(
+          announceDeparture(this.#zk, parentPath(path), { ...instance, id: baseName(path) }),
+          signal,
+        )
+      return this.#store.change(path, record => record && { record: undefined }, signal)
+    })
   }
 
   /** Begins the instance's time to live anew. This raises no index. */

@@ -32,7 +32,9 @@ export class Expiry {
   start(): void {
     if (this.#offs.length > 0) return
     this.#offs.push(
-      this.#catalog.on('instance', ({ before, after }) => this.#follow((after ?? before)!.path, after)),
+      this.#catalog.originals.on('instance', ({ before, after }) =>
+        this.#follow((after ?? before)!.path, after),
+      ),
       this.#zk.on('state', () => this.#restart()),
     )
     this.#restart()
@@ -45,7 +47,7 @@ export class Expiry {
 
   #restart(): void {
     this.#stopAll()
-    for (const { instances } of this.#catalog.current.services) {
+    for (const { instances } of this.#catalog.originals.current.services) {
       for (const instance of instances) this.#follow(instance.path, instance)
     }
   }

@@ -46,14 +46,14 @@ export class RegistryRoom {
     const { maxInstances = 20_000 } = this.#limits
     if (this.#catalog.size + this.#claimed.instances >= maxInstances)
       throw new RegistryFullError(`the registry has its maximum of ${maxInstances} instances`)
-    const { instances } = this.#catalog.service(serviceName)
+    const { instances } = this.#catalog.originals.service(serviceName)
     if (listBytes(instances, ({ path }) => baseName(path)) > MAX_LIST_BYTES)
       throw new RegistryFullError(
         `ZooKeeper cannot list more instances of ${serviceName}; shorter ids make room`,
       )
     if (
       instances.length === 0 &&
-      listBytes(this.#catalog.current.services, ({ name }) => name) > MAX_LIST_BYTES
+      listBytes(this.#catalog.originals.current.services, ({ name }) => name) > MAX_LIST_BYTES
     )
       throw new RegistryFullError('ZooKeeper cannot list more services; shorter names make room')
     claim.instances++

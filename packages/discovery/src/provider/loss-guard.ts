@@ -1,3 +1,4 @@
+import { departureOf } from '../departures.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 
 /** The guard applies when less than this fraction of the instances remains. */
@@ -12,6 +13,7 @@ export class LossGuard {
   readonly #keepMs: number
   /** The instances lost within the last `keepMs` and not replaced, the oldest first. */
   readonly #lost = new Map<string, { readonly instance: ServiceInstance; readonly atMs: number }>()
+  #departures: ReadonlySet<unknown> = new Set()
 
   constructor(keepMs: number) {
     this.#keepMs = keepMs
@@ -27,8 +29,17 @@ export class LossGuard {
 
   removed(instance: ServiceInstance, nowMs: number): void {
     this.#forgetOld(nowMs)
+    if (this.#departures.has(departureOf(instance))) return
     // An instance in maintenance gets no requests, so its removal does not count as a loss.
     if (this.#keepMs > 0 && instance.status === 'up') this.#lost.set(instance.id, { instance, atMs: nowMs })
+  }
+
+  /** These registrations have ended on purpose. The news can come before or after their removal. */
+  departed(departures: readonly unknown[]): void {
+    this.#departures = new Set(departures)
+    for (const [id, { instance }] of this.#lost) {
+      if (this.#departures.has(departureOf(instance))) this.#lost.delete(id)
+    }
   }
 
   /** The present instances, and also the lost ones while almost all are lost. */

@@ -1,12 +1,13 @@
 import { checkOptions, nodePlatform, UsageError, type OptionNames, type Platform } from '@conclave/core'
-import type { WaitOptions } from '@conclave/recipes'
+import { lend, type CachedZnode, type NodeCache, type WaitOptions } from '@conclave/recipes'
 import type { ServiceCache, ServiceCacheOptions } from '../cache/service-cache.ts'
+import { decodeDepartures } from '../departures.ts'
 import { borrowedCache, type InstanceList } from '../deprecated.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { FailureMemory } from './failure-memory.ts'
 import { LossGuard } from './loss-guard.ts'
 import { fetchFromService, type ServiceRequestInit } from './service-fetch.ts'
-import { applyStrategy, roundRobin, type ProviderStrategy } from './strategies.ts'
+import { applyStrategy, roundRobin, trust, type ProviderStrategy } from './strategies.ts'
 
 export interface ServiceProviderOptions extends ServiceCacheOptions {
   /** Default `roundRobin()`. */
@@ -29,8 +30,14 @@ export interface PickOptions {
   readonly except?: ReadonlySet<string> | undefined
 }
 
-type Cache = Pick<ServiceCache, 'current' | 'on' | 'start' | 'close'>
-type OptionsWithPlatform = ServiceProviderOptions & { readonly platform: Pick<Platform, 'clock' | 'random'> }
+type Cache = Pick<ServiceCache, 'current' | 'on' | 'start' | 'close'> & {
+  readonly originals?: readonly ServiceInstance[]
+}
+type OptionsWithPlatform = ServiceProviderOptions & {
+  readonly platform: Pick<Platform, 'clock' | 'random'>
+  /** The znode of the service, which names the instances that have left on purpose. @internal */
+  readonly service?: NodeCache | undefined
+}
 type Parts = [serviceName: string, cache: Cache, options: OptionsWithPlatform]
 
 const PICK_OPTIONS: OptionNames<PickOptions> = { key: true, except: true }
@@ -41,7 +48,7 @@ const PICK_OPTIONS: OptionNames<PickOptions> = { key: true, except: true }
  * Guarantees: it chooses only instances that are up, and avoids those that have failed. After a pause, one
  * request tries such an instance again. If all have failed, it chooses among all. If almost all instances
  * disappear at once, it uses them for a limited time, because then ZooKeeper or a common dependency may have
- * failed.
+ * failed. An instance that has unregistered is never among them.
  *
  * Suspended, and session lost: it uses the last known instances.
  *
@@ -56,6 +63,7 @@ export class ServiceProvider {
   readonly #fetch: typeof fetch
   readonly #failures = new FailureMemory()
   readonly #guard: LossGuard
+  readonly #service: NodeCache | undefined
   #isStarted: boolean
 
   /** Use `ServiceRegistry.provider` instead. The provider starts and closes the cache. */
@@ -75,18 +83,29 @@ export class ServiceProvider {
     this.#tags = options.tags ?? []
     this.#fetch = options.fetch ?? fetch
     this.#guard = new LossGuard(options.keepLostMs ?? 60_000)
+    this.#service = options.service
+    const onService = ({ data }: CachedZnode): void => this.#guard.departed(decodeDepartures(data) ?? [])
+    this.#service?.on('added', onService)
+    this.#service?.on('changed', onService)
     cache.on('added', instance => this.#guard.added(instance, this.#nowMs()))
     cache.on('removed', instance => this.#guard.removed(instance, this.#nowMs()))
   }
 
   /** Resolves when the present instances are known. */
-  start(options: WaitOptions = {}): Promise<void> {
+  async start(options: WaitOptions = {}): Promise<void> {
     this.#isStarted = true
-    return this.#cache.start(options)
+    // A provider also works without the permission to read the departures.
+    const reading = this.#service?.start(options).catch(() => {})
+    await this.#cache.start(options).catch((error: unknown) => {
+      if (!(error instanceof UsageError)) void this.#service?.close()
+      throw error
+    })
+    await reading
   }
 
   /** Ends the updates. Idempotent. */
   close(): Promise<void> {
+    void this.#service?.close()
     return this.#cache.close()
   }
 
@@ -96,8 +115,12 @@ export class ServiceProvider {
 
   /** The instances that can be chosen now, in no order. */
   get current(): readonly ServiceInstance[] {
+    return this.#offered.map(instance => this.#lend(instance))
+  }
+
+  get #offered(): readonly ServiceInstance[] {
     return this.#guard
-      .guard(this.#cache.current, this.#nowMs())
+      .guard(this.#cache.originals ?? this.#cache.current, this.#nowMs())
       .filter(({ status, tags }) => status === 'up' && this.#tags.every(tag => tags.includes(tag)))
   }
 
@@ -107,12 +130,12 @@ export class ServiceProvider {
     const { key, except } = options
     if (!this.#isStarted) throw new UsageError(`start the provider of ${this.#serviceName} before you use it`)
     const nowMs = this.#nowMs()
-    const allowed = except === undefined ? this.current : this.current.filter(({ id }) => !except.has(id))
+    const allowed = except === undefined ? this.#offered : this.#offered.filter(({ id }) => !except.has(id))
     const usable = this.#failures.usable(allowed, nowMs)
     if (usable.length === 0) return undefined
     const chosen = applyStrategy(this.#strategy, usable, { key, random: this.#platform.random })
     if (chosen !== undefined) this.#failures.chosen(chosen.id, nowMs)
-    return chosen
+    return chosen && this.#lend(chosen)
   }
 
   /** The instance could not serve a request. It is avoided for a while, and longer after each failure. */
@@ -136,6 +159,11 @@ export class ServiceProvider {
     return fetchFromService(context, path, init)
   }
 
+  /** The instances of a borrowed list belong to the caller. */
+  #lend(instance: ServiceInstance): ServiceInstance {
+    return this.#cache.originals === undefined ? instance : lend(instance)
+  }
+
   #nowMs(): number {
     return this.#platform.clock.nowMs()
   }
@@ -145,5 +173,9 @@ export class ServiceProvider {
 function borrowedParts(list: InstanceList, options: ServiceProviderOptions = {}): Parts {
   const given = options.strategy ?? roundRobin()
   const strategy: ProviderStrategy = instances => applyStrategy(given, instances)
-  return ['the service', borrowedCache(list), { ...options, strategy, platform: nodePlatform }]
+  return [
+    'the service',
+    borrowedCache(list),
+    { ...options, strategy: trust(strategy), platform: nodePlatform },
+  ]
 }

@@ -1,4 +1,5 @@
 import { nodeRandom, UsageError, type Random } from '@conclave/core'
+import { lend } from '@conclave/recipes'
 import type { StrategyObject } from '../deprecated.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 
@@ -19,6 +20,8 @@ export type StrategyFunction = (
 export type ProviderStrategy = StrategyFunction | StrategyObject
 
 type BuiltInStrategy = StrategyFunction & StrategyObject
+
+const trusted = new WeakSet<ProviderStrategy>()
 
 /** The deprecated `pick` gets no context. */
 const NO_CONTEXT: PickContext = { key: undefined, random: nodeRandom }
@@ -84,6 +87,23 @@ export function applyStrategy(
   instances: readonly ServiceInstance[],
   context?: PickContext,
 ): ServiceInstance | undefined {
+  if (context === undefined || trusted.has(strategy)) return call(strategy, instances, context)
+  const copies = instances.map(lend)
+  const chosen = call(strategy, [...copies], context)
+  return chosen && (instances[copies.indexOf(chosen)] ?? chosen)
+}
+
+/** Marks a strategy that needs no copies of the instances. */
+export function trust<Strategy extends ProviderStrategy>(strategy: Strategy): Strategy {
+  trusted.add(strategy)
+  return strategy
+}
+
+function call(
+  strategy: ProviderStrategy,
+  instances: readonly ServiceInstance[],
+  context: PickContext | undefined,
+): ServiceInstance | undefined {
   if (typeof strategy === 'function' && context !== undefined) return strategy(instances, context)
   return 'pick' in strategy ? strategy.pick(instances) : strategy(instances, NO_CONTEXT)
 }
@@ -92,7 +112,7 @@ function withPick(
   choose: StrategyFunction,
   pick: StrategyObject['pick'] = instances => choose(instances, NO_CONTEXT),
 ): BuiltInStrategy {
-  return Object.assign(choose, { pick })
+  return trust(Object.assign(choose, { pick }))
 }
 
 function anyOf(instances: readonly ServiceInstance[], random: Random): ServiceInstance | undefined {

@@ -66,9 +66,11 @@ describe('pick', () => {
   })
 
   test('all instances vanish - they are used for a minute more', async () => {
-    const registrations = await Promise.all('abcdef'.split('').map(id => register(id)))
+    const owner = await ZooKeeper.connect(simulated.connectString, { platform: simulated.process().platform })
+    for (const id of 'abcdef')
+      await new ServiceRegistry(owner, '/services').register({ serviceName: 'web', id, address: '127.0.0.1' })
     await simulated.clock.advance(0)
-    await Promise.all(registrations.map(each => each.unregister()))
+    await owner.close()
     await simulated.clock.advance(59_000)
     expect(ids()).toEqual('abcdef'.split(''))
     await simulated.clock.advance(1_000)
