@@ -23,6 +23,9 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
   onlyLeaderWatches: true,
 }
 
+/** A registry whose instances announce no departure, because no provider follows them. @internal */
+export let registryWithoutProviders: (zk: ZooKeeper, basePath: string) => ServiceRegistry
+
 /**
  * Services and their instances, below one path.
  *
@@ -50,11 +53,12 @@ export class ServiceRegistry {
     this.#basePath = basePath
   }
 
-  /** A registry whose instances announce no departure, because no provider follows them. @internal */
-  static withoutProviders(zk: ZooKeeper, basePath: string): ServiceRegistry {
-    const registry = new ServiceRegistry(zk, basePath)
-    registry.#hasProviders = false
-    return registry
+  static {
+    registryWithoutProviders = (zk, basePath) => {
+      const registry = new ServiceRegistry(zk, basePath)
+      registry.#hasProviders = false
+      return registry
+    }
   }
 
   /**

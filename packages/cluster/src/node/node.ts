@@ -13,7 +13,7 @@ import {
   type Listener,
   type Logger,
 } from '@conclave/core'
-import { reachableAddress, ServiceRegistry, type ServiceDescription } from '@conclave/discovery'
+import { reachableAddress, registryWithoutProviders, type ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
 import { ensureCluster, warnOfExposure, watchClusterRoot } from '../store/access.ts'
 import { agentChannel } from '../agent/agent-channel.ts'
@@ -295,7 +295,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     await Promise.all([this.#worker.start(), this.#health.start()])
     this.#listening = this.#worker.endpoint ?? listen
     this.#values.start()
-    const registry = ServiceRegistry.withoutProviders(zk, layout.root)
+    const registry = registryWithoutProviders(zk, layout.root)
     const { endpoint } = this
     if (this.#options.isIdGiven)
       await refuseTwin({ zk, layout, registry, platform, network: links, nodeId, endpoint })

@@ -23,6 +23,9 @@ export interface ServiceCacheOptions {
   readonly onlyLeaderWatches?: boolean | undefined
 }
 
+/** Like `current`, without the cost of copies. Nobody may modify these instances. @internal */
+export let originalInstances: (cache: ServiceCache) => ServiceInstance[]
+
 /** The instances of one service, kept up to date. It keeps its last state while no server can be reached. */
 export class ServiceCache {
   readonly #source: InstanceSource
@@ -39,12 +42,11 @@ export class ServiceCache {
 
   /** The instances that are known now, in no order. */
   get current(): ServiceInstance[] {
-    return this.originals.map(lend)
+    return [...this.#instances.values()].map(lend)
   }
 
-  /** Like `current`, without the cost of copies. Nobody may modify these instances. @internal */
-  get originals(): ServiceInstance[] {
-    return [...this.#instances.values()]
+  static {
+    originalInstances = cache => [...cache.#instances.values()]
   }
 
   /** Calls the listener at each change. The returned function removes the listener. */

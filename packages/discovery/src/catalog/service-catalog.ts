@@ -24,6 +24,12 @@ interface Waiter {
   readonly wake: () => void
 }
 
+/** A catalogue that copies nothing, for a server that modifies none of its values. @internal */
+export let catalogWithoutCopies: (zk: ZooKeeper, basePath: string) => ServiceCatalog
+
+/** The values of which users get copies. Nobody may modify them. @internal */
+export let originalsOf: (catalog: ServiceCatalog) => Pick<ServiceCatalog, 'current' | 'service' | 'on'>
+
 /**
  * A copy of all services below a path, with an index that rises at each change. Reading it costs no request. Names of
  * services ignore case.
@@ -62,23 +68,19 @@ export class ServiceCatalog {
     this.#lifecycle = new Lifecycle(`the catalogue of ${basePath}`)
   }
 
-  /** A catalogue that copies nothing, for a server that modifies none of its values. @internal */
-  static withoutCopies(zk: ZooKeeper, basePath: string): ServiceCatalog {
-    const catalog = new ServiceCatalog(zk, basePath)
-    catalog.#lend = value => value
-    return catalog
-  }
-
-  /** The values of which users get copies. Nobody may modify them. @internal */
-  get originals(): Pick<ServiceCatalog, 'current' | 'service' | 'on'> {
-    const machine = this.#machine
-    return {
-      get current() {
-        return machine.snapshot
-      },
-      service: name => machine.service(name),
-      on: (name, listener) => this.#events.on(name, listener),
+  static {
+    catalogWithoutCopies = (zk, basePath) => {
+      const catalog = new ServiceCatalog(zk, basePath)
+      catalog.#lend = value => value
+      return catalog
     }
+    originalsOf = catalog => ({
+      get current() {
+        return catalog.#machine.snapshot
+      },
+      service: name => catalog.#machine.service(name),
+      on: (name, listener) => catalog.#events.on(name, listener),
+    })
   }
 
   /** All services. */

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Timer } from '@conclave/core'
 import { recordOf, type CatalogInstance } from '../catalog/catalog-instance.ts'
-import type { ServiceCatalog } from '../catalog/service-catalog.ts'
+import { originalsOf, type ServiceCatalog } from '../catalog/service-catalog.ts'
 import { deadlinesOf, type Deadline } from './deadlines.ts'
 import type { Decide, RecordStore } from './record-store.ts'
 
@@ -32,7 +32,7 @@ export class Expiry {
   start(): void {
     if (this.#offs.length > 0) return
     this.#offs.push(
-      this.#catalog.originals.on('instance', ({ before, after }) =>
+      originalsOf(this.#catalog).on('instance', ({ before, after }) =>
         this.#follow((after ?? before)!.path, after),
       ),
       this.#zk.on('state', () => this.#restart()),
@@ -47,7 +47,7 @@ export class Expiry {
 
   #restart(): void {
     this.#stopAll()
-    for (const { instances } of this.#catalog.originals.current.services) {
+    for (const { instances } of originalsOf(this.#catalog).current.services) {
       for (const instance of instances) this.#follow(instance.path, instance)
     }
   }

@@ -1,5 +1,5 @@
 import { baseName } from '@conclave/protocol'
-import type { ServiceCatalog } from '../catalog/service-catalog.ts'
+import { originalsOf, type ServiceCatalog } from '../catalog/service-catalog.ts'
 import { RegistryFullError } from '../errors.ts'
 import { encodeRecord, type DurableRecord } from './durable-record.ts'
 
@@ -46,14 +46,14 @@ export class RegistryRoom {
     const { maxInstances = 20_000 } = this.#limits
     if (this.#catalog.size + this.#claimed.instances >= maxInstances)
       throw new RegistryFullError(`the registry has its maximum of ${maxInstances} instances`)
-    const { instances } = this.#catalog.originals.service(serviceName)
+    const { instances } = originalsOf(this.#catalog).service(serviceName)
     if (listBytes(instances, ({ path }) => baseName(path)) > MAX_LIST_BYTES)
       throw new RegistryFullError(
         `ZooKeeper cannot list more instances of ${serviceName}; shorter ids make room`,
       )
     if (
       instances.length === 0 &&
-      listBytes(this.#catalog.originals.current.services, ({ name }) => name) > MAX_LIST_BYTES
+      listBytes(originalsOf(this.#catalog).current.services, ({ name }) => name) > MAX_LIST_BYTES
     )
       throw new RegistryFullError('ZooKeeper cannot list more services; shorter names make room')
     claim.instances++

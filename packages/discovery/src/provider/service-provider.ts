@@ -1,6 +1,6 @@
 import { checkOptions, nodePlatform, UsageError, type OptionNames, type Platform } from '@conclave/core'
 import { lend, type CachedZnode, type NodeCache, type WaitOptions } from '@conclave/recipes'
-import type { ServiceCache, ServiceCacheOptions } from '../cache/service-cache.ts'
+import { originalInstances, ServiceCache, type ServiceCacheOptions } from '../cache/service-cache.ts'
 import { decodeDepartures } from '../departures.ts'
 import { borrowedCache, type InstanceList } from '../deprecated.ts'
 import type { ServiceInstance } from '../service-instance.ts'
@@ -30,9 +30,7 @@ export interface PickOptions {
   readonly except?: ReadonlySet<string> | undefined
 }
 
-type Cache = Pick<ServiceCache, 'current' | 'on' | 'start' | 'close'> & {
-  readonly originals?: readonly ServiceInstance[]
-}
+type Cache = Pick<ServiceCache, 'current' | 'on' | 'start' | 'close'>
 type OptionsWithPlatform = ServiceProviderOptions & {
   readonly platform: Pick<Platform, 'clock' | 'random'>
   /** The znode of the service, which names the instances that have left on purpose. @internal */
@@ -120,7 +118,10 @@ export class ServiceProvider {
 
   get #offered(): readonly ServiceInstance[] {
     return this.#guard
-      .guard(this.#cache.originals ?? this.#cache.current, this.#nowMs())
+      .guard(
+        this.#cache instanceof ServiceCache ? originalInstances(this.#cache) : this.#cache.current,
+        this.#nowMs(),
+      )
       .filter(({ status, tags }) => status === 'up' && this.#tags.every(tag => tags.includes(tag)))
   }
 
@@ -161,7 +162,7 @@ export class ServiceProvider {
 
   /** The instances of a borrowed list belong to the caller. */
   #lend(instance: ServiceInstance): ServiceInstance {
-    return this.#cache.originals === undefined ? instance : lend(instance)
+    return this.#cache instanceof ServiceCache ? lend(instance) : instance
   }
 
   #nowMs(): number {

@@ -39,6 +39,13 @@ const WRITE_OPTIONS: OptionNames<ConfigWriteOptions> = {
   timeoutMs: true,
 }
 
+/** Like `update`, but `change` gets the stored JSON, so it can also pin a default or correct an invalid field. @internal */
+export let updateConfigInput: (
+  config: Config,
+  change: (json: unknown) => unknown,
+  options: ConfigWriteOptions,
+) => Promise<ConfigVersion>
+
 /**
  * A JSON value that programs share, usually an object with some settings that change together.
  *
@@ -118,8 +125,11 @@ export class Config<T = unknown, Input = T> {
     })
   }
 
-  /** Like `update`, but `change` gets the stored JSON, so it can also pin a default or correct an invalid field. @internal */
-  updateInput(change: (json: unknown) => unknown, options: ConfigWriteOptions): Promise<ConfigVersion<T>> {
+  static {
+    updateConfigInput = (config, change, options) => config.#updateInput(change, options)
+  }
+
+  #updateInput(change: (json: unknown) => unknown, options: ConfigWriteOptions): Promise<ConfigVersion<T>> {
     return this.#replace('update', options, async current => {
       if (current === null) return JSON.stringify(await this.#toJson(change(null)))
       if (current.text === undefined) throw notJson(this.path)

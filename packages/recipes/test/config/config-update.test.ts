@@ -1,5 +1,5 @@
 import { ZooKeeper } from '@conclave/client'
-import { Config } from '@conclave/recipes'
+import { Config, updateConfigInput } from '@conclave/recipes'
 import { SimulatedServer } from '@conclave/testing'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
@@ -109,6 +109,6 @@ test('update, edit and rollback keep digits, and a watch survives a modified val
   watch.current!.value.n = 9
   expect(watch.current!.value.n).toBe(2)
   const typed = new Config(zk, '/c', { schema: z.object({ n: seconds }) })
-  await typed.updateInput(json => ({ ...(json as object), n: 2_000 }), {})
+  await updateConfigInput(typed, json => ({ ...(json as object), n: 2_000 }), {})
   expect(await stored()).toBe(text(2_000))
 })

@@ -53,9 +53,10 @@ async function set(
   const change = (value: unknown): unknown =>
     changes.reduce((next, each) => withField(next, each.names, each.value), value)
   await withConfig(name, options, command, async config => {
+    const { updateConfigInput } = await import('@conclave/recipes')
     const write = { signal, expectedVersion }
     const stored =
-      whole === undefined ? await config.updateInput(change, write) : await config.set(whole, write)
+      whole === undefined ? await updateConfigInput(config, change, write) : await config.set(whole, write)
     for (const { notice } of changes) if (notice !== undefined) say(notice)
     await reportStored(name, stored, options)
   })
