@@ -70,10 +70,12 @@ export class FolderLock implements AsyncDisposable {
     }
   }
 
+  /** Random, and never used again. */
   get id(): string {
     return this.#claim.id
   }
 
+  /** The name of the lock file in its folder. */
   get fileName(): string {
     return basename(this.#pathOf(this.id))
   }
@@ -101,6 +103,7 @@ export class FolderLock implements AsyncDisposable {
     this.#watcher?.on('error', () => {})
   }
 
+  /** Lets another process own the folder. */
   async release(): Promise<void> {
     this.#watcher?.close()
     try {
