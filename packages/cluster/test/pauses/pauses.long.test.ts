@@ -23,7 +23,8 @@ test.each(STORIES.map(story => [story.title, story] as const))(
   async (title, story) => {
     const pauses = choose(await play(story))
     const faults = await findFaults(story, pauses)
-    if (wantsAll !== undefined) console.log([`${pauses.length} pauses: ${title}`, ...faults].join('\n'))
+    if (wantsAll !== undefined)
+      process.stdout.write([`${pauses.length} pauses: ${title}`, ...faults, ''].join('\n'))
     expect(faults).toEqual([])
   },
   wantsAll === undefined ? undefined : 0,

@@ -192,7 +192,10 @@ test('unused owners - exclude the large value of an event that a task has got', 
   const { producer, add, pass } = scene
   const [task, owner] = [await add('waits'), inputOwnerOf('a')]
   const value = encodeReference({ hash: 'h', bytes: 1, places: [], owner })
+  const { zk, layout } = scene.world
+  const upload = layout.queues.producer('input-a')
   await pass(scene.queue.pause())
+  await zk.create(upload)
   await pass(
     sendCommand(
       producer.connection,
@@ -201,6 +204,7 @@ test('unused owners - exclude the large value of an event that a task has got', 
       undefined,
     ),
   )
+  await zk.delete(upload)
   expect((await pass(task.info())).steps).toMatchObject([{ valueBytes: 1 }])
   expect(await pass(producer.connection.unusedOwners([owner]))).toEqual([])
 })

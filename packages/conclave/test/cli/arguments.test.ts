@@ -91,7 +91,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--eureka': '-1',
   '--existing': 'merge',
   '--file': 'none.json',
-  '--for': '0',
+  '--for': 'long',
   '--from': 'none.csv',
   '--health-port': '65536',
   '--hosts': 'zk1,zk2',

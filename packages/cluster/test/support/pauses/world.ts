@@ -1,3 +1,5 @@
+import { env, stdout } from 'node:process'
+import { format } from 'node:util'
 import { deferred, nodeClock, nodeDisk, realClock, sleep } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
 import { seededRandom, SimulatedDisk, SimulatedNetwork, SimulatedProcess } from '@conclave/testing'
@@ -118,8 +120,8 @@ export class World implements AsyncDisposable {
     this.processes.set(name, process)
     const { platform, openS3 } = process
     const connect = this.#server!.connectString
-    const log = (...line) => console.log(this.clock.nowMs(), name, ...line)
-    const logger = globalThis.process.env['CONCLAVE_PAUSE'] === undefined ? undefined : { log }
+    const log = (...line) => void stdout.write(`${format(this.clock.nowMs(), name, ...line)}\n`)
+    const logger = env['CONCLAVE_PAUSE'] === undefined ? undefined : { log }
     return { connect, cluster: 'test', sessionTimeoutMs: SESSION_MS, platform, openS3, cron, logger }
   }
 }
