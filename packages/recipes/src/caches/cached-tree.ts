@@ -36,6 +36,8 @@ export class CachedTree {
   readonly #shown = new Map<string, CachedZnode>()
   /** The names of the cached children. Znodes without cached children have no entry. */
   readonly #children = new Map<string, Set<string>>()
+  /** The copies of these sets that users have got. They follow each change. */
+  readonly #shownChildren = new WeakMap<ReadonlySet<string>, Set<string>>()
   readonly #staleData = new WorkList()
   readonly #staleLists = new WorkList()
   /** Whether one-shot watches follow the tree. Then even an empty list of children must be read, to watch it. */
@@ -60,6 +62,13 @@ export class CachedTree {
   /** The names of the cached children of a znode. */
   childrenOf(path: string): ReadonlySet<string> {
     return this.#children.get(path) ?? new Set()
+  }
+
+  /** Like `childrenOf`, but no decision depends on the set. */
+  showChildrenOf(path: string): ReadonlySet<string> {
+    const children = this.childrenOf(path)
+    if (!this.#shownChildren.has(children)) this.#shownChildren.set(children, new Set(children))
+    return this.#shownChildren.get(children)!
   }
 
   /** The next read, or `undefined` if the copy is complete. */
@@ -131,7 +140,7 @@ export class CachedTree {
     if (!this.#znodes.has(parent)) return false
     const siblings = this.#children.get(parent)
     if (siblings === undefined) this.#children.set(parent, new Set([baseName(path)]))
-    else siblings.add(baseName(path))
+    else for (const names of [siblings, this.#shownChildren.get(siblings)]) names?.add(baseName(path))
     return true
   }
 
@@ -164,7 +173,8 @@ export class CachedTree {
     this.#shown.delete(path)
     this.#children.delete(path)
     const siblings = this.#children.get(parentPath(path))
-    siblings?.delete(baseName(path))
+    for (const names of [siblings, siblings && this.#shownChildren.get(siblings)])
+      names?.delete(baseName(path))
     if (siblings?.size === 0) this.#children.delete(parentPath(path))
     changes.push({ type: 'removed', znode })
   }

@@ -86,7 +86,7 @@ export class TreeCache {
 
   /** The names of the cached children of a znode. */
   childrenOf(path: string): ReadonlySet<string> {
-    return new Set(this.#tree.childrenOf(path))
+    return this.#tree.showChildrenOf(path)
   }
 
   /** Calls the listener at each change. The returned function removes the listener. */
