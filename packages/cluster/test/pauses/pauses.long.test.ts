@@ -6,6 +6,8 @@ import { STORIES } from '../support/pauses/stories.ts'
 /** `npm run test:pauses` asks for all pauses. A fault names its own pause, whose run then prints the logs. */
 const { CONCLAVE_ALL_PAUSES: wantsAll, CONCLAVE_PAUSE: only } = process.env
 const HARMFUL = /^(multi|delete|setData|disk\.|store\.delete|leader\.(frame|change))/
+/** These records hold no work, and each story writes them. */
+const BOOKKEEPING = /-marks\/|\/(store-claims|roster|audit|usage|counter|plan)\b/
 
 /** By default, each process pauses before the first request of each kind that can do harm. */
 function choose(pauses: readonly Pause[]): readonly Pause[] {
@@ -14,7 +16,7 @@ function choose(pauses: readonly Pause[]): readonly Pause[] {
   const kindOf = ({ process, request, length }: Pause) =>
     `${process} ${request.replaceAll(/[\da-f-]{8,}|\d+/g, '')} ${length}`
   return pauses
-    .filter(({ request, side }) => side === 'before' && HARMFUL.test(request))
+    .filter(({ request, side }) => side === 'before' && HARMFUL.test(request) && !BOOKKEEPING.test(request))
     .filter((pause, at, all) => all.findIndex(other => kindOf(other) === kindOf(pause)) === at)
 }
 

@@ -1,5 +1,6 @@
 import { sleep, type Clock } from '@conclave/core'
 import { ClusterStore, type ClusterStoreOptions } from '../../src/objects/cluster-store.ts'
+import { HISTORY, MARKER } from '../../src/objects/object-names.ts'
 import type { ObjectStore, OpenS3 } from '../../src/objects/object-store.ts'
 import { settingAt } from '../../src/objects/setting-changes.ts'
 
@@ -9,6 +10,11 @@ export interface MemoryRequest {
   readonly type: 'put' | 'get' | 'size' | 'delete' | 'list'
   /** Such as `pages/5-0`. A list names its folder. */
   readonly names: readonly string[]
+}
+
+/** A leader looks for rivals before most requests. A death at such a look leaves the same state as a death at the next request. */
+export function isLookForRivals({ type, names: [name] }: MemoryRequest): boolean {
+  return (type === 'get' && name === MARKER) || (type === 'list' && name === HISTORY)
 }
 
 /** `true`: the request has no effect. `'answer'`: it has its effect, and only the answer is lost. */

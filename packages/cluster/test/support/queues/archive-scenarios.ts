@@ -3,6 +3,7 @@ import { seededRandom } from '@conclave/testing'
 import { ARCHIVE_LIMITS } from '../../../src/queues/archive/archive-machine.ts'
 import { namedObjects } from '../../../src/queues/keep/named-objects.ts'
 import { SHELF_LIMITS } from '../../../src/queues/shelf/shelf-limits.ts'
+import { isLookForRivals } from '../memory-store.ts'
 import { replaceNode } from './faults.ts'
 import type { Add } from './history.ts'
 import { QueueWorld } from './queue-world.ts'
@@ -37,8 +38,8 @@ export async function killArchivistAtStep(step: number): Promise<boolean> {
     replaceNode(world, leader)
     return 'cut'
   }
-  world.store.delayMs = () => {
-    if (++steps !== step) return 1
+  world.store.delayMs = request => {
+    if (isLookForRivals(request) || ++steps !== step) return 1
     replaceNode(world, world.leader!)
     // The request of the dead leader takes effect under the next one.
     return 1_500

@@ -2,6 +2,7 @@ import { messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
 import { LOAN_MS } from '../../../src/queues/ledger/fold.ts'
 import { between, choose } from '../seeds.ts'
+import { isLookForRivals } from '../memory-store.ts'
 import type { Rules } from './checker.ts'
 import { replaceNode } from './faults.ts'
 import type { History } from './history.ts'
@@ -60,7 +61,8 @@ export async function killShelverAtStep(step: number): Promise<boolean> {
     return true
   }
   world.onWrite = () => (isDeath() ? 'cut' : 'pass')
-  world.store.delayMs = () => (world.leader !== undefined && isDeath() ? 3_000 : 10)
+  world.store.delayMs = request =>
+    world.leader !== undefined && !isLookForRivals(request) && isDeath() ? 3_000 : 10
   for (let count = 0; count < 2; count++) world.addNode()
   await world.until(() => world.store.pages().length < 2 && 'nothing moves to the store')
   await world.advance(500)
