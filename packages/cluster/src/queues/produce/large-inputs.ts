@@ -61,6 +61,9 @@ export class LargeInputs {
   /** Uploads the entries again whose uploads do not belong to this session. Returns no promise if there are none. */
   renew(sessionId: bigint): Promise<void> | undefined {
     if (this.#held.size === 0) return undefined
+    const { zk, platform } = this.#source
+    // After a pause, the session and the link may have ended unnoticed. A frame would then have an unknown outcome.
+    if (zk.sessionDeadlineMs <= platform.clock.nowMs()) return sleep(platform.clock, CHECK_MS, this.#signal)
     const stale = [...this.#held].filter(
       ([{ isOver }, { upload }]) => !isOver && upload.sessionId !== sessionId,
     )
