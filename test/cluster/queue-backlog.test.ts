@@ -50,5 +50,8 @@ test('backlog in the store - is counted, listed, searched and cancelled like any
     readdirSync(scene.path('store'), { recursive: true, encoding: 'utf8' }).filter(name =>
       /pages./.test(name),
     )
-  await eventually(() => objects().length === 0, { what: 'the removal of the objects' })
+  await eventually(async () => (await cluster.store.get()).objects?.pages === 0, {
+    what: 'the release of the objects',
+  })
+  expect((await cluster.store.get()).unused?.objects).toBe(objects().length)
 })
