@@ -30,8 +30,8 @@ interface Listing {
 export class QueueSaver {
   readonly #copier: ZnodeCopier
   readonly #markPath: string
-  /** The `czxid` of each saved znode, by path. */
-  readonly #saved = new Map<string, bigint>()
+  /** When each saved znode was created, by path. */
+  readonly #saved = new Map<string, Cut>()
   #term: bigint | undefined
 
   /** `markPath` is a znode that this process may write. */
@@ -55,9 +55,10 @@ export class QueueSaver {
     if (missing.size > 0 && (await copier.read(headPath))?.stat.mzxid !== head?.stat.mzxid) return undefined
     if (head !== undefined) await copier.save(headPath, head)
     if (tally !== undefined) await copier.save(inbox, tally)
-    let zxid = mark.mzxid
-    for (const czxid of this.#saved.values()) if (czxid > zxid) zxid = czxid
-    return { zxid, atMs: mark.mtime }
+    // This process may have paused between its write and the listing.
+    let cut: Cut = { zxid: mark.mzxid, atMs: mark.mtime }
+    for (const created of this.#saved.values()) if (created.zxid > cut.zxid) cut = created
+    return cut
   }
 
   /** Saves the znodes that no pass knows. The address of the leader and the producers belong to the running processes. */
@@ -105,8 +106,8 @@ export class QueueSaver {
     const outdated = [...this.#saved.keys()].filter(path => !listed.has(path))
     // A new leader may use the name of a page that its predecessor has written in vain.
     if (term !== this.#term) {
-      for (const [path, czxid] of this.#saved)
-        if (listed.has(path) && (await copier.ask(() => copier.zk.exists(path)))?.czxid !== czxid)
+      for (const [path, { zxid }] of this.#saved)
+        if (listed.has(path) && (await copier.ask(() => copier.zk.exists(path)))?.czxid !== zxid)
           outdated.push(path)
     }
     this.#term = term
@@ -122,7 +123,7 @@ export class QueueSaver {
     for await (const [path, znode] of this.#copier.readAll(paths)) {
       if (znode === undefined) missing.add(path)
       else {
-        this.#saved.set(path, znode.stat.czxid)
+        this.#saved.set(path, { zxid: znode.stat.czxid, atMs: znode.stat.ctime })
         await this.#copier.save(path, znode)
       }
     }

@@ -31,3 +31,12 @@ test.each(STORIES.map(story => [story.title, story] as const))(
   },
   wantsAll === undefined ? undefined : 0,
 )
+
+test('pauses - a backup that pauses before its listing names the time of that listing', async () => {
+  const story = STORIES.find(({ title }) => title.includes('during a backup'))!
+  const pauses = (await play(story)).filter(({ request }) =>
+    request.startsWith('setData /conclave/test/backups/'),
+  )
+  expect(pauses).not.toEqual([])
+  expect(await findFaults(story, pauses)).toEqual([])
+})
