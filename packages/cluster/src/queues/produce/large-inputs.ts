@@ -58,7 +58,7 @@ export class LargeInputs {
     }
   }
 
-  /** Uploads the entries again whose uploads do not belong to this session. Returns no promise if there are none. */
+  /** Repeats each upload that does not belong to this session. Returns `undefined` if the producer may send at once. */
   renew(sessionId: bigint): Promise<void> | undefined {
     if (this.#held.size === 0) return undefined
     const { zk, platform } = this.#source
