@@ -15,7 +15,6 @@ if (NODE_EXTRA_CA_CERTS !== undefined) {
 
 /** Only for tests that hang. On a busy machine, a test can take fifty times as long. */
 const limits = { testTimeout: 300_000, hookTimeout: 300_000 }
-const runner = 'scripts/test-runner.mjs'
 const shared = {
   resolve: { conditions },
   ssr: { resolve: { conditions, externalConditions: conditions } },
@@ -41,7 +40,7 @@ export default defineConfig({
       { name: 'curator-and-kazoo', description: 'Runs programs in Java and Python.' },
       { name: 'root', description: 'Creates network namespaces or mounts a disk.' },
       { name: 'shells', description: 'Types into bash, zsh and fish on a terminal.' },
-      { name: 'slow', description: 'Listed in scripts/slow-tests.mjs.' },
+      { name: 'slow', description: 'Runs in `test:long`, to keep `npm test` short.' },
       { name: 'smoke', description: 'Stays in `npm test`, although another tag would move it.' },
       ...TEST_PROGRAMS.map(name => ({ name, description: `Runs ${name}.` })),
     ],
@@ -50,7 +49,6 @@ export default defineConfig({
         ...shared,
         test: {
           name: 'unit',
-          runner,
           include: ['packages/*/test/**/*.test.ts'],
           exclude: [LONG_TESTS, '**/node_modules/**'],
           // A pure unit test owns no port and no process: one worker for many files is five times faster.
@@ -65,7 +63,6 @@ export default defineConfig({
         test: {
           ...processes,
           name: 'system',
-          runner,
           include: ['test/**/*.test.ts'],
           exclude: [LONG_TESTS, '**/node_modules/**'],
           // After the unit tests: what fails there explains what fails here.

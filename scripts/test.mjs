@@ -9,7 +9,6 @@ import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { findZooKeeper } from '../packages/testing/dist/index.js'
 import { isProvided, TEST_PROGRAMS, toolOf } from './programs.mjs'
-import { SLOW_FILES, SLOW_TESTS } from './slow-tests.mjs'
 import { unpackedBrowser, unpackedPeers, unpackedShells } from './zookeeper.mjs'
 
 /** What some tests need, by the tag of those tests. `npm test` usually unpacks the programs. */
@@ -70,7 +69,7 @@ const isCi = !['', 'false', undefined].includes(process.env.CI)
 const checking = args.length === 0 ? runChecks() : []
 const runs = plannedRuns().map(runTests)
 const files = runs.flatMap(run => run.files)
-const failures = [...(await checking), ...runs.flatMap(run => run.failures), ...staleEntries()]
+const failures = [...(await checking), ...runs.flatMap(run => run.failures)]
 const countOf = wanted => files.flatMap(({ tests }) => tests).filter(({ status }) => status === wanted).length
 
 reportSlowest()
@@ -141,12 +140,12 @@ function plannedRuns() {
     if (args.length > 0) return [long]
     // Only system tests start the other programs.
     const paths = testFiles().filter(
-      path => path.startsWith('test/') || path in SLOW_FILES || path in SLOW_TESTS,
+      path => path.startsWith('test/') || /@module-tag slow|'slow'/.test(sourceOf(path)),
     )
     return [long, { words: [...fast, `--tagsFilter=${heavy}`, ...paths], includes: isHeavy }]
   }
   if (args.length === 0) {
-    const paths = testFiles().filter(path => SLOW_FILES[path]?.length !== 0)
+    const paths = testFiles().filter(path => mayHaveFastTests(sourceOf(path)))
     // A new worker costs a second for each file. So a file must restore the variables, timers and hooks that it changes.
     const words = [...fast, '--no-isolate', `--tagsFilter=!(${heavy})`, ...paths]
     return [{ words, includes: test => !isHeavy(test) }]
@@ -154,6 +153,14 @@ function plannedRuns() {
   // A filter finds its files in any project.
   const namesProject = args.some(argument => argument.startsWith('--project'))
   return [{ words: namesProject || !args[0].startsWith('-') ? args : [...fast, ...args] }]
+}
+
+function mayHaveFastTests(source) {
+  return !source.includes('@module-tag slow') || source.includes("'smoke'")
+}
+
+function sourceOf(path) {
+  return readFileSync(join(root, path), 'utf8')
 }
 
 /** Returns the files of unit and system tests. A run names its files, because vitest must load a file to learn its tags. */
@@ -184,7 +191,6 @@ function runTests({ words, includes = () => true }) {
   const { testResults = [], numFailedTests = 0 } = readReport()
   const files = testResults.map(({ name, assertionResults, startTime, endTime }) => ({
     path: relative(root, name),
-    titles: assertionResults.map(({ title }) => title),
     tests: assertionResults.filter(includes),
     durationMs: endTime - startTime,
   }))
@@ -205,17 +211,6 @@ function runTests({ words, includes = () => true }) {
     files,
     failures: [...broken, ...skipped, ...(unexplained ? [`vitest: exit code ${exitCode}, see above`] : [])],
   }
-}
-
-/** After a test is renamed or moved, `npm test` would silently run more or less than it should. */
-function staleEntries() {
-  return Object.entries({ ...SLOW_FILES, ...SLOW_TESTS }).flatMap(([path, parts]) => {
-    if (!existsSync(join(root, path))) return [`scripts/slow-tests.mjs: ${path} does not exist`]
-    const { titles = [] } = files.find(file => file.path === path) ?? {}
-    return parts
-      .filter(part => titles.length > 0 && !titles.some(title => title.includes(part)))
-      .map(part => `scripts/slow-tests.mjs: no title in ${path} contains "${part}"`)
-  })
 }
 
 /** One line for each, with the start of its error. */

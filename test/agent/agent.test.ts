@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -74,7 +76,7 @@ describe('agent', () => {
     })
   })
 
-  test('freeze - a node without a sign of life is killed and replaced', async () => {
+  test('freeze - a node without a sign of life is killed and replaced', { tags: ['smoke'] }, async () => {
     const warnings: unknown[] = []
     const log = (level, message, fields) => level === 'warn' && warnings.push({ message, ...fields })
     await using agent = await start('join', { healing: { maxSilenceMs: 2_000 }, logger: { log } })

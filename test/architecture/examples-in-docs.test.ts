@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { typeErrorsOfExamples } from '../docs/type-errors.ts'
@@ -14,7 +16,7 @@ const ABOUT_WORKSPACES = [
 
 test(
   'docs - every TypeScript example in a README, a guide or a doc comment compiles',
-  { tags: ['compiler', 'smoke'] },
+  { tags: ['compiler'] },
   () => {
     expect(typeErrorsOfExamples(join(root, '.cache/examples-in-docs'))).toEqual([])
   },

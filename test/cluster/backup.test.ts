@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { createHash, randomBytes } from 'node:crypto'
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
@@ -73,26 +75,30 @@ describe('backup and restore', () => {
     )
   })
 
-  test('adds that no leader has taken keep their order and their times, and `paused` holds them back', async () => {
-    await using scene = await TaskCluster.start()
-    const trace = scene.path('trace')
-    const queue = scene.cluster.queue('q')
-    const tasks = []
-    for (const name of 'abcdefghijkl')
-      tasks.push(await queue.add('gated', { trace, name }, { orderKey: 'k' }))
-    const later = await queue.add('echo', 1, { delayMs: DAY_MS })
-    const { takenAtMs } = await scene.cluster.backup(scene.path('backup'))
-    await using copy = await connectCluster({ connect: scene.connect, cluster: 'copy' })
-    await copy.restore(scene.path('backup'), { paused: true })
-    await scene.join({ ...NODE, cluster: 'copy' })
-    expect((await copy.task(later.id).info()).dueAtMs).toBeLessThanOrEqual(takenAtMs + DAY_MS)
-    await all((await copy.submit('echo', [1])).outcomes())
-    expect(await copy.queue('q').stats()).toMatchObject({ settings: { isPaused: true } })
-    expect(scene.lines('trace')).toEqual([])
-    await copy.queue('q').resume()
-    await copy.task(tasks.at(-1)!.id).result()
-    expect(scene.lines('trace').join('')).toBe('abcdefghijkl')
-  })
+  test(
+    'adds that no leader has taken keep their order and their times, and `paused` holds them back',
+    { tags: ['smoke'] },
+    async () => {
+      await using scene = await TaskCluster.start()
+      const trace = scene.path('trace')
+      const queue = scene.cluster.queue('q')
+      const tasks = []
+      for (const name of 'abcdefghijkl')
+        tasks.push(await queue.add('gated', { trace, name }, { orderKey: 'k' }))
+      const later = await queue.add('echo', 1, { delayMs: DAY_MS })
+      const { takenAtMs } = await scene.cluster.backup(scene.path('backup'))
+      await using copy = await connectCluster({ connect: scene.connect, cluster: 'copy' })
+      await copy.restore(scene.path('backup'), { paused: true })
+      await scene.join({ ...NODE, cluster: 'copy' })
+      expect((await copy.task(later.id).info()).dueAtMs).toBeLessThanOrEqual(takenAtMs + DAY_MS)
+      await all((await copy.submit('echo', [1])).outcomes())
+      expect(await copy.queue('q').stats()).toMatchObject({ settings: { isPaused: true } })
+      expect(scene.lines('trace')).toEqual([])
+      await copy.queue('q').resume()
+      await copy.task(tasks.at(-1)!.id).result()
+      expect(scene.lines('trace').join('')).toBe('abcdefghijkl')
+    },
+  )
 
   test('a cluster with data is refused, and with `force` its nodes, producers and readers go on', async () => {
     await using scene = await TaskCluster.start(NODE, NODE)

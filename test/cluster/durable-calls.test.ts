@@ -59,7 +59,7 @@ test('durable calls - the task outlives its caller, and the queue lists its resu
   )
 })
 
-test('ended tasks - are listed page by page, also from the pages of a fold', async () => {
+test('ended tasks - are listed page by page, also from the pages of a fold', { tags: ['slow'] }, async () => {
   const queue = scene.cluster.queue('listed')
   const inputs = Array.from({ length: 30 }, (_, number) => `${number}`.padEnd(200_000))
   const ids: string[] = []

@@ -260,16 +260,20 @@ describe('handlers', () => {
     await cluster.schedules.remove('tick')
   })
 
-  test('a worker that cannot lead says that no leader exists, and works once there is one', async () => {
-    await using own = await connectCluster({ connect: scene.connect, cluster: 'leaderless' })
-    const worker = await own.queue('q').work(() => 'ran', { lead: false, valuesFolder: scene.path('') })
-    const { message } = await new Promise<{ message: string }>(resolve => worker.on('warning', resolve))
-    const task = await own.queue('q').add('any')
-    expect(message).toMatch("the cluster 'leaderless' has no leader")
-    await using _ = await scene.join({ cluster: 'leaderless', tasks: [] })
-    expect(await task.result()).toBe('ran')
-    await own.close()
-  })
+  test(
+    'a worker that cannot lead says that no leader exists, and works once there is one',
+    { tags: ['slow'] },
+    async () => {
+      await using own = await connectCluster({ connect: scene.connect, cluster: 'leaderless' })
+      const worker = await own.queue('q').work(() => 'ran', { lead: false, valuesFolder: scene.path('') })
+      const { message } = await new Promise<{ message: string }>(resolve => worker.on('warning', resolve))
+      const task = await own.queue('q').add('any')
+      expect(message).toMatch("the cluster 'leaderless' has no leader")
+      await using _ = await scene.join({ cluster: 'leaderless', tasks: [] })
+      expect(await task.result()).toBe('ran')
+      await own.close()
+    },
+  )
 
   test.each([
     [{}, {}, 'work takes a function, or an object whose own properties are functions'],

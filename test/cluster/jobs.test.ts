@@ -422,7 +422,7 @@ describeEachEngine('cluster', engine => {
       expect((await cluster.status()).workers.length).toBe(2)
     })
 
-    it('the id of a live node - is refused, whatever the role of that node', async () => {
+    it('the id of a live node - is refused, whatever the role of that node', { tags: ['slow'] }, async () => {
       for (const { id } of nodes) {
         const joining = joinCluster({
           connect: engine.server.connectString,

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { Permission, READ_ACL } from '@conclave/client'
 import { describe, expect, test } from 'vitest'
 import { LivingCluster } from './support/living-cluster.ts'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { describe, expect, test } from 'vitest'
 import { LivingCluster, SESSION_TIMEOUT_MS, type LivingNode, type TaskRun } from './support/living-cluster.ts'
 

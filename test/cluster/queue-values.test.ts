@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readdirSync } from 'node:fs'
 import { connectCluster, type QueuedTask, type ValueStore } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'

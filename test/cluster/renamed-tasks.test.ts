@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { TaskCluster } from './support/task-cluster.ts'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { mkdirSync, readdirSync } from 'node:fs'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
@@ -10,27 +12,31 @@ import { all, MODES, TaskCluster } from './support/task-cluster.ts'
 const TIMED_OUT = { status: 'failed', error: { name: 'TaskTimeoutError' } }
 
 describe.concurrent.each(MODES)('faulty tasks on one node, with $mode', ({ threads }) => {
-  test("a library's promise is awaited, and a failure keeps its causes, codes and fields", async () => {
-    await using scene = await TaskCluster.start({ threads })
-    const closed = createServer().listen(0, '127.0.0.1')
-    await once(closed, 'listening')
-    const { port } = closed.address() as AddressInfo
-    await once(closed.close(), 'close')
-    expect(await scene.run('lazy', [0])).toMatchObject([{ value: 7 }])
-    expect(await scene.run('download', [port])).toMatchObject([
-      { error: { message: 'fetch failed', cause: { code: 'ECONNREFUSED', fields: { port } } } },
-    ])
-    expect(scene.logs).toContainEqual(
-      expect.objectContaining({
-        message: 'an attempt has failed',
-        task: 'download',
-        reason: expect.stringContaining('(ECONNREFUSED)'),
-      }),
-    )
-    await expect(scene.cluster.call('throwsObject')).rejects.toMatchObject({
-      error: { code: 'LIMIT', fields: { status: 429, headers: { authorization: '[hidden]' } } },
-    })
-  })
+  test(
+    "a library's promise is awaited, and a failure keeps its causes, codes and fields",
+    { tags: ['smoke'] },
+    async () => {
+      await using scene = await TaskCluster.start({ threads })
+      const closed = createServer().listen(0, '127.0.0.1')
+      await once(closed, 'listening')
+      const { port } = closed.address() as AddressInfo
+      await once(closed.close(), 'close')
+      expect(await scene.run('lazy', [0])).toMatchObject([{ value: 7 }])
+      expect(await scene.run('download', [port])).toMatchObject([
+        { error: { message: 'fetch failed', cause: { code: 'ECONNREFUSED', fields: { port } } } },
+      ])
+      expect(scene.logs).toContainEqual(
+        expect.objectContaining({
+          message: 'an attempt has failed',
+          task: 'download',
+          reason: expect.stringContaining('(ECONNREFUSED)'),
+        }),
+      )
+      await expect(scene.cluster.call('throwsObject')).rejects.toMatchObject({
+        error: { code: 'LIMIT', fields: { status: 429, headers: { authorization: '[hidden]' } } },
+      })
+    },
+  )
 
   test('a timeout ends the attempt and all its programs, and frees the slot', async () => {
     const tasks = ['convert', 'convertInShell', 'render', 'renderInBackground']

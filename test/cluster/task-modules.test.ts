@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -43,6 +45,7 @@ function startNode(scene: TaskCluster, options: string, flags: string[] = []) {
 describe.concurrent('resources', () => {
   test.for(MODES)(
     'with $mode - open once before the first task, never on an idle leader, and close in reverse',
+    { tags: ['smoke'] },
     async ({ threads }) => {
       await using scene = await TaskCluster.start()
       const tasks = withResources(scene)

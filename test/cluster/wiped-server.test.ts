@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { connectCluster } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'

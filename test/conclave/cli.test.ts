@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
@@ -117,16 +119,20 @@ describe('conclave run - results', () => {
     expect(stderr).toMatch(/^500 tasks in /)
   })
 
-  test('files - each file is one task, which gets the path as the pattern found it', async () => {
-    const args = ['run', './tasks.js#countWords', '--input', 'docs/**/*.md', '--envelope', '--nodes', '2']
-    const { code, stdout } = await conclave(args)
-    expect(code).toBe(0)
-    expect(lines(stdout)).toMatchObject([
-      { index: 0, file: 'docs/a.md', value: 1, attempt: 1 },
-      { index: 1, file: 'docs/b.md', value: 3, attempt: 1 },
-      { index: 2, file: 'docs/deep/c [1].md', value: 2, attempt: 1 },
-    ])
-  })
+  test(
+    'files - each file is one task, which gets the path as the pattern found it',
+    { tags: ['smoke'] },
+    async () => {
+      const args = ['run', './tasks.js#countWords', '--input', 'docs/**/*.md', '--envelope', '--nodes', '2']
+      const { code, stdout } = await conclave(args)
+      expect(code).toBe(0)
+      expect(lines(stdout)).toMatchObject([
+        { index: 0, file: 'docs/a.md', value: 1, attempt: 1 },
+        { index: 1, file: 'docs/b.md', value: 3, attempt: 1 },
+        { index: 2, file: 'docs/deep/c [1].md', value: 2, attempt: 1 },
+      ])
+    },
+  )
 
   test('files - a file name that looks like a pattern is found', async () => {
     const { stdout } = await conclave(['run', './tasks.js#countWords', '-i', 'docs/deep/c [1].md', '-n', '1'])

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -40,30 +42,34 @@ function config(args: readonly string[], env: Record<string, string> = {}): Test
 }
 
 describe('conclave config', () => {
-  test('watch - it runs a program at the start and after each change, and prints values without one', async () => {
-    await zk.ensurePath('/config')
-    await zk.create('/config/motd', '"one"')
-    const printing = config(['watch', 'motd'])
-    const running = config(['watch', 'motd', '--', 'sh', '-c', 'read value; echo "got $value"; exit 3'])
-    for (const value of ['one', 'two', 'three']) {
-      await zk.setData('/config/motd', JSON.stringify(value))
-      await eventually(
-        () => printing.stdout.endsWith(`"${value}"\n`) && running.stdout.endsWith(`got "${value}"\n`),
-        {
-          what: value,
-        },
-      )
-    }
-    expect(running.stderr).toContain('it has ended with exit code 3')
-    await zk.setData('/config/motd', 'nonsense')
-    await eventually(() => printing.stderr.includes('/config/motd is invalid: the data are not JSON'), {
-      what: 'the problem',
-    })
-    for (const each of [printing, running]) {
-      each.signal('SIGINT')
-      expect(await each.ended).toEqual({ code: 0, signal: null })
-    }
-  })
+  test(
+    'watch - it runs a program at the start and after each change, and prints values without one',
+    { tags: ['smoke'] },
+    async () => {
+      await zk.ensurePath('/config')
+      await zk.create('/config/motd', '"one"')
+      const printing = config(['watch', 'motd'])
+      const running = config(['watch', 'motd', '--', 'sh', '-c', 'read value; echo "got $value"; exit 3'])
+      for (const value of ['one', 'two', 'three']) {
+        await zk.setData('/config/motd', JSON.stringify(value))
+        await eventually(
+          () => printing.stdout.endsWith(`"${value}"\n`) && running.stdout.endsWith(`got "${value}"\n`),
+          {
+            what: value,
+          },
+        )
+      }
+      expect(running.stderr).toContain('it has ended with exit code 3')
+      await zk.setData('/config/motd', 'nonsense')
+      await eventually(() => printing.stderr.includes('/config/motd is invalid: the data are not JSON'), {
+        what: 'the problem',
+      })
+      for (const each of [printing, running]) {
+        each.signal('SIGINT')
+        expect(await each.ended).toEqual({ code: 0, signal: null })
+      }
+    },
+  )
 
   test("edit - the user's editor changes the value, and a text that cannot be stored is kept", async () => {
     const set = config(['set', 'limits', '{"maxUsers":100}', '--schema', 'schemas.ts#limits'])

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { fileURLToPath } from 'node:url'
 import { eventually, TestProcess } from '@conclave/testing'
 import { findDamage, repairCluster } from '@conclave/cluster'

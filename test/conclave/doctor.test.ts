@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { fileURLToPath } from 'node:url'
 import { EmbeddedServerProcess, freePort, TestProcess } from '@conclave/testing'
 import { READ_ACL, ZooKeeper } from 'conclave'
@@ -28,7 +30,7 @@ async function doctor(
   return { code, stdout: command.stdout, stderr: command.stderr }
 }
 
-test('doctor - finds every planted problem, and leaves nothing behind', async () => {
+test('doctor - finds every planted problem, and leaves nothing behind', { tags: ['smoke'] }, async () => {
   const chroot = '/sick'
   const at = (path: string): string => `${chroot}${path}`
   await zk.create(chroot)

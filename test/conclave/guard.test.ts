@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -144,6 +146,7 @@ describe('programs under a lease', () => {
 
   test.concurrent(
     'elect - the exit code, the arguments and the streams are those of the program',
+    { tags: ['smoke'] },
     async () => {
       const script = 'echo "$# $1 $2"; echo error >&2; exit 7'
       const command = conclave(

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { cpSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { TestProcess } from '@conclave/testing'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { connectCluster } from '@conclave/cluster'
@@ -41,43 +43,51 @@ function connectApplication(scene: TaskCluster, connect = scene.connect) {
   return connectCluster({ connect, logger: { log }, sessionTimeoutMs: 40_000 })
 }
 
-test('probes - a node is live while it waits for the servers, fails a check or drains, but not ready', async () => {
-  await using scene = await TaskCluster.start()
-  const proxy = await proxyOf(scene)
-  let isHealthy = true
-  const check = (): void => {
-    if (!isHealthy) throw new Error('confidential')
-  }
-  const shutdown = deferred<void>()
-  proxy.hold()
-  const joining = scene.join({
-    connect: proxy.connectString,
-    healthPort: 0,
-    health: { check, intervalMs: 10 },
-  })
-  const port = await eventually(() => portIn(scene))
-  expect(await probe(port)).toEqual(ONLY_LIVE)
-  proxy.heal()
-  const node = await joining
-  expect(await probe(port)).toEqual(READY)
-  expect((await fetch(`http://127.0.0.1:${String(port)}/metrics`)).status).toBe(404)
-  isHealthy = false
-  await until(port, ONLY_LIVE)
-  isHealthy = true
-  await until(port, READY)
-  await node.close()
-  await expect(probe(port)).rejects.toThrow('fetch failed')
+test(
+  'probes - a node is live while it waits for the servers, fails a check or drains, but not ready',
+  { tags: ['smoke'] },
+  async () => {
+    await using scene = await TaskCluster.start()
+    const proxy = await proxyOf(scene)
+    let isHealthy = true
+    const check = (): void => {
+      if (!isHealthy) throw new Error('confidential')
+    }
+    const shutdown = deferred<void>()
+    proxy.hold()
+    const joining = scene.join({
+      connect: proxy.connectString,
+      healthPort: 0,
+      health: { check, intervalMs: 10 },
+    })
+    const port = await eventually(() => portIn(scene))
+    expect(await probe(port)).toEqual(ONLY_LIVE)
+    proxy.heal()
+    const node = await joining
+    expect(await probe(port)).toEqual(READY)
+    expect((await fetch(`http://127.0.0.1:${String(port)}/metrics`)).status).toBe(404)
+    isHealthy = false
+    await until(port, ONLY_LIVE)
+    isHealthy = true
+    await until(port, READY)
+    await node.close()
+    await expect(probe(port)).rejects.toThrow('fetch failed')
 
-  scene.logs.length = 0
-  const started = deferred<void>()
-  const run = (): Promise<void> => (started.resolve(), shutdown.promise)
-  const draining = await scene.join({ healthPort: 0, partitions: { count: 1, run }, drainTimeoutMs: 60_000 })
-  await started.promise
-  const closing = draining.close()
-  expect(await probe(portIn(scene))).toEqual(ONLY_LIVE)
-  shutdown.resolve()
-  await closing
-})
+    scene.logs.length = 0
+    const started = deferred<void>()
+    const run = (): Promise<void> => (started.resolve(), shutdown.promise)
+    const draining = await scene.join({
+      healthPort: 0,
+      partitions: { count: 1, run },
+      drainTimeoutMs: 60_000,
+    })
+    await started.promise
+    const closing = draining.close()
+    expect(await probe(portIn(scene))).toEqual(ONLY_LIVE)
+    shutdown.resolve()
+    await closing
+  },
+)
 
 test('probes - everything stays live without servers, and is ready again when they return', async () => {
   await using scene = await TaskCluster.start()

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
@@ -164,17 +166,21 @@ test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'
 })
 
 describe('single operations', () => {
-  test('json - data that are no text arrive as base64, and numbers of 64 bits as text', async () => {
-    await zk.create('/test', Buffer.from([0xff, 0]))
-    const { stdout, code } = await conclaveZk(['get', '--json', '/test'])
-    expect(code).toBe(0)
-    expect(JSON.parse(stdout)).toMatchObject({
-      path: '/test',
-      data: '/wA=',
-      encoding: 'base64',
-      stat: { version: 0, ephemeralOwner: '0x0' },
-    })
-  })
+  test(
+    'json - data that are no text arrive as base64, and numbers of 64 bits as text',
+    { tags: ['smoke'] },
+    async () => {
+      await zk.create('/test', Buffer.from([0xff, 0]))
+      const { stdout, code } = await conclaveZk(['get', '--json', '/test'])
+      expect(code).toBe(0)
+      expect(JSON.parse(stdout)).toMatchObject({
+        path: '/test',
+        data: '/wA=',
+        encoding: 'base64',
+        stat: { version: 0, ephemeralOwner: '0x0' },
+      })
+    },
+  )
 
   test('watch - the command waits for the event, prints it and ends', async () => {
     await zk.create('/test', 'old')
@@ -193,7 +199,7 @@ describe('single operations', () => {
     ])
   })
 
-  test('wrong arguments - one sentence, and exit code 2', async () => {
+  test('wrong arguments - one sentence, and exit code 2', { tags: ['smoke'] }, async () => {
     const wrong = [
       [['frobnicate'], "there is no operation 'frobnicate'"],
       [['get'], "missing required argument 'path'"],

@@ -52,7 +52,7 @@ describeEachEngine('sessions', fixture => {
     expect(states).toEqual(['suspended', 'lost', 'closed'])
   })
 
-  test('sessions - pings keep a session alive', async () => {
+  test('sessions - pings keep a session alive', { tags: ['slow'] }, async () => {
     const [zk, idle] = [await fixture.connect(), await fixture.connect({ sessionTimeoutMs: 2_000 })]
     await idle.create('/e', null, { mode: 'ephemeral' })
     const states = recordStates(idle)

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { ZooKeeper } from '@conclave/client'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { EmbeddedServerProcess, leakGuard } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { WITH_PROGRAMS } from './documents.ts'

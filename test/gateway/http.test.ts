@@ -363,23 +363,27 @@ test('proxy - nginx is told not to buffer streams', async () => {
   await job.remove()
 })
 
-test('events - a thousand clients follow the cluster, and nothing is left when they go', async () => {
-  const { host, port } = gateway.endpoint
-  let heard = 0
-  const clients = Array.from({ length: 1_000 }, () => {
-    const socket = connect(port, host)
-    socket.write(`GET /api/v1/events HTTP/1.1\r\nHost: ${host}:${port}\r\n\r\n`)
-    let figures = 0
-    socket.setEncoding('utf8').on('data', (chunk: string) => {
-      const isDone = figures >= 3
-      figures += chunk.split('event: figures').length - 1
-      // The first ones come at once, and the others once per second.
-      if (!isDone && figures >= 3) heard++
+test(
+  'events - a thousand clients follow the cluster, and nothing is left when they go',
+  { tags: ['slow'] },
+  async () => {
+    const { host, port } = gateway.endpoint
+    let heard = 0
+    const clients = Array.from({ length: 1_000 }, () => {
+      const socket = connect(port, host)
+      socket.write(`GET /api/v1/events HTTP/1.1\r\nHost: ${host}:${port}\r\n\r\n`)
+      let figures = 0
+      socket.setEncoding('utf8').on('data', (chunk: string) => {
+        const isDone = figures >= 3
+        figures += chunk.split('event: figures').length - 1
+        // The first ones come at once, and the others once per second.
+        if (!isDone && figures >= 3) heard++
+      })
+      return socket
     })
-    return socket
-  })
-  await eventually(() => heard === 1_000)
-  expect(gateway.eventClients).toBe(1_000)
-  for (const socket of clients) socket.destroy()
-  await eventually(() => gateway.eventClients === 0)
-})
+    await eventually(() => heard === 1_000)
+    expect(gateway.eventClients).toBe(1_000)
+    for (const socket of clients) socket.destroy()
+    await eventually(() => gateway.eventClients === 0)
+  },
+)

@@ -105,23 +105,27 @@ test('rich values are shown as plain data', async () => {
   expect((await read(`/tasks/${id}`)).result).toEqual(plain)
 })
 
-test('a full queue answers 429, and a bulk add names the tasks that did fit', async () => {
-  const task = { task: 'echo', input: 'x'.repeat(1_000) }
-  await ask('PATCH', '/queues/roomy/settings', { isPaused: true, maxBytes: 1_500 })
-  await ask('PATCH', '/queues/full/settings', { isPaused: true, maxBytes: 1_500 })
-  await ask('POST', '/queues/full/tasks/bulk', [task, task])
-  // `waitMs` also limits the first commit. A short wait would end with 504 whenever the disk is slow.
-  const [bulk, one] = await Promise.all([
-    ask('POST', '/queues/roomy/tasks/bulk', [task, task, task, task]),
-    ask('POST', '/queues/full/tasks', task),
-  ])
-  expect(bulk).toMatchObject({ status: 507, body: { code: 'PARTLY_ADDED' } })
-  expect(bulk.body.added).toHaveLength(2)
-  const ids = (tasks: { id: string }[]) => tasks.map(({ id }) => id)
-  expect(ids(bulk.body.added)).toEqual(ids((await read('/queues/roomy/tasks')).tasks))
-  expect(one).toMatchObject({ status: 429, body: { code: 'QUEUE_FULL', outcome: 'not-applied' } })
-  expect(one.headers.get('Retry-After')).toBe('1')
-})
+test(
+  'a full queue answers 429, and a bulk add names the tasks that did fit',
+  { tags: ['slow'] },
+  async () => {
+    const task = { task: 'echo', input: 'x'.repeat(1_000) }
+    await ask('PATCH', '/queues/roomy/settings', { isPaused: true, maxBytes: 1_500 })
+    await ask('PATCH', '/queues/full/settings', { isPaused: true, maxBytes: 1_500 })
+    await ask('POST', '/queues/full/tasks/bulk', [task, task])
+    // `waitMs` also limits the first commit. A short wait would end with 504 whenever the disk is slow.
+    const [bulk, one] = await Promise.all([
+      ask('POST', '/queues/roomy/tasks/bulk', [task, task, task, task]),
+      ask('POST', '/queues/full/tasks', task),
+    ])
+    expect(bulk).toMatchObject({ status: 507, body: { code: 'PARTLY_ADDED' } })
+    expect(bulk.body.added).toHaveLength(2)
+    const ids = (tasks: { id: string }[]) => tasks.map(({ id }) => id)
+    expect(ids(bulk.body.added)).toEqual(ids((await read('/queues/roomy/tasks')).tasks))
+    expect(one).toMatchObject({ status: 429, body: { code: 'QUEUE_FULL', outcome: 'not-applied' } })
+    expect(one.headers.get('Retry-After')).toBe('1')
+  },
+)
 
 test('a request does not wait behind a more patient add', async () => {
   const queue = scene.cluster.queue('crowded', { waitMs: 600_000 })

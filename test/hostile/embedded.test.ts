@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -176,6 +178,7 @@ describe('embedded server - what other users can plant', () => {
 
   test.each(Object.entries(PLANTS))(
     '%s - no password goes there, and no process ends',
+    { tags: ['smoke'] },
     async (_what, make) => {
       const folder = make()
       const refused = /belongs to another user|other users can write to/

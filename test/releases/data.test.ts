@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import * as conclave from 'conclave'
@@ -145,7 +147,7 @@ describe.concurrent('cluster of a387db4 with auth', () => {
 })
 
 describe.concurrent('additions of 3a6d54c', () => {
-  test('jobs, large values, schedules, fleet and partitions - continue', async () => {
+  test('jobs, large values, schedules, fleet and partitions - continue', { tags: ['smoke'] }, async () => {
     await using data = await open('3a6d54c')
     await using cluster = await connectCluster({ connect: data.connect, cluster: 'features' })
     expect(await cluster.status()).toMatchObject({

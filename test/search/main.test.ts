@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readdirSync, writeFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -39,26 +41,30 @@ function startNode(...args: string[]): TestProcess {
 }
 
 describe('search example', () => {
-  test('without a terminal - shows leader, progress, hits and workers, ends with 0, and leaves nothing behind', async () => {
-    const search = start('--dir', path('notes'), '--query', 'Leader ELECTION', '--nodes', '2')
-    expect(await search.ended).toEqual({ code: 0, signal: null })
-    expect(search.stderr).toBe('')
-    expect(search.stdout).toMatch(
-      new RegExp(
-        [
-          String.raw`^node-\w+ \(pid \d+\) is the elected leader of 2 nodes, after \d+\.\d\d s`,
-          String.raw`Searching 3 files \(0\.0 MB\) for: leader election`,
-          String.raw`1 of 1 tasks done \(100 %\)`,
-          String.raw`2 of 3 documents match`,
-          String.raw`  1\. +\d\.\d{4}  election\.md`,
-          String.raw`  2\. +\d\.\d{4}  leader\.md`,
-          String.raw`1 task in \d+\.\d\d s: \d+ tasks per second, [\d,]+ words per second`,
-          String.raw`  node-\w+  1 task\n$`,
-        ].join('\n'),
-      ),
-    )
-    expect(readdirSync(path('tmp'))).toEqual([])
-  })
+  test(
+    'without a terminal - shows leader, progress, hits and workers, ends with 0, and leaves nothing behind',
+    { tags: ['smoke'] },
+    async () => {
+      const search = start('--dir', path('notes'), '--query', 'Leader ELECTION', '--nodes', '2')
+      expect(await search.ended).toEqual({ code: 0, signal: null })
+      expect(search.stderr).toBe('')
+      expect(search.stdout).toMatch(
+        new RegExp(
+          [
+            String.raw`^node-\w+ \(pid \d+\) is the elected leader of 2 nodes, after \d+\.\d\d s`,
+            String.raw`Searching 3 files \(0\.0 MB\) for: leader election`,
+            String.raw`1 of 1 tasks done \(100 %\)`,
+            String.raw`2 of 3 documents match`,
+            String.raw`  1\. +\d\.\d{4}  election\.md`,
+            String.raw`  2\. +\d\.\d{4}  leader\.md`,
+            String.raw`1 task in \d+\.\d\d s: \d+ tasks per second, [\d,]+ words per second`,
+            String.raw`  node-\w+  1 task\n$`,
+          ].join('\n'),
+        ),
+      )
+      expect(readdirSync(path('tmp'))).toEqual([])
+    },
+  )
 
   test('on a terminal - the cluster keeps running, and shows deaths, new nodes and leaders', async () => {
     const terminal = 'data:text/javascript,process.stdout.isTTY = true'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { describe, expect, it } from 'vitest'
 import type { FleetTarget } from '../src/store/fleet-records.ts'
 import { between, forEachSeed } from './support/seeds.ts'

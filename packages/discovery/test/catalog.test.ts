@@ -292,34 +292,38 @@ test('durable - it refuses an address with a port, but no IPv6 address', async (
   expect(catalog.size).toBe(4)
 })
 
-test('durable - six hours of instances that expire or leave, each of a new service, leave no znode and no timer', async () => {
-  const zk = await ZooKeeper.connect(simulated.connectString, {
-    platform: simulated.process().platform,
-    sessionTimeoutMs: 40_000,
-  })
-  const catalog = new ServiceCatalog(zk, '/services')
-  await catalog.start()
-  const registry = new DurableRegistry(zk, catalog)
-  registry.start()
-  const left = async () => {
-    await pass(600_000)
-    const znodes = await Promise.all(['/services', '/services.renewals'].map(path => zk.getChildren(path)))
-    return {
-      znodes: znodes.flatMap(({ children }) => children),
-      timers: simulated.clock.timers,
-      bytes: catalog.bytes,
+test(
+  'durable - six hours of instances that expire or leave, each of a new service, leave no znode and no timer',
+  { tags: ['slow'] },
+  async () => {
+    const zk = await ZooKeeper.connect(simulated.connectString, {
+      platform: simulated.process().platform,
+      sessionTimeoutMs: 40_000,
+    })
+    const catalog = new ServiceCatalog(zk, '/services')
+    await catalog.start()
+    const registry = new DurableRegistry(zk, catalog)
+    registry.start()
+    const left = async () => {
+      await pass(600_000)
+      const znodes = await Promise.all(['/services', '/services.renewals'].map(path => zk.getChildren(path)))
+      return {
+        znodes: znodes.flatMap(({ children }) => children),
+        timers: simulated.clock.timers,
+        bytes: catalog.bytes,
+      }
     }
-  }
-  await registry.register(web('steady', { checks: [ttl()] }))
-  const before = await left()
-  for (let n = 0; n < 72; n++) {
-    const lifetime = n % 3 === 0 ? { ttlMs: 90_000 } : { checks: [ttl({ removeAfterCriticalMs: 60_000 })] }
-    await registry.register(web('a', { serviceName: `build-${n}`, ...lifetime }))
-    if (n % 3 === 2) await registry.deregister(catalog.withId('a')[0]!)
-    await pass(300_000)
-  }
-  expect(await left()).toEqual(before)
-  registry.close()
-  await catalog.close()
-  await zk.close()
-})
+    await registry.register(web('steady', { checks: [ttl()] }))
+    const before = await left()
+    for (let n = 0; n < 72; n++) {
+      const lifetime = n % 3 === 0 ? { ttlMs: 90_000 } : { checks: [ttl({ removeAfterCriticalMs: 60_000 })] }
+      await registry.register(web('a', { serviceName: `build-${n}`, ...lifetime }))
+      if (n % 3 === 2) await registry.deregister(catalog.withId('a')[0]!)
+      await pass(300_000)
+    }
+    expect(await left()).toEqual(before)
+    registry.close()
+    await catalog.close()
+    await zk.close()
+  },
+)

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { runWithFaults, type FaultRunBehaviour } from '@conclave/testing'
 import { test } from 'vitest'
 import { providing } from './support/providing.ts'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import type { ZooKeeper } from '@conclave/client'
 import { LeaderElection, Lock, Semaphore, type Lease } from '@conclave/recipes'
 import { runWithFaults, type FaultRunBehaviour } from '@conclave/testing'

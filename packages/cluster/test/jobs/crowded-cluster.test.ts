@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { ConnectedCluster } from '../../src/connect/cluster.ts'
 import { HandlerWorkers } from '../../src/node/handlers/handler-workers.ts'

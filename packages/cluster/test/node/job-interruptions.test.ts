@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { LeaderElection } from '@conclave/recipes'
 import { expect, test } from 'vitest'
 import { decodeRows } from '../../src/jobs/failed-attempts.ts'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { resultOwnerOf } from '../../src/values/queued-owner.ts'
 import {

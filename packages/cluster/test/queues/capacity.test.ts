@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { FOLD_SHARE, MAX_QUEUES, TASK_BYTES } from '../../src/queues/model/limits.ts'
 import type { Swept } from '../../src/queues/model/messages.ts'

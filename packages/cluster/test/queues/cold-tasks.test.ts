@@ -202,15 +202,19 @@ describe('an add beside shelves', () => {
     ])
   })
 
-  test('stays exact if its frame names more shelves than the leader reads in time', async () => {
-    await using scene = await startCold('remembered', { count: 400 })
-    const { world, queue, does, tasks } = scene
-    world.store.delayMs = FRAME_PATIENCE_MS / 8
-    const copies = await does(
-      queue.addMany(tasks.map((_, at) => ({ task: 'work', input: 'again', id: `i${at}` }))),
-    )
-    expect(copies.map(({ id }) => id)).toEqual(tasks.map(({ id }) => id))
-  })
+  test(
+    'stays exact if its frame names more shelves than the leader reads in time',
+    { tags: ['slow'] },
+    async () => {
+      await using scene = await startCold('remembered', { count: 400 })
+      const { world, queue, does, tasks } = scene
+      world.store.delayMs = FRAME_PATIENCE_MS / 8
+      const copies = await does(
+        queue.addMany(tasks.map((_, at) => ({ task: 'work', input: 'again', id: `i${at}` }))),
+      )
+      expect(copies.map(({ id }) => id)).toEqual(tasks.map(({ id }) => id))
+    },
+  )
 
   test.for(['down', 'slow'] as const)(
     'is accepted while the store is %s, and later adds run',

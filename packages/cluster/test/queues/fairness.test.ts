@@ -66,22 +66,26 @@ test.each<QueueChanges>([{ keyConcurrency: 1 }, { keyRateLimit: { max: 1, durati
   },
 )
 
-test('priorities - any number of them start in order, the oldest first, also under the next leader', () => {
-  forEachSeed(random => {
-    const rig = new LeaderRig()
-    const attempts = choose(random, [1, 3])
-    const tasks = many(60, () => ({ priority: between(random, -25, 25), attempts }))
-    if (random() < 0.5) rig.configure({ concurrency: between(random, 1, 3) })
-    rig.add(tasks)
-    if (random() < 0.5) rig.takeOver()
-    rig.link('w', { slots: between(random, 1, 4) })
-    const expected = [...tasks.keys()].sort((a, b) => tasks[b]!.priority! - tasks[a]!.priority!)
-    expect(rig.drain()).toEqual(expected)
-    expect(rig.started.map(({ assignment }) => assignment.priority)).toEqual(
-      expected.map(number => tasks[number]!.priority),
-    )
-  })
-})
+test(
+  'priorities - any number of them start in order, the oldest first, also under the next leader',
+  { tags: ['slow'] },
+  () => {
+    forEachSeed(random => {
+      const rig = new LeaderRig()
+      const attempts = choose(random, [1, 3])
+      const tasks = many(60, () => ({ priority: between(random, -25, 25), attempts }))
+      if (random() < 0.5) rig.configure({ concurrency: between(random, 1, 3) })
+      rig.add(tasks)
+      if (random() < 0.5) rig.takeOver()
+      rig.link('w', { slots: between(random, 1, 4) })
+      const expected = [...tasks.keys()].sort((a, b) => tasks[b]!.priority! - tasks[a]!.priority!)
+      expect(rig.drain()).toEqual(expected)
+      expect(rig.started.map(({ assignment }) => assignment.priority)).toEqual(
+        expected.map(number => tasks[number]!.priority),
+      )
+    })
+  },
+)
 
 test('priorities - an urgent task passes the tasks that a worker has got in advance', () => {
   const rig = new LeaderRig()

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import type { Queue } from '../../src/queues/produce/queue.ts'
 import type { QueueStats } from '../../src/queues/model/views.ts'

@@ -258,7 +258,7 @@ test('full inbox - refuses clearly, and takes adds again when a leader has read 
   expect(patient.state).toBe('added')
 })
 
-test('znodes - stay flat beside a task that is delayed for a day', async () => {
+test('znodes - stay flat beside a task that is delayed for a day', { tags: ['slow'] }, async () => {
   await using scene = await start(2)
   const { world, producer, untilOver } = scene
   await world.passing(producer.queue().configure({ retentionMs: 1_000 }))

@@ -52,15 +52,19 @@ test('inbox - a timeout waits for an event that a slow leader has not seen yet',
   expect(await does(producer.task(task.id).result())).toBe('sent')
 })
 
-test('inbox - a pause behind more tasks than one commit takes lets none of them begin', async () => {
-  await using scene = await startScene()
-  const { queue, does, begun } = scene
-  await does(queue.addMany(many(100, { padding: KB.repeat(100) })))
-  await does(queue.pause())
-  await scene.start()
-  expect(await does(queue.stats())).toMatchObject({ waiting: 100, running: 0 })
-  expect(begun).toEqual([])
-})
+test(
+  'inbox - a pause behind more tasks than one commit takes lets none of them begin',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await startScene()
+    const { queue, does, begun } = scene
+    await does(queue.addMany(many(100, { padding: KB.repeat(100) })))
+    await does(queue.pause())
+    await scene.start()
+    expect(await does(queue.stats())).toMatchObject({ waiting: 100, running: 0 })
+    expect(begun).toEqual([])
+  },
+)
 
 test('inbox - a pause holds the tasks of the last leader back', async () => {
   await using scene = await startScene()
@@ -182,6 +186,7 @@ test('inbox - the id of a duplicate outlasts the retention while its first task 
 
 test.for(['set by a leader', 'set in the inbox', 'with a leader out of reach'])(
   'inbox - all producers together keep maxBytes: %s',
+  { tags: ['slow'] },
   async when => {
     await using scene = await startScene()
     const { world, queue, does } = scene

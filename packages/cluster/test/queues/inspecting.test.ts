@@ -79,7 +79,7 @@ test.for([
   },
 )
 
-test('list - ends a page at 4 MiB of inputs or results', async () => {
+test('list - ends a page at 4 MiB of inputs or results', { tags: ['slow'] }, async () => {
   await using scene = await startScene(2)
   const { queue, pass } = scene
   await pass(queue.pause())

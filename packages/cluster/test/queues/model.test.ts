@@ -1,10 +1,15 @@
+// @module-tag slow
+
 import { test } from 'vitest'
 import { CASES, checkModel } from '../support/model/check.ts'
 import { play } from '../support/model/play.ts'
 
-test.for(CASES)('model of the guides - agrees on histories of %s with %s', ([kind, mode]) =>
-  checkModel(kind, mode, 1, mode.startsWith('shelves') ? 1 : 4),
-)
+for (const [kind, mode] of CASES) {
+  const tags = kind === 'crashes' && mode === 'one leader' ? ['smoke'] : []
+  test(`model of the guides - agrees on histories of ${kind} with ${mode}`, { tags }, () =>
+    checkModel(kind, mode, 1, mode.startsWith('shelves') ? 1 : 4),
+  )
+}
 
 test('model of the guides - a change in the inbox replaces a task while the leader indexes its shelves', () => {
   const program = { stages: [], failures: 0, isFatal: false }

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { simulateFlows } from '../support/queues/flow-scenarios.ts'
 import { killLeaderAtStep, seeds, simulateQueues } from '../support/queues/scenarios.ts'

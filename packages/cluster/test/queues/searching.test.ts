@@ -84,40 +84,44 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
   await fc.assert(property, { seed: 1, numRuns: 20 })
 })
 
-test('search - visits about as many tasks as the page has, and looks for a rare task in slices', () => {
-  const { add, fold, machine, ledger } = bareMachine()
-  const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
-  const ids = add(many)
-  fold()
-  let visits = 0
-  const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
-  ledger.tasks.placeOf = row => (visits++, placeOf(row))
-  const list = (search: Partial<Search>) => {
-    const work = machine.searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
-    const slices: number[] = []
-    for (;;) {
-      visits = 0
-      const { done, value } = work.next([])
-      slices.push(visits)
-      if (done) return { slices, found: value.views.map(({ id }) => id) }
+test(
+  'search - visits about as many tasks as the page has, and looks for a rare task in slices',
+  { tags: ['slow'] },
+  () => {
+    const { add, fold, machine, ledger } = bareMachine()
+    const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
+    const ids = add(many)
+    fold()
+    let visits = 0
+    const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
+    ledger.tasks.placeOf = row => (visits++, placeOf(row))
+    const list = (search: Partial<Search>) => {
+      const work = machine.searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
+      const slices: number[] = []
+      for (;;) {
+        visits = 0
+        const { done, value } = work.next([])
+        slices.push(visits)
+        if (done) return { slices, found: value.views.map(({ id }) => id) }
+      }
     }
-  }
-  for (const [search, found] of [
-    [{}, ids.slice(0, 10)],
-    [{ isNewestFirst: true }, ids.slice(-10).reverse()],
-    [{ after: 30_000 }, ids.slice(30_000, 30_010)],
-  ] as const)
-    expect(list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
-  const rare = list({ filter: { key: `k${ids.length - 1}` } })
-  expect(rare.found).toEqual([ids.at(-1)])
-  expect(Math.max(...rare.slices)).toBeLessThan(SLICE_ROWS + 600)
-  for (const search of [
-    { queue: 'other' },
-    { filter: { state: 'dead' } },
-    { filter: { error: 'x' } },
-  ] as const)
-    expect(list(search)).toEqual({ slices: [0], found: [] })
-})
+    for (const [search, found] of [
+      [{}, ids.slice(0, 10)],
+      [{ isNewestFirst: true }, ids.slice(-10).reverse()],
+      [{ after: 30_000 }, ids.slice(30_000, 30_010)],
+    ] as const)
+      expect(list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
+    const rare = list({ filter: { key: `k${ids.length - 1}` } })
+    expect(rare.found).toEqual([ids.at(-1)])
+    expect(Math.max(...rare.slices)).toBeLessThan(SLICE_ROWS + 600)
+    for (const search of [
+      { queue: 'other' },
+      { filter: { state: 'dead' } },
+      { filter: { error: 'x' } },
+    ] as const)
+      expect(list(search)).toEqual({ slices: [0], found: [] })
+  },
+)
 
 test('search - reads only the pages of outcomes that a list needs', async () => {
   const { add, start, fold, clock, desk, archive } = bareMachine()

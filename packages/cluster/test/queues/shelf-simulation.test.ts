@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { seeds } from '../support/queues/scenarios.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'

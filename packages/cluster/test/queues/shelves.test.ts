@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { seededRandom } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
@@ -21,7 +23,7 @@ describe('shelves - a backlog', () => {
     expect([world.ledgerBytes, world.objects.size]).toEqual([SMALL_SHELVES.frontBytes + 200, 16])
   })
 
-  test('runs in order, and each task leaves and returns once', () => {
+  test('runs in order, and each task leaves and returns once', { tags: ['smoke'] }, () => {
     const world = new ShelfMachine()
     const ids = world.add(3_000)
     expect(world.ledgerBytes).toBeLessThan(BOUND)
@@ -159,7 +161,7 @@ describe('shelves - while a new leader indexes the order keys', () => {
 })
 
 describe('shelves - keys', () => {
-  test('a new key, or order key, waits for no shelf', () => {
+  test('a new key, or order key, waits for no shelf', { tags: ['smoke'] }, () => {
     const world = new ShelfMachine()
     world.add(2_000, () => ({ key: 'large' }))
     world.add(2_000, () => ({ orderKey: 'long' }))
@@ -293,7 +295,7 @@ describe('shelves - time', () => {
 })
 
 describe('shelves - trouble', () => {
-  test('recent tasks go on while the store is down, except within an order key', () => {
+  test('recent tasks go on while the store is down, except within an order key', { tags: ['smoke'] }, () => {
     const world = new ShelfMachine()
     const old = [...world.add(500), ...world.add(500, () => ({ orderKey: 'a' }))]
     world.isPrompt = false

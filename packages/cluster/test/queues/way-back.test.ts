@@ -75,7 +75,7 @@ test('way back - tasks of a mixed kind keep their options and states, and runnin
   expect(ledger.catalogue.queue('q').rememberedKeys).toBe(0)
 })
 
-test('way back - names the tasks beyond the kinds that 0.3.0 can have', () => {
+test('way back - names the tasks beyond the kinds that 0.3.0 can have', { tags: ['slow'] }, () => {
   const rig = bareMachine()
   const ids = addPriorities(rig, MAX_KINDS + 1)
   rig.machine.oldNodes = OLD

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { TemporaryFolder } from '@conclave/testing'
@@ -222,31 +224,34 @@ const commands = commandsBelow(makeProgram())
   // Shells call this command with incomplete arguments.
   .filter(({ name }) => name !== 'conclave complete')
 
-test.each(commands)('arguments - $name refuses every wrong one in one line', async ({ name, command }) => {
-  const words = name.split(' ').slice(1)
-  const valid = argumentsOf(command)
-  const wrong = command.options
-    .filter(option => option.required && !FREE.includes(option.long ?? ''))
-    .map(option => {
-      const flag = option.long ?? option.short!
-      const value = option.argChoices === undefined ? INVALID[flag] : 'none'
-      expect(value, `an invalid value for ${flag}`).toBeDefined()
-      return [flag, value!, ...valid]
-    })
-  wrong.push(['--frobnicate', ...valid])
-  if (valid.length > 0) wrong.push(valid.slice(0, -1))
-  if (command.registeredArguments.every(argument => !argument.variadic)) {
-    wrong.push([...command.registeredArguments.map(() => '/x'), '/x', '/x'])
-  }
-  for (const args of wrong) {
-    expect({ args, ...(await conclave([...words, ...args])) }).toEqual({
-      args,
-      code: 2,
-      stdout: '',
-      stderr: expect.stringMatching(/^conclave: .*\n$/) as string,
-    })
-  }
-})
+const tagsOf = (name: string) => (['conclave up', 'conclave queues add'].includes(name) ? ['smoke'] : [])
+
+for (const { name, command } of commands)
+  test(`arguments - '${name}' refuses every wrong one in one line`, { tags: tagsOf(name) }, async () => {
+    const words = name.split(' ').slice(1)
+    const valid = argumentsOf(command)
+    const wrong = command.options
+      .filter(option => option.required && !FREE.includes(option.long ?? ''))
+      .map(option => {
+        const flag = option.long ?? option.short!
+        const value = option.argChoices === undefined ? INVALID[flag] : 'none'
+        expect(value, `an invalid value for ${flag}`).toBeDefined()
+        return [flag, value!, ...valid]
+      })
+    wrong.push(['--frobnicate', ...valid])
+    if (valid.length > 0) wrong.push(valid.slice(0, -1))
+    if (command.registeredArguments.every(argument => !argument.variadic)) {
+      wrong.push([...command.registeredArguments.map(() => '/x'), '/x', '/x'])
+    }
+    for (const args of wrong) {
+      expect({ args, ...(await conclave([...words, ...args])) }).toEqual({
+        args,
+        code: 2,
+        stdout: '',
+        stderr: expect.stringMatching(/^conclave: .*\n$/) as string,
+      })
+    }
+  })
 
 test('arguments - an unknown command is refused in one line', async () => {
   const stderr = expect.stringMatching(/^conclave: .*frob.*\n$/) as string
@@ -288,8 +293,9 @@ test.each([
 
 // The examples of most other commands are in the help of their parents.
 const withExample = commands.filter(({ name }) => /^conclave (server )?[\w-]+$/.test(name))
-test.each(withExample)('help - $name shows an example', async ({ name }) => {
-  const { code, stdout } = await conclave([...name.split(' ').slice(1), '--help'])
-  expect(code).toBe(0)
-  expect(stdout).toMatch(new RegExp(`Examples?:\\n( {2}\\$ .*\\n)* {2}\\$ ${name} `))
-})
+for (const { name } of withExample)
+  test(`help - '${name}' shows an example`, { tags: tagsOf(name) }, async () => {
+    const { code, stdout } = await conclave([...name.split(' ').slice(1), '--help'])
+    expect(code).toBe(0)
+    expect(stdout).toMatch(new RegExp(`Examples?:\\n( {2}\\$ .*\\n)* {2}\\$ ${name} `))
+  })

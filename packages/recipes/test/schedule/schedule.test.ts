@@ -160,6 +160,7 @@ describe('schedule', () => {
 
   test.each([1, 2, 3])(
     'processes are frozen, late or cut off - no time runs twice, and no two runs hold a lease (seed %d)',
+    { tags: ['slow'] },
     async seed => {
       const leases: Lease[] = []
       const held = (): number => leases.filter(lease => lease.isHeld()).length

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { nodeNetwork, nodePlatform, silentLogger } from '@conclave/core'
 import {
   addWatch,

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { nodeClock, type Clock } from '@conclave/core'
@@ -318,18 +320,22 @@ test('sessions - 150,000 can expire at once while other clients are served', asy
   expect(servedCount).toBeGreaterThan(1)
 })
 
-test('setWatches - reveals no changes of a znode that the client may not read', async () => {
-  await using running = await startServer()
-  await using owner = await RawSession.connect(running.server.endpoint)
-  await using stranger = await RawSession.connect(running.server.endpoint)
-  const acl = [{ perms: 31, scheme: 'digest', id: 'owner:password' }]
-  await owner.call(create, { path: '/secret', data: null, acl, flags: 0 })
-  await make(owner, '/open')
-  const paths = ['/secret', '/open']
-  const watches = { relativeZxid: 0n, dataWatches: paths, existWatches: paths, childWatches: paths }
-  expect((await stranger.call(setWatches, watches)).errorCode).toBe(0)
-  expect(stranger.events.map(({ path }) => path)).toEqual(['/open', '/open', '/open'])
-})
+test(
+  'setWatches - reveals no changes of a znode that the client may not read',
+  { tags: ['smoke'] },
+  async () => {
+    await using running = await startServer()
+    await using owner = await RawSession.connect(running.server.endpoint)
+    await using stranger = await RawSession.connect(running.server.endpoint)
+    const acl = [{ perms: 31, scheme: 'digest', id: 'owner:password' }]
+    await owner.call(create, { path: '/secret', data: null, acl, flags: 0 })
+    await make(owner, '/open')
+    const paths = ['/secret', '/open']
+    const watches = { relativeZxid: 0n, dataWatches: paths, existWatches: paths, childWatches: paths }
+    expect((await stranger.call(setWatches, watches)).errorCode).toBe(0)
+    expect(stranger.events.map(({ path }) => path)).toEqual(['/open', '/open', '/open'])
+  },
+)
 
 test('unexpected errors - an error during a read closes only its connection', async () => {
   const logged: string[] = []

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { nodeDisk, nodePlatform, type Disk } from '@conclave/core'
 import { closeSession, create, exists, getData, OpCode, OPEN_ACL, ping, setData } from '@conclave/protocol'
 import { EmbeddedServer } from '@conclave/server'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { nodeDisk, type Disk } from '@conclave/core'
 import {
   create,

@@ -79,7 +79,7 @@ function namesIn({ paths = [], path, changes = [] }: LoggedChange): string[] {
   return [...paths, ...(path === undefined ? [] : [path]), ...changes.flatMap(namesIn)]
 }
 
-test('transaction size - a session with very many ephemeral znodes can end', async () => {
+test('transaction size - a session with very many ephemeral znodes can end', { tags: ['slow'] }, async () => {
   await using running = await startServer()
   await using session = await RawSession.connect(running.server.endpoint)
   // Each character takes three bytes in UTF-8.

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { JuteReader, JuteWriter, OPEN_ACL, OpCode, ProtocolError, type Txn } from '@conclave/protocol'
 import { SimulatedDisk } from '@conclave/testing'
 import fc from 'fast-check'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { nodePlatform, silentLogger, type Random } from '@conclave/core'
 import { Readable } from 'node:stream'
 import { baseName, create, getChildren, OPEN_ACL, OpCode } from '@conclave/protocol'
@@ -69,7 +71,7 @@ async function crashes(
   return { crashes: found, states }
 }
 
-test.each([
+for (const [seed, form] of [
   [1, 'none'],
   [2, 'none'],
   [3, 'none'],
@@ -77,20 +79,22 @@ test.each([
   [5, 'gz'],
   [6, 'snappy'],
   [7, 'snappy'],
-] as const)(
-  'crash - at any moment, what was acknowledged is there and no transaction by halves (seed %i, snapshots %s)',
-  async (seed, form) => {
-    const { crashes: found, states } = await crashes(seed, form)
-    expect(found.length).toBeGreaterThan(80)
-    for (const [i, { disk, acknowledgedZxid, executedZxid, operation }] of found.entries()) {
-      const about = `crash ${i}, before ${operation}`
-      const { state } = await recover(new DataFolder(disk, 'data'), TICK_MS, silentLogger)
-      expect(state.lastZxid, about).toBeGreaterThanOrEqual(acknowledgedZxid)
-      expect(state.lastZxid, about).toBeLessThanOrEqual(executedZxid)
-      expect(describeState(state), about).toEqual(states.get(state.lastZxid))
-    }
-  },
-)
+] as const)
+  test(
+    `crash - at any moment, what was acknowledged is there and no transaction by halves (seed ${seed}, snapshots ${form})`,
+    { tags: seed === 1 ? ['smoke'] : [] },
+    async () => {
+      const { crashes: found, states } = await crashes(seed, form)
+      expect(found.length).toBeGreaterThan(80)
+      for (const [i, { disk, acknowledgedZxid, executedZxid, operation }] of found.entries()) {
+        const about = `crash ${i}, before ${operation}`
+        const { state } = await recover(new DataFolder(disk, 'data'), TICK_MS, silentLogger)
+        expect(state.lastZxid, about).toBeGreaterThanOrEqual(acknowledgedZxid)
+        expect(state.lastZxid, about).toBeLessThanOrEqual(executedZxid)
+        expect(describeState(state), about).toEqual(states.get(state.lastZxid))
+      }
+    },
+  )
 
 test('crash - a recovered server can crash and recover again', async () => {
   const random = seededRandom(99)
@@ -108,40 +112,44 @@ test('crash - a recovered server can crash and recover again', async () => {
   expect(acknowledged).toBeGreaterThanOrEqual(120)
 })
 
-test('crash - unsynced records of a killed server are synced before they are served', async () => {
-  const random = seededRandom(11)
-  const killed: SimulatedDisk[] = []
-  const first = await ScriptedServer.start()
-  first.disk.onOperation = () => killed.push(first.disk.kill())
-  for (let round = 0; round < 4; round++) {
-    for (let i = 0; i < 10; i++) first.create(`/znode-${round}-${i}`, 'x'.repeat(500))
-    await first.commit.drain()
-    await first.commit.roll()
-    await first.snapshot()
-  }
-  expect(killed.length).toBeGreaterThan(40)
-  for (const [i, disk] of killed.entries()) {
-    // Every third one is enough, because sockets are slow.
-    if (i % 3 !== 0) continue
-    await using server = await EmbeddedServer.start({
-      dataDir: 'data',
-      port: 0,
-      preAllocBytes: 4_096,
-      platform: { disk },
-    })
-    const afterStart = disk.crash(random)
-    await using session = await RawSession.connect(server.endpoint)
-    await session.call(create, { path: '/next', data: null, acl: OPEN_ACL, flags: 0 })
-    const { response } = await session.call(getChildren, { path: '/', watch: false })
-    const served = [...response!.children].sort()
-    for (const left of [afterStart, disk.crash(random), disk.crash(random)]) {
-      const { state } = await recover(new DataFolder(left, 'data'), TICK_MS, silentLogger)
-      const children = Array.from(state.tree.get('/')!.children!, baseName).sort()
-      const expected = left === afterStart ? served.filter(name => name !== 'next') : served
-      expect(children, `killed before operation ${i}`).toEqual(expected)
+test(
+  'crash - unsynced records of a killed server are synced before they are served',
+  { tags: ['smoke'] },
+  async () => {
+    const random = seededRandom(11)
+    const killed: SimulatedDisk[] = []
+    const first = await ScriptedServer.start()
+    first.disk.onOperation = () => killed.push(first.disk.kill())
+    for (let round = 0; round < 4; round++) {
+      for (let i = 0; i < 10; i++) first.create(`/znode-${round}-${i}`, 'x'.repeat(500))
+      await first.commit.drain()
+      await first.commit.roll()
+      await first.snapshot()
     }
-  }
-})
+    expect(killed.length).toBeGreaterThan(40)
+    for (const [i, disk] of killed.entries()) {
+      // Every third one is enough, because sockets are slow.
+      if (i % 3 !== 0) continue
+      await using server = await EmbeddedServer.start({
+        dataDir: 'data',
+        port: 0,
+        preAllocBytes: 4_096,
+        platform: { disk },
+      })
+      const afterStart = disk.crash(random)
+      await using session = await RawSession.connect(server.endpoint)
+      await session.call(create, { path: '/next', data: null, acl: OPEN_ACL, flags: 0 })
+      const { response } = await session.call(getChildren, { path: '/', watch: false })
+      const served = [...response!.children].sort()
+      for (const left of [afterStart, disk.crash(random), disk.crash(random)]) {
+        const { state } = await recover(new DataFolder(left, 'data'), TICK_MS, silentLogger)
+        const children = Array.from(state.tree.get('/')!.children!, baseName).sort()
+        const expected = left === afterStart ? served.filter(name => name !== 'next') : served
+        expect(children, `killed before operation ${i}`).toEqual(expected)
+      }
+    }
+  },
+)
 
 test('crash - after a disk error, nothing more is acknowledged', async () => {
   const server = await ScriptedServer.start()

@@ -109,27 +109,31 @@ test('digest - is taken from the snapshot at a start, and stays correct after ch
   expect(value).toBe(tree.digest.value)
 })
 
-test.each(FORMS)('snapshot - a damaged snapshot is skipped for the previous one (%s)', async form => {
-  const server = await ScriptedServer.start()
-  server.create('/a')
-  await server.commit.drain()
-  await server.snapshot()
-  server.create('/b')
-  await server.commit.drain()
-  await server.snapshot(form)
-  const path = server.folder.snapshotPath(2, form)
-  const bytes = Buffer.from(server.disk.bytes(path))
-  for (let at = 0; at < bytes.length; at++) {
-    const damaged = Buffer.from(bytes)
-    damaged[at]! ^= 0x41
-    server.disk.put(path, damaged)
-    expect(await server.reread(), `damaged at ${at}`).toEqual(describeState(server.state))
-  }
-  for (let length = 0; length < bytes.length; length++) {
-    server.disk.put(path, bytes.subarray(0, length))
-    expect(await server.reread(), `cut at ${length}`).toEqual(describeState(server.state))
-  }
-})
+test.each(FORMS)(
+  'snapshot - a damaged snapshot is skipped for the previous one (%s)',
+  { tags: ['slow'] },
+  async form => {
+    const server = await ScriptedServer.start()
+    server.create('/a')
+    await server.commit.drain()
+    await server.snapshot()
+    server.create('/b')
+    await server.commit.drain()
+    await server.snapshot(form)
+    const path = server.folder.snapshotPath(2, form)
+    const bytes = Buffer.from(server.disk.bytes(path))
+    for (let at = 0; at < bytes.length; at++) {
+      const damaged = Buffer.from(bytes)
+      damaged[at]! ^= 0x41
+      server.disk.put(path, damaged)
+      expect(await server.reread(), `damaged at ${at}`).toEqual(describeState(server.state))
+    }
+    for (let length = 0; length < bytes.length; length++) {
+      server.disk.put(path, bytes.subarray(0, length))
+      expect(await server.reread(), `cut at ${length}`).toEqual(describeState(server.state))
+    }
+  },
+)
 
 test.each(FORMS)('snapshot - a snapshot larger than the read window can be read back (%s)', async form => {
   const server = await ScriptedServer.start()
@@ -188,32 +192,36 @@ beforeAll(async () => {
   }
 })
 
-test.each(FORMS)('snapshot - any damaged file is read or reported as corrupt (%s)', async form => {
-  const bytes = whole.get(form)!
-  const byte = fc.integer({ min: 0, max: bytes.length - 1 })
-  const changed = fc.array(fc.tuple(byte, fc.nat(0xff)), { minLength: 1, maxLength: 8 }).map(changes => {
-    const copy = Buffer.from(bytes)
-    for (const [at, value] of changes) copy[at] = value
-    return copy
-  })
-  const begun = fc
-    .tuple(byte, fc.uint8Array({ maxLength: 200 }))
-    .map(([length, rest]) => Buffer.concat([bytes.subarray(0, length), rest]))
-  await fc.assert(
-    fc.asyncProperty(fc.oneof(changed, begun, fc.uint8Array({ maxLength: 200 })), async damaged => {
-      const disk = new SimulatedDisk()
-      const path = new DataFolder(disk, 'data').snapshotPath(20, form)
-      disk.put(path, damaged)
-      const reading = readSnapshot(disk, { name: path, path, zxid: 20 }, new ServerState(TICK_MS))
-      const error: unknown = await reading.then(
-        () => undefined,
-        (failure: unknown) => failure,
-      )
-      if (error !== undefined) expect(error).toBeInstanceOf(CorruptDataError)
-    }),
-    { numRuns: 400 },
-  )
-})
+test.each(FORMS)(
+  'snapshot - any damaged file is read or reported as corrupt (%s)',
+  { tags: ['slow'] },
+  async form => {
+    const bytes = whole.get(form)!
+    const byte = fc.integer({ min: 0, max: bytes.length - 1 })
+    const changed = fc.array(fc.tuple(byte, fc.nat(0xff)), { minLength: 1, maxLength: 8 }).map(changes => {
+      const copy = Buffer.from(bytes)
+      for (const [at, value] of changes) copy[at] = value
+      return copy
+    })
+    const begun = fc
+      .tuple(byte, fc.uint8Array({ maxLength: 200 }))
+      .map(([length, rest]) => Buffer.concat([bytes.subarray(0, length), rest]))
+    await fc.assert(
+      fc.asyncProperty(fc.oneof(changed, begun, fc.uint8Array({ maxLength: 200 })), async damaged => {
+        const disk = new SimulatedDisk()
+        const path = new DataFolder(disk, 'data').snapshotPath(20, form)
+        disk.put(path, damaged)
+        const reading = readSnapshot(disk, { name: path, path, zxid: 20 }, new ServerState(TICK_MS))
+        const error: unknown = await reading.then(
+          () => undefined,
+          (failure: unknown) => failure,
+        )
+        if (error !== undefined) expect(error).toBeInstanceOf(CorruptDataError)
+      }),
+      { numRuns: 400 },
+    )
+  },
+)
 
 /** Takes snapshots like the server. */
 function snapshotsOf(server: ScriptedServer, keep: number, every: number = Infinity): Snapshots {
@@ -244,19 +252,23 @@ class SlowLogDisk extends SimulatedDisk {
   }
 }
 
-test('snapshot - gets its final name only after the log contains all of its transactions', async () => {
-  const server = await ScriptedServer.start(new SlowLogDisk())
-  for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
-  const loggedWhenNamed: number[] = []
-  server.disk.onOperation = operation => {
-    if (operation.startsWith('rename data/version-2/tmp.snapshot')) {
-      loggedWhenNamed.push(server.acknowledgedZxid)
+test(
+  'snapshot - gets its final name only after the log contains all of its transactions',
+  { tags: ['slow'] },
+  async () => {
+    const server = await ScriptedServer.start(new SlowLogDisk())
+    for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
+    const loggedWhenNamed: number[] = []
+    server.disk.onOperation = operation => {
+      if (operation.startsWith('rename data/version-2/tmp.snapshot')) {
+        loggedWhenNamed.push(server.acknowledgedZxid)
+      }
     }
-  }
-  const taken = await whileChanging(server, new Map(), () => snapshotsOf(server, 3).takeExact())
-  const { lastZxid } = await readSnapshot(server.disk, taken, new ServerState(TICK_MS))
-  expect(loggedWhenNamed[0]).toBeGreaterThanOrEqual(lastZxid)
-})
+    const taken = await whileChanging(server, new Map(), () => snapshotsOf(server, 3).takeExact())
+    const { lastZxid } = await readSnapshot(server.disk, taken, new ServerState(TICK_MS))
+    expect(loggedWhenNamed[0]).toBeGreaterThanOrEqual(lastZxid)
+  },
+)
 
 test('snapshot - refers only to access lists that it contains, as Apache ZooKeeper requires', async () => {
   const server = await ScriptedServer.start()

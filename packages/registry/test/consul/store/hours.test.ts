@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { SimulatedServer } from '@conclave/testing'
