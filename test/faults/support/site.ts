@@ -171,7 +171,7 @@ export class Site implements AsyncDisposable {
 
   /** Starts `programs/crowder.mjs`, unless the flows of the clone cannot wait for room. */
   crowder(): TestProcess | undefined {
-    const canWait = existsSync(join(CLONE, 'packages/cluster/src/queues/decide/flow-gate.ts'))
+    const canWait = existsSync(join(CLONE, 'packages/cluster/src/queues/state/flow-gate.ts'))
     return canWait ? this.#startClient('crowder.mjs', {}) : undefined
   }
 

@@ -9,9 +9,9 @@ import {
   type AuditEntry,
 } from '@conclave/core'
 import { followConfigChanges } from '@conclave/recipes'
-import type { Duty, Term } from '../store/duty.ts'
-import { decodeRecord } from '../store/record-format.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import type { Duty, Term } from '../znodes/duty.ts'
+import { decodeRecord } from '../znodes/record-format.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 
 /** Logs the lines of `AuditTrail`, and the changes of configurations. A failure here never ends the term. */
 export class AuditDuty implements Duty {

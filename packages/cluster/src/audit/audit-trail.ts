@@ -3,8 +3,8 @@
 
 import { NodeExistsError, NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
 import { currentActor, logAudit, messageOf, silentLogger, type Logger } from '@conclave/core'
-import type { ClusterLayout } from '../store/layout.ts'
-import { encodeRecord } from '../store/record-format.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { encodeRecord } from '../znodes/record-format.ts'
 
 /** Without a leader that logs them, the oldest lines are dropped beyond this number. */
 export const MAX_WAITING_LINES = 10_000

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
-import { clusterNames } from '../store/clusters.ts'
-import { ClusterLayout } from '../store/layout.ts'
+import { clusterNames } from '../znodes/clusters.ts'
+import { ClusterLayout } from '../znodes/layout.ts'
 import { AuditTrail } from './audit-trail.ts'
 
 /**

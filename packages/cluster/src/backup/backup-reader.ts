@@ -13,7 +13,7 @@ import {
   type DiskFile,
 } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
-import { ClusterLayout } from '../store/layout.ts'
+import { ClusterLayout } from '../znodes/layout.ts'
 import {
   BACKUP_FORMAT,
   backupInfoOf,

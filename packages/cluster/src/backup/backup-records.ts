@@ -1,5 +1,5 @@
 import { ConclaveError, messageOf } from '@conclave/core'
-import type { Damage } from '../store/damage.ts'
+import type { Damage } from '../znodes/damage.ts'
 
 /**
  * A backup is `MAGIC` and then records. A record is two lengths of four bytes, its head as JSON, and its data. The writer only

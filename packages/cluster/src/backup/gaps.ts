@@ -1,7 +1,7 @@
 // Says what a backup lacks.
 
 import { ConclaveError } from '@conclave/core'
-import { MAX_LISTED, MISSING, tasksIn, type Damage } from '../store/damage.ts'
+import { MAX_LISTED, MISSING, tasksIn, type Damage } from '../znodes/damage.ts'
 import { isQueuedOwner, taskIdOfOwner } from '../values/queued-owner.ts'
 import { splitName } from '../values/value-files.ts'
 import type { Gaps } from './backup-records.ts'

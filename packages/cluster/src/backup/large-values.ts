@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { isLoopback, sleep } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import { isQueuedOwner } from '../values/queued-owner.ts'
 import { ServerCopies } from '../values/server-copies.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'

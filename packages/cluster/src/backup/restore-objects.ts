@@ -4,13 +4,13 @@ import {
   REQUEST_MS,
   type ClusterStore,
   type SettingChange,
-} from '../objects/cluster-store.ts'
-import { CommandObjects } from '../objects/command-objects.ts'
-import { MARKER, PAGES, valueObjectOf, VALUES } from '../objects/object-names.ts'
-import { retire } from '../objects/retired-places.ts'
-import { isStoreNotFound, storeUnusable } from '../objects/store-errors.ts'
-import type { StorePlace } from '../objects/store-setting.ts'
-import { DeposedError } from '../store/deposed-error.ts'
+} from '../store/cluster-store.ts'
+import { CommandObjects } from '../store/command-objects.ts'
+import { MARKER, PAGES, valueObjectOf, VALUES } from '../store/object-names.ts'
+import { retire } from '../store/retired-places.ts'
+import { isStoreNotFound, storeUnusable } from '../store/store-errors.ts'
+import type { StorePlace } from '../store/store-setting.ts'
+import { DeposedError } from '../znodes/deposed-error.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { splitName } from '../values/value-files.ts'
 import type { BackupReader } from './backup-reader.ts'

@@ -1,6 +1,6 @@
 import { parentPath, baseName } from '@conclave/protocol'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
-import { isMark } from '../store/deletion.ts'
+import { isMark } from '../znodes/deletion.ts'
 import type { Cut } from './save-queues.ts'
 import type { Znode, ZnodeCopier } from './znode-copier.ts'
 

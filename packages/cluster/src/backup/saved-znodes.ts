@@ -1,6 +1,6 @@
 import { NoNodeError } from '@conclave/client'
 import { baseName, parentPath, type Stat } from '@conclave/protocol'
-import type { Znodes } from '../queues/keep/record-reader.ts'
+import type { Znodes } from '../queues/leader/records/record-reader.ts'
 import type { BackupFile } from './backup-records.ts'
 
 /** Shows the znodes that a backup has so far, as a restore would create them below `root`. */

@@ -1,7 +1,7 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import type { Stat } from '@conclave/protocol'
-import type { ClusterLayout } from '../store/layout.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import type { BackupWriter } from './backup-writer.ts'
 
 /** Each reply can have 1 MB. */

@@ -1,8 +1,8 @@
 import { NodeExistsError, type ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { AuditTrail } from '../audit/audit-trail.ts'
-import { ClusterLayout } from '../store/layout.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { ClusterLayout } from '../znodes/layout.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 
 /**
  * Tells the leaders that a node of 0.3.0 will join, or that none will. `OldNodeWatch` reads this. Resolves to whether the cluster

@@ -6,10 +6,10 @@ import {
   type ConnectTarget,
 } from '@conclave/client'
 import { adaptLogger, nodePlatform, UsageError, type Logger, type Platform } from '@conclave/core'
-import type { OpenS3 } from '../objects/object-store.ts'
-import { checkedStoreUrl } from '../objects/store-url.ts'
+import type { OpenS3 } from '../store/object-store.ts'
+import { checkedStoreUrl } from '../store/store-url.ts'
 import type { CronParser } from '../schedules/schedule-record.ts'
-import { ClusterLayout } from '../store/layout.ts'
+import { ClusterLayout } from '../znodes/layout.ts'
 import { checkValueStore, type ValueStore } from '../values/value-store.ts'
 
 /**

@@ -1,11 +1,11 @@
 import { messageOf } from '@conclave/core'
-import { listAll } from '../objects/checked-store.ts'
-import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from '../objects/cluster-store.ts'
-import { HELD, PAGES, VALUES } from '../objects/object-names.ts'
-import { readKeeping, type StoreKeeping } from '../objects/store-keeping.ts'
-import type { StorePlace, StoreSetting } from '../objects/store-setting.ts'
-import { decodeUnused } from '../objects/unused-objects.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { listAll } from '../store/checked-store.ts'
+import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from '../store/cluster-store.ts'
+import { HELD, PAGES, VALUES } from '../store/object-names.ts'
+import { readKeeping, type StoreKeeping } from '../store/store-keeping.ts'
+import type { StorePlace, StoreSetting } from '../store/store-setting.ts'
+import { decodeUnused } from '../store/unused-objects.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import type { StoreSource } from '../values/store-source.ts'
 
 /** The store of a cluster, as this process sees it. */

@@ -1,6 +1,6 @@
 import type { Clock, Network } from '@conclave/core'
 import { askWitness } from '../link/probe.ts'
-import type { CandidateLine } from '../members/candidate-line.ts'
+import type { CandidateLine } from '../members/candidates.ts'
 import type { HostProcess, MemberProcess, Testimony } from '../members/member-process.ts'
 
 /** Several processes of a host can die together. The newest ones are most likely to live. */

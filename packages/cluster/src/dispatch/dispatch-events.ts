@@ -1,5 +1,5 @@
 import type { WaitItem } from '../link/messages.ts'
-import type { Begun } from '../store/segment.ts'
+import type { Begun } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import type { Backlog, BacklogSpec, Confirmed, Item } from './backlog.ts'
 import type { BacklogWriter } from './group-commit.ts'

@@ -8,8 +8,8 @@ import {
   type WorkerIntroduction,
 } from '../link/messages.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
-import type { Begun } from '../store/segment.ts'
-import type { TermTokens } from '../store/term-tokens.ts'
+import type { Begun } from '../znodes/segment.ts'
+import type { TermTokens } from '../znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import type { Holder } from './backlog.ts'
 import { DispatchMachine, type DispatchState } from './dispatch-machine.ts'

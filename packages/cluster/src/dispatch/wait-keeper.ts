@@ -3,7 +3,7 @@ import type { Agenda } from './agenda.ts'
 import { findDeadlocks } from './deadlocks.ts'
 import type { DispatchEffect } from './dispatch-events.ts'
 import { lendSlots } from './lending.ts'
-import type { Roster } from './roster.ts'
+import type { Roster } from './worker-table.ts'
 import { needsResolver, type NeedsOf, type NeedsOfTask } from './waits.ts'
 import type { WorkerLoad } from './worker-load.ts'
 

@@ -1,6 +1,6 @@
 import { assert } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
-import type { Begun } from '../store/segment.ts'
+import type { Begun } from '../znodes/segment.ts'
 import { lossOf, type Loss } from '../tasks/retry-rules.ts'
 import { ANY_TASK, functionNameOf } from '../tasks/task.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'

@@ -2,9 +2,9 @@ import type { ZooKeeper } from '@conclave/client'
 import { UsageError, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { encodeRecord } from '../store/record-format.ts'
-import { decodePlan, decodeSettings, type FleetSettings, type FleetTarget } from '../store/fleet-records.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { encodeRecord } from '../znodes/record-format.ts'
+import { decodePlan, decodeSettings, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
 
 /** A sanity limit: a larger node count is probably a typo. */
 const MAX_NODES = 10_000

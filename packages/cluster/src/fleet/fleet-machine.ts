@@ -1,5 +1,5 @@
 import { assert, type Machine } from '@conclave/core'
-import { NO_SETTINGS, type FleetPlan, type FleetSettings, type FleetTarget } from '../store/fleet-records.ts'
+import { NO_SETTINGS, type FleetPlan, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
 export type FleetEvent =

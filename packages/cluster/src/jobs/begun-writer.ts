@@ -1,4 +1,4 @@
-import { withBegun, type Begun } from '../store/segment.ts'
+import { withBegun, type Begun } from '../znodes/segment.ts'
 
 /** Keeps the lists of begun tasks of one job durable. They share a znode, so changes gather while a write is in flight. */
 export class BegunWriter {

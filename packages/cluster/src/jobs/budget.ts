@@ -1,6 +1,6 @@
 import { deferred, orAborted } from '@conclave/core'
 import type { ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import { waitLending } from '../tasks/task-wait.ts'
 import { decodeJobRecord, isAboutJob, isOver } from './job-record.ts'
 import { bytesOf, readUsage, USAGE_STEP_BYTES } from './usage.ts'

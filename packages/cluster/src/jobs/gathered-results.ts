@@ -1,4 +1,4 @@
-import { encodeResult, MAX_VALUE_BYTES, type RecordedResult } from '../store/segment.ts'
+import { encodeResult, MAX_VALUE_BYTES, type RecordedResult } from '../znodes/segment.ts'
 import type { TaskEnd } from '../tasks/outcome.ts'
 import type { TaskError } from '../tasks/task-error.ts'
 

@@ -11,7 +11,7 @@ import type {
 import { EvenPlacement } from '../dispatch/even-placement.ts'
 import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
 import { RateLimiter } from '../dispatch/rate-limiter.ts'
-import type { Begun, RecordedResult } from '../store/segment.ts'
+import type { Begun, RecordedResult } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import { isAtMostOnce, workerLostError, type Loss } from '../tasks/retry-rules.ts'
 import type { TaskError } from '../tasks/task-error.ts'

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../store/layout.ts'
-import { CorruptSegmentError, splitLines } from '../store/segment.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { CorruptSegmentError, splitLines } from '../znodes/segment.ts'
 
 /**
  * How many segments the leader keeps for each job. Tasks start nearly in order, so a segment is usually read only once.

@@ -2,15 +2,15 @@ import type { ZooKeeper } from '@conclave/client'
 import { isCount, parseJson } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import type { Stat } from '@conclave/protocol'
-import type { TermClock } from '../store/term-clock.ts'
+import type { TermClock } from '../znodes/term-clock.ts'
 import { decodeRows } from './failed-attempts.ts'
 import type { LoadedJob } from './job-backlog.ts'
-import { attemptsPageOf, type ClusterLayout } from '../store/layout.ts'
+import { attemptsPageOf, type ClusterLayout } from '../znodes/layout.ts'
 import { applyCheckpoint, decodeCheckpoint, TaskEndCode } from './checkpoint.ts'
 import { hasLostAttempts } from './lost-attempts.ts'
 import { JobInputs } from './job-inputs.ts'
 import { CorruptJobError, type JobRecord } from './job-record.ts'
-import { CorruptSegmentError, decodeBegun, linesBytesOf, peekResult, splitLines } from '../store/segment.ts'
+import { CorruptSegmentError, decodeBegun, linesBytesOf, peekResult, splitLines } from '../znodes/segment.ts'
 
 /** How many segments are read at a time: enough to hide the latency, few enough to limit the memory for copies. */
 const READS_IN_FLIGHT = 16

@@ -1,8 +1,8 @@
 import { MultiError, NoAuthError, NoNodeError } from '@conclave/client'
 import { ConclaveError, isCount, isRecord, NewerFormatError } from '@conclave/core'
-import { decodeRecord, encodeRecord, RecordFormat } from '../store/record-format.ts'
+import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
 import { hasJobOptions, type JobOptions } from './job-options.ts'
-import { CorruptSegmentError } from '../store/segment.ts'
+import { CorruptSegmentError } from '../znodes/segment.ts'
 
 /**
  * `uploading`: the submitter is still writing the inputs. `submitted`: the job is durable, and the workers run its

@@ -1,7 +1,7 @@
 import { deferred, orAborted, UsageError } from '@conclave/core'
 import { NoNodeError, type TransactionOp } from '@conclave/client'
 import { pathProblem } from '@conclave/protocol'
-import { MAX_VALUE_BYTES, SegmentBuilder } from '../store/segment.ts'
+import { MAX_VALUE_BYTES, SegmentBuilder } from '../znodes/segment.ts'
 import { encodeInput } from '../tasks/job-input.ts'
 import { decodeJobRecord } from './job-record.ts'
 import { JobUpload, type JobSpecification, type SubmissionContext } from './job-upload.ts'

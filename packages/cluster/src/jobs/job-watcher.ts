@@ -3,7 +3,7 @@ import { NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
 import { baseName, type Stat } from '@conclave/protocol'
 import { JobList } from './job-list.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from './job-record.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 
 export interface WatchedJobRecord {
   readonly record: JobRecord

@@ -1,6 +1,6 @@
 import { checkOptions, ConclaveError } from '@conclave/core'
 import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import { jobEvents, type EventsOptions, type EventsSource } from './job-events.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
 import { ValueClient } from '../values/value-client.ts'
@@ -23,8 +23,8 @@ import { followResults, JobNotFoundError } from './result-reader.ts'
 import { inOrder, JobFailedError, RESULT_OPTIONS, resultsOf, toOutcome } from '../tasks/job-outcomes.ts'
 import type { ResultOptions, TaskOutcome, TaskResult } from '../tasks/job-outcomes.ts'
 import { readLending } from '../tasks/task-wait.ts'
-import { replaceOps, withTree, type Examined, type IsMeant } from '../store/deletion.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { replaceOps, withTree, type Examined, type IsMeant } from '../znodes/deletion.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 
 /** The job is in a state that does not allow this operation. Nothing was changed. */
 export class JobStateError extends ConclaveError {

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Stat } from '@conclave/protocol'
-import type { ClusterLayout } from '../store/layout.ts'
-import type { ParsedResult } from '../store/segment.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ParsedResult } from '../znodes/segment.ts'
 import type { JobRecord } from './job-record.ts'
 
 /**

@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
-import { condemnOps, deleteTree, withTree } from '../store/deletion.ts'
-import type { Apply, Examined, IsMeant, Znode } from '../store/deletion.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { condemnOps, deleteTree, withTree } from '../znodes/deletion.ts'
+import type { Apply, Examined, IsMeant, Znode } from '../znodes/deletion.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import { CorruptJobError, decodeJobRecord, encodeJobRecord, type JobRecord } from './job-record.ts'
 
 interface Source {

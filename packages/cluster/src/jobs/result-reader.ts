@@ -1,11 +1,11 @@
 import { ConclaveError, deferred, orAborted, type Deferred } from '@conclave/core'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../store/layout.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import { decodeJobRecord, isOver, type JobRecord } from './job-record.ts'
 import { ReadProgress } from './read-progress.ts'
-import { MISSING } from '../store/damage.ts'
-import { CorruptSegmentError, parseResult, splitLines, type ParsedResult } from '../store/segment.ts'
+import { MISSING } from '../znodes/damage.ts'
+import { CorruptSegmentError, parseResult, splitLines, type ParsedResult } from '../znodes/segment.ts'
 
 /** The job does not exist. Its submitter removed it, or its retention has ended. */
 export class JobNotFoundError extends ConclaveError {

@@ -2,12 +2,12 @@ import type { Clock } from '@conclave/core'
 import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import type { JobWrite } from './job-write.ts'
 import { encodePage } from './failed-attempts.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { applyFenced } from '../store/apply-fenced.ts'
-import { replaceOps, withTree, type Examined } from '../store/deletion.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { applyFenced } from '../znodes/apply-fenced.ts'
+import { replaceOps, withTree, type Examined } from '../znodes/deletion.ts'
 import { encodeCheckpoint } from './checkpoint.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isActive, type JobRecord } from './job-record.ts'
-import { encodeBegun, joinLines, type Begun } from '../store/segment.ts'
+import { encodeBegun, joinLines, type Begun } from '../znodes/segment.ts'
 
 /** A job that the leader has loaded. */
 export interface WrittenJob extends Pick<Examined, 'identity'> {

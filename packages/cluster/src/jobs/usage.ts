@@ -1,8 +1,8 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { isCount, isRecord, parseJson } from '@conclave/core'
-import type { Term } from '../store/duty.ts'
-import { FencedValue } from '../store/fenced-value.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { Term } from '../znodes/duty.ts'
+import { FencedValue } from '../znodes/fenced-value.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import type { JobRecord } from './job-record.ts'
 
 /** The leader publishes the usage when it has changed by this much, so small jobs rarely cause a write. */

@@ -7,7 +7,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import { FrameDecoder, ProtocolError } from '@conclave/protocol'
-import { JoinedLines } from '../store/joined-lines.ts'
+import { JoinedLines } from '../znodes/joined-lines.ts'
 
 /** Far above the size of any message (see `MAX_BATCH_BYTES`). */
 const MAX_FRAME_BYTES = 64 * 1024 * 1024

@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Endpoint, type Logger } from '@conclave/core'
 import { ServiceRegistry, type ServiceCache } from '@conclave/discovery'
 import { LeaderElection, type Leader } from '@conclave/recipes'
-import { WORKERS_SERVICE, type ClusterLayout } from '../store/layout.ts'
+import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
 import { isWorkerPayload } from './worker-payload.ts'
 

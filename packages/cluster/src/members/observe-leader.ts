@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
 import { deferred, orAborted, isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import { LeaderElection, type Leader } from '@conclave/recipes'
-import type { ClusterLayout } from '../store/layout.ts'
-import { readPublishedToken, type PublishedToken } from '../store/term-tokens.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { readPublishedToken, type PublishedToken } from '../znodes/term-tokens.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import type { HostProcess } from './member-process.ts'
 
 /** The data of a candidate in the election, for other processes. @internal */

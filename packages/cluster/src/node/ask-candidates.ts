@@ -1,6 +1,6 @@
-import type { CandidateLine } from '../members/candidate-line.ts'
-import type { Failures, Probe } from '../objects/store-probe.ts'
-import type { StorePlace } from '../objects/store-setting.ts'
+import type { CandidateLine } from '../members/candidates.ts'
+import type { Failures, Probe } from '../store/store-probe.ts'
+import type { StorePlace } from '../store/store-setting.ts'
 import type { ValueClient } from '../values/value-client.ts'
 
 /** Lets the candidates behind the leader probe the store. A drained node would give the lead back at once. */

@@ -3,13 +3,13 @@ import { Backoff, messageOf, sleep, type Logger, type Network, type Platform } f
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import type { DeathWatch } from '../death/death-watch.ts'
 import { untilUnlinked } from '../link/probe.ts'
-import type { CandidateLine, LinePlace } from '../members/candidate-line.ts'
+import type { CandidateLine, LinePlace } from '../members/candidates.ts'
 import type { MemberProcess } from '../members/member-process.ts'
 import type { CandidateData } from '../members/observe-leader.ts'
 import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
 import { CONCLAVE_VERSION } from '../members/version.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { standIn, type OfficeWork } from '../store/office.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { standIn, type OfficeWork } from '../znodes/office.ts'
 
 const RELINK_BACKOFF = { baseMs: 20, maxMs: 2_000 }
 

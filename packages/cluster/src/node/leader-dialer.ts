@@ -10,8 +10,8 @@ import {
 } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { observeLeader, type LeaderInfo } from '../members/observe-leader.ts'
-import { decodeKeeperAddress } from '../queues/model/keeper-address.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import { decodeKeeperAddress } from '../queues/model/leader-address.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import type { Worker } from './worker.ts'
 
 /** A leader gives the tasks of an unlinked worker away after one second. */

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { formatEndpoint, UsageError, type Endpoint, type Network, type Platform } from '@conclave/core'
 import type { ServiceRegistry } from '@conclave/discovery'
-import { WORKERS_SERVICE, type ClusterLayout } from '../store/layout.ts'
+import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
 import { probe } from '../link/probe.ts'
 import { currentLeader } from '../members/observe-leader.ts'
 

@@ -11,7 +11,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import { TreeCache } from '@conclave/recipes'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import { candidateOf } from '../members/observe-leader.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import { STATUS_DEPTH, statusOf, type ClusterStatus } from './status.ts'

@@ -3,7 +3,7 @@ import { messageOf, NewerFormatError, type Logger } from '@conclave/core'
 import { decodeInstance } from '@conclave/discovery'
 import { baseName } from '@conclave/protocol'
 import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
-import { decodePublishedToken } from '../store/term-tokens.ts'
+import { decodePublishedToken } from '../znodes/term-tokens.ts'
 import { decodeAgentRecord, type AgentRecord } from '../members/agent-record.ts'
 import {
   decodePlan,
@@ -11,11 +11,11 @@ import {
   NO_SETTINGS,
   type FleetSettings,
   type FleetTarget,
-} from '../store/fleet-records.ts'
+} from '../znodes/fleet-records.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
-import { CHANGED, decodeDamage, totalsOf, type Damage } from '../store/damage.ts'
-import { WORKERS_SERVICE, type ClusterLayout } from '../store/layout.ts'
+import { CHANGED, decodeDamage, totalsOf, type Damage } from '../znodes/damage.ts'
+import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
 import {
   isUnencryptedCandidate,
   isUnencryptedWorker,

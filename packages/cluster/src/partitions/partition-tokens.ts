@@ -1,10 +1,10 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Lease } from '@conclave/recipes'
-import { CandidateLine } from '../members/candidate-line.ts'
-import { numberAt, reserveNumbers } from '../store/counter.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { keepsZxids } from '../store/term-tokens.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { CandidateLine } from '../members/candidates.ts'
+import { numberAt, reserveNumbers } from '../znodes/counter.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { keepsZxids } from '../znodes/term-tokens.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 
 /** Takes the fencing tokens of a node's partitions from the cluster's counter. Partitions that arrive together share a token. */
 export class PartitionTokens {

@@ -4,8 +4,8 @@ import { isRecord, NewerFormatError } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import type { JobRecord } from '../jobs/job-record.ts'
 import { CorruptScheduleError, decodeSchedule } from '../schedules/schedule-record.ts'
-import { CHANGED, LOST_SETTINGS, type Damage } from '../store/damage.ts'
-import { decodeRecord } from '../store/record-format.ts'
+import { CHANGED, LOST_SETTINGS, type Damage } from '../znodes/damage.ts'
+import { decodeRecord } from '../znodes/record-format.ts'
 
 /** `path` is the job's own znode, or a znode below it. `record` is absent if it cannot be read. */
 export function jobDamage(jobId: string, path: string, problem: string, record?: JobRecord): Damage {

@@ -1,9 +1,9 @@
 import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { ConclaveError } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
-import { isMark, newMark, type Apply } from '../store/deletion.ts'
-import type { ClusterLayout } from '../store/layout.ts'
-import { decodeLastRestore, restoringError } from '../store/restoring.ts'
+import { isMark, newMark, type Apply } from '../znodes/deletion.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { decodeLastRestore, restoringError } from '../znodes/restoring.ts'
 
 /** The right to delete what a repair finds. It is a mark of the cluster's root, which each later repair or restore deletes. */
 export interface RepairRight extends AsyncDisposable {

@@ -1,14 +1,14 @@
 import type { ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
-import { ClusterStore, type ClusterStoreOptions } from '../objects/cluster-store.ts'
-import { CommandObjects } from '../objects/command-objects.ts'
-import { objectAt, PAGES, setAsideOf, valueOfObject, VALUES } from '../objects/object-names.ts'
-import { PlaceHistory } from '../objects/place-history.ts'
-import type { PresentSetting } from '../objects/store-setting.ts'
-import { lossesOfObjects, namedObjects } from '../queues/keep/named-objects.ts'
+import { ClusterStore, type ClusterStoreOptions } from '../store/cluster-store.ts'
+import { CommandObjects } from '../store/command-objects.ts'
+import { objectAt, PAGES, setAsideOf, valueOfObject, VALUES } from '../store/object-names.ts'
+import { PlaceHistory } from '../store/place-history.ts'
+import type { PresentSetting } from '../store/store-setting.ts'
+import { lossesOfObjects, namedObjects } from '../queues/leader/repair/named-objects.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
-import { CHANGED, MISSING, type Damage } from '../store/damage.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import { CHANGED, MISSING, type Damage } from '../znodes/damage.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 
 const PAGES_IN_FLIGHT = 8
 

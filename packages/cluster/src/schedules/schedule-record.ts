@@ -1,7 +1,7 @@
 import { ConclaveError, isCount, isRecord } from '@conclave/core'
 import type { ScheduleTimes } from '@conclave/recipes'
 import { hasJobOptions, type JobOptions } from '../jobs/job-options.ts'
-import { decodeRecord, encodeRecord, RecordFormat } from '../store/record-format.ts'
+import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
 import { hasQueueTarget, type ScheduleKeys } from './queue-target.ts'
 import { decodeValue, encodeValue } from '../tasks/value-encoding.ts'
 

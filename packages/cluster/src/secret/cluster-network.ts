@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { KeyRing, messageOf, type Logger, type Network, type Platform } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { checkRuntime } from '../link/runtime.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import { clusterKeys, decodeKeys } from './secret.ts'
 
 export interface ClusterNetworkOptions {

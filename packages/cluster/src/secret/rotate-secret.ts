@@ -2,8 +2,8 @@ import { Backoff, formatEndpoint, KeyRing, sleep, type Endpoint, type Network } 
 import { SharedValue } from '@conclave/recipes'
 import { ClusterNodes } from '../members/cluster-nodes.ts'
 import { probe } from '../link/probe.ts'
-import { KEY_BYTES, sealSecret } from '../store/secret-seal.ts'
-import { untilAnswered } from '../store/until-answered.ts'
+import { KEY_BYTES, sealSecret } from '../znodes/secret-seal.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import type { ClusterNetworkOptions } from './cluster-network.ts'
 import { decodeKeys } from './secret.ts'
 

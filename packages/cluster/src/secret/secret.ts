@@ -1,7 +1,7 @@
 import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
-import type { ClusterLayout } from '../store/layout.ts'
-import { KEY_BYTES } from '../store/secret-seal.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { KEY_BYTES } from '../znodes/secret-seal.ts'
 
 /** While the secret changes, the znode contains the new key and the previous one. */
 const MAX_KEYS = 2

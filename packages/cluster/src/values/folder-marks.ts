@@ -4,8 +4,8 @@
 
 import type { ZooKeeper } from '@conclave/client'
 import { codeOf, parseJson, uuid, type Logger } from '@conclave/core'
-import type { ListedValue } from '../objects/unused-values.ts'
-import type { ClusterLayout } from '../store/layout.ts'
+import type { ListedValue } from '../store/unused-values.ts'
+import type { ClusterLayout } from '../znodes/layout.ts'
 import { LOOK_MS } from './copies-machine.ts'
 
 /** A running node renews its mark within this time. */

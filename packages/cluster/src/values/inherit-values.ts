@@ -1,5 +1,5 @@
 import { codeOf, type Disk, type Logger } from '@conclave/core'
-import type { Identity } from '../store/cluster-id.ts'
+import type { Identity } from '../znodes/cluster-id.ts'
 import { splitName, ValueFiles, ValueStorageError } from './value-files.ts'
 import { clusterFolderOf } from './values-folder.ts'
 

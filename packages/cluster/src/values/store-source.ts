@@ -1,5 +1,5 @@
 import type { Logger } from '@conclave/core'
-import type { ClusterStore } from '../objects/cluster-store.ts'
+import type { ClusterStore } from '../store/cluster-store.ts'
 import type { ValueSource } from './value-client.ts'
 
 /** What a command needs to use the cluster's store. */

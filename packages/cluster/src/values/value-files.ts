@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { codeOf, ConclaveError, type Disk, type DiskFile } from '@conclave/core'
-import type { ListedValue, Verdict } from '../objects/unused-values.ts'
+import type { ListedValue, Verdict } from '../store/unused-values.ts'
 import { STAMP_BYTES } from '../tasks/job-stamp.ts'
 import { isQueuedOwner, ownerNameOf, QUEUED_PREFIX } from './queued-owner.ts'
 import type { ValueKey } from './value-reference.ts'

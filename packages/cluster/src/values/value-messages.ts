@@ -1,5 +1,5 @@
-import type { Failures, Probe } from '../objects/store-probe.ts'
-import type { StorePlace } from '../objects/store-setting.ts'
+import type { Failures, Probe } from '../store/store-probe.ts'
+import type { StorePlace } from '../store/store-setting.ts'
 
 /** What a process asks the `values` service of a node. The bytes of `write` are a line in Base64. Each request has one reply. */
 export type ValueRequest =

@@ -3,8 +3,8 @@ import { NewerFormatError } from '@conclave/core'
 import { ServiceRegistry } from '@conclave/discovery'
 import { currentLeader } from '../members/observe-leader.ts'
 import { isWorkerPayload } from '../members/worker-payload.ts'
-import { decodeSettings } from '../store/fleet-records.ts'
-import { WORKERS_SERVICE, type ClusterLayout } from '../store/layout.ts'
+import { decodeSettings } from '../znodes/fleet-records.ts'
+import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
 import type { ValuePlace } from './value-reference.ts'
 
 /** A node that can keep large values. */

@@ -1,7 +1,7 @@
 import { messageOf } from '@conclave/core'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
-import type { Failures, Probe } from '../objects/store-probe.ts'
-import type { StorePlace } from '../objects/store-setting.ts'
+import type { Failures, Probe } from '../store/store-probe.ts'
+import type { StorePlace } from '../store/store-setting.ts'
 import type { ValueFiles, ValueWriter } from './value-files.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
 

@@ -1,4 +1,4 @@
-import type { StoreMeter } from '../objects/store-meter.ts'
+import type { StoreMeter } from '../store/store-meter.ts'
 import type { ValueStore } from './value-store.ts'
 
 /** Counts a node's requests to a program's own store. */

@@ -4,8 +4,8 @@ import { eventually, InMemoryServer } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { AuditDuty } from '../../src/audit/audit-duty.ts'
 import { AuditTrail, MAX_WAITING_LINES } from '../../src/audit/audit-trail.ts'
-import { ClusterLayout } from '../../src/store/layout.ts'
-import { encodeRecord } from '../../src/store/record-format.ts'
+import { ClusterLayout } from '../../src/znodes/layout.ts'
+import { encodeRecord } from '../../src/znodes/record-format.ts'
 
 async function start() {
   const server = await InMemoryServer.start()

@@ -5,7 +5,7 @@ import {
   SHRINK_AFTER_MS,
   type FleetEvent,
 } from '../../src/fleet/fleet-machine.ts'
-import type { FleetPlan } from '../../src/store/fleet-records.ts'
+import type { FleetPlan } from '../../src/znodes/fleet-records.ts'
 import { spread, type FleetAgent } from '../../src/fleet/spread.ts'
 
 const agent = (agentId: string, nodes: number, capacity = 4): FleetAgent => ({

@@ -1,7 +1,7 @@
 import { deferred, UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { addInParts, READ_AHEAD_BYTES, type AddManyPorts } from '../../src/queues/produce/add-many.ts'
-import type { QueuedTask } from '../../src/queues/produce/queued-task.ts'
+import { addInParts, READ_AHEAD_BYTES, type AddManyPorts } from '../../src/queues/client/add-many.ts'
+import type { QueuedTask } from '../../src/queues/client/queued-task.ts'
 import { DAY_MS, KIB, MIB, smallWorld } from '../support/queues/capacity.ts'
 
 const LINE = 'x'.repeat(MIB)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Salvage } from '../../src/queues/keep/losses.ts'
+import { Salvage } from '../../src/queues/leader/records/losses.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import type { LogRecord } from '../../src/queues/ledger/records.ts'
 

@@ -1,7 +1,7 @@
 import { sleep } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { ConnectedQueue } from '../../src/queues/produce/connected-queue.ts'
+import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'
 import { die, startScene, type Context } from '../support/queues/control-scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,9 +1,9 @@
 import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
-import { FRAME_PATIENCE_MS } from '../../src/queues/keep/cold-tasks.ts'
-import { sendCommand } from '../../src/queues/produce/commands.ts'
-import type { AddOptions } from '../../src/queues/produce/queue.ts'
-import type { QueuedTask } from '../../src/queues/produce/queued-task.ts'
+import { FRAME_PATIENCE_MS } from '../../src/queues/leader/cold/cold-tasks.ts'
+import { sendCommand } from '../../src/queues/client/commands.ts'
+import type { AddOptions } from '../../src/queues/client/queue.ts'
+import type { QueuedTask } from '../../src/queues/client/queued-task.ts'
 import { parseTaskId } from '../../src/tasks/task-id.ts'
 import { die, startScene, type Context } from '../support/queues/control-scene.ts'
 

@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest'
-import type { Queue } from '../../src/queues/produce/queue.ts'
+import type { Queue } from '../../src/queues/client/queue.ts'
 import type { QueueStats } from '../../src/queues/model/views.ts'
 import { DAY_MS, KIB, MIB, noise, smallWorld } from '../support/queues/capacity.ts'
 import type { QueueWorld } from '../support/queues/queue-world.ts'

@@ -6,7 +6,7 @@ import {
   MAX_INBOX_BYTES,
   MAX_INBOX_FRAMES,
   MAX_INBOX_KINDS,
-} from '../../src/queues/produce/inbox-room.ts'
+} from '../../src/queues/client/inbox-room.ts'
 
 const add = (task = 'work', line = 'null') => ({
   what: { kind: { queue: 'q', task, attempts: 1 }, placing: undefined },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
-import type { Queue } from '../../src/queues/produce/queue.ts'
+import type { Queue } from '../../src/queues/client/queue.ts'
 import { startScene } from '../support/queues/coded-scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { DURATION_BOUNDS_MS, type QueueFailure } from '../../src/queues/model/views.ts'
-import type { ListTasksOptions, Queue } from '../../src/queues/produce/queue.ts'
-import { queuesOf } from '../../src/queues/produce/queues.ts'
+import type { ListTasksOptions, Queue } from '../../src/queues/client/queue.ts'
+import { queuesOf } from '../../src/queues/client/queues.ts'
 import { startScene } from '../support/queues/scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,6 +1,6 @@
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { ConnectedQueue } from '../../src/queues/produce/connected-queue.ts'
+import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'
 import type { AnyTaskModule } from '../../src/tasks/task.ts'
 import { startScene, type Work } from '../support/queues/coded-scene.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { BATCH_BYTES } from '../../src/queues/model/limits.ts'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
-import { MAX_FRAME_ITEMS, Outbox, type Entry } from '../../src/queues/produce/outbox.ts'
+import { MAX_FRAME_ITEMS, Outbox, type Entry } from '../../src/queues/client/outbox.ts'
 
 const HEAD = { producer: 1, number: 1, firstId: 100 }
 const KINDS = { q: { queue: 'q', task: 't', attempts: 1 }, r: { queue: 'r', task: 't', attempts: 1 } }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { OutcomeWatch } from '../../src/queues/produce/outcome-watch.ts'
+import { OutcomeWatch } from '../../src/queues/client/outcome-watch.ts'
 
 /** The producer has added the tasks 10 to 13 with its last frame. */
 function open(isWatched: boolean) {

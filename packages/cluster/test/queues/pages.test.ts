@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { ConnectionLossError } from '@conclave/client'
 import { expect, test } from 'vitest'
-import { OutcomeArchive } from '../../src/queues/keep/outcome-archive.ts'
+import { OutcomeArchive } from '../../src/queues/leader/outcomes/outcome-archive.ts'
 import { Catalogue, type StoredCatalogue } from '../../src/queues/ledger/catalogue.ts'
 import { checkPage } from '../../src/queues/ledger/check-page.ts'
 import { pagesToMerge } from '../../src/queues/ledger/compaction.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { BlockCache, PackedInputs, packInputs } from '../../src/queues/ledger/packed-inputs.ts'
 import { Page } from '../../src/queues/ledger/page.ts'
-import { ClusterLayout } from '../../src/store/layout.ts'
+import { ClusterLayout } from '../../src/znodes/layout.ts'
 
 const KIND = { queue: 'q', task: 'work', attempts: 1 }
 const MIB = 1024 * 1024

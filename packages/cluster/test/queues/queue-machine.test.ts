@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { KindBacklog } from '../../src/queues/decide/kind-backlog.ts'
-import { QueueMachine } from '../../src/queues/decide/queue-machine.ts'
+import type { KindBacklog } from '../../src/queues/machine/kind-backlog.ts'
+import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { MAX_KINDS } from '../../src/queues/model/limits.ts'
 import { RETURNED, type Ending } from '../../src/tasks/outcome.ts'

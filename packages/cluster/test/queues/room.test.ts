@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { journalRoomOf, roomOf, Tier, type Sizes } from '../../src/queues/decide/room.ts'
+import { journalRoomOf, roomOf, Tier, type Sizes } from '../../src/queues/state/room.ts'
 import { QueueEntry } from '../../src/queues/ledger/catalogue.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { CAPACITY } from '../../src/queues/model/limits.ts'

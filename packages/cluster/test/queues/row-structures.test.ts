@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { NONE } from '../../src/queues/ledger/columns.ts'
 import { RowIndex } from '../../src/queues/ledger/row-index.ts'
-import { RowTimers } from '../../src/queues/schedule/row-timers.ts'
+import { RowTimers } from '../../src/queues/ready/row-timers.ts'
 import { BLOCK_IDS } from '../../src/tasks/task-id.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QueueMachine } from '../../src/queues/decide/queue-machine.ts'
+import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { assignments, Driver, job, results, type Assign, type Effect } from '../support/dispatch-driver.ts'
 

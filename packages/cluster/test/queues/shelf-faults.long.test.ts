@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { TermStore } from '../../src/objects/term-store.ts'
-import { ShelfWaits } from '../../src/queues/schedule/shelf-waits.ts'
+import { TermStore } from '../../src/store/term-store.ts'
+import { ShelfWaits } from '../../src/queues/ready/shelf-waits.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
 
 afterEach(() => void vi.restoreAllMocks())

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import type { QueueEvent } from '../../src/queues/model/insights.ts'
-import type { Queue } from '../../src/queues/produce/queue.ts'
-import { queuesOf } from '../../src/queues/produce/queues.ts'
+import type { Queue } from '../../src/queues/client/queue.ts'
+import { queuesOf } from '../../src/queues/client/queues.ts'
 import {
   HOUR_MS,
   range,

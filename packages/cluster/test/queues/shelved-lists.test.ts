@@ -2,13 +2,13 @@
 
 import { expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
-import { MAX_READS } from '../../src/queues/decide/merged-search.ts'
-import { MAX_SURVEYED_BYTES } from '../../src/queues/decide/shelf-survey.ts'
+import { MAX_READS } from '../../src/queues/admin/search/merged-search.ts'
+import { MAX_SURVEYED_BYTES } from '../../src/queues/admin/search/shelf-aggregate.ts'
 import { orderPrint } from '../../src/queues/ledger/fingerprints.ts'
 import { QueueEntry } from '../../src/queues/ledger/catalogue.ts'
 import { encodeKeyFilter, mayContain } from '../../src/queues/ledger/key-filter.ts'
 import type { TaskFilter } from '../../src/queues/model/task-filter.ts'
-import { queuesOf } from '../../src/queues/produce/queues.ts'
+import { queuesOf } from '../../src/queues/client/queues.ts'
 import { HOUR_MS, range, startShelvedScene, type ShelvedScene } from '../support/queues/shelved-scene.ts'
 
 const inputsOf = (pages: Awaited<ReturnType<ShelvedScene['pages']>>) =>

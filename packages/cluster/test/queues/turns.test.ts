@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Catalogue } from '../../src/queues/ledger/catalogue.ts'
 import { NONE } from '../../src/queues/ledger/columns.ts'
 import type { QueueSettings } from '../../src/queues/model/queue-settings.ts'
-import { Turns } from '../../src/queues/schedule/turns.ts'
+import { Turns } from '../../src/queues/ready/turns.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'
 
 /** Two kinds of one queue. */

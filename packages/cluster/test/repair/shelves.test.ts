@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describePage, Salvage } from '../../src/queues/keep/losses.ts'
+import { describePage, Salvage } from '../../src/queues/leader/records/losses.ts'
 import type { Row } from '../../src/queues/ledger/columns.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import type { LogRecord } from '../../src/queues/ledger/records.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_VALUE_BYTES } from '../../src/store/segment.ts'
+import { MAX_VALUE_BYTES } from '../../src/znodes/segment.ts'
 import { reviveError } from '../../src/tasks/step-errors.ts'
 import { describeThrown, failureOf, summaryOf, type TaskError } from '../../src/tasks/task-error.ts'
 import { UnrecoverableError } from '../../src/tasks/unrecoverable-error.ts'

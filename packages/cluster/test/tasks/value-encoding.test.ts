@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { encodeResult, parseResult } from '../../src/store/segment.ts'
+import { encodeResult, parseResult } from '../../src/znodes/segment.ts'
 import { toPlainData } from '../../src/tasks/rich-values.ts'
 import { decodeValue, encodeValue } from '../../src/tasks/value-encoding.ts'
 

@@ -1,7 +1,7 @@
 import { deferred } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { StoreMeter } from '../../src/objects/store-meter.ts'
+import { StoreMeter } from '../../src/store/store-meter.ts'
 import { watchedStore } from '../../src/values/watched-store.ts'
 
 test('watched store - counts requests that reject or throw, and shows one that hangs', async () => {

@@ -1,4 +1,4 @@
-import type { Begun } from '../../store/segment.ts'
+import type { Begun } from '../../znodes/segment.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
 import { DEFAULT_SETTINGS, type QueueSettings } from '../model/queue-settings.ts'
 import type { Row } from './columns.ts'

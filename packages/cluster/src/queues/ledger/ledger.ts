@@ -1,5 +1,5 @@
 import { assert } from '@conclave/core'
-import { withBegun } from '../../store/segment.ts'
+import { withBegun } from '../../znodes/segment.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import { Catalogue, type KindEntry, type QueueEntry } from './catalogue.ts'

@@ -1,4 +1,4 @@
-import type { Begun } from '../../store/segment.ts'
+import type { Begun } from '../../znodes/segment.ts'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'

@@ -1,4 +1,4 @@
-import type { Damage } from '../../store/damage.ts'
+import type { Damage } from '../../znodes/damage.ts'
 
 /** What each kind of damaged record costs. */
 export const LOST = {

@@ -1,6 +1,6 @@
 import { acceptFormat, isRecord, parseJson } from '@conclave/core'
-import { failsChecksum, withChecksum } from '../../store/checksum.ts'
-import { JoinedLines } from '../../store/joined-lines.ts'
+import { failsChecksum, withChecksum } from '../../znodes/checksum.ts'
+import { JoinedLines } from '../../znodes/joined-lines.ts'
 import { CorruptQueueError } from './errors.ts'
 
 /** The format version of the znodes below `queues`, unless a header names another. See docs/guides/upgrading.md. */

@@ -2,7 +2,7 @@ import type { KindEntry } from '../ledger/catalogue.ts'
 import { linePrint } from '../ledger/fingerprints.ts'
 import type { Shelf, ShelfSummary } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
-import type { Scheduler } from '../schedule/scheduler.ts'
+import type { Scheduler } from '../ready/ready-tasks.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
 
 /** A shelf with more lines has too little for each of them to return while its kind has other work. */

@@ -2,7 +2,7 @@ import type { TaskId } from '../../tasks/task-id.ts'
 import type { Row } from '../ledger/columns.ts'
 import { namePrintsOf } from '../ledger/fingerprints.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
-import type { Errands } from './errands.ts'
+import type { Errands } from './deferred-commands.ts'
 
 /** Longer than a request waits for the store. */
 const PIN_MS = 10_000

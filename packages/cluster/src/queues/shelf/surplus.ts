@@ -5,7 +5,7 @@ import { FIRST_ROW, type Row } from '../ledger/columns.ts'
 import type { ShelfState } from '../ledger/shelf.ts'
 import { canLeave } from '../ledger/shelved-tasks.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
-import { Phase, type Scheduler } from '../schedule/scheduler.ts'
+import { Phase, type Scheduler } from '../ready/ready-tasks.ts'
 import type { Pins } from './pins.ts'
 import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
 

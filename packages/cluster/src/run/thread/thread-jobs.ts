@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { checkOptions, deferred, realClock, orAborted, type Deferred } from '@conclave/core'
-import { parseResult, splitLines } from '../../store/segment.ts'
+import { parseResult, splitLines } from '../../znodes/segment.ts'
 import { encodeInput } from '../../tasks/job-input.ts'
 import {
   inOrder,

@@ -1,5 +1,5 @@
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
-import type { AddOptions } from '../../../src/queues/produce/queue.ts'
+import type { AddOptions } from '../../../src/queues/client/queue.ts'
 
 export const MINUTE_MS = 60_000
 /** The action `wait` takes this long. All other actions together take a few minutes, which the model ignores. */

@@ -1,7 +1,7 @@
 import { codeOf, messageOf } from '@conclave/core'
-import { FIRST_LINKS_MS } from '../../../src/dispatch/roster.ts'
-import type { Queue } from '../../../src/queues/produce/queue.ts'
-import type { QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import { FIRST_LINKS_MS } from '../../../src/dispatch/worker-table.ts'
+import type { Queue } from '../../../src/queues/client/queue.ts'
+import type { QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import type { SimulatedProducer } from '../queues/simulated-producer.ts'
 import {
   HOUR_MS,

@@ -1,4 +1,4 @@
-import { TaskHandle, type QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import { parseTaskId } from '../../../src/tasks/task-id.ts'
 import { QueueWorld } from '../queues/queue-world.ts'
 import type { SimulatedNode } from '../queues/simulated-node.ts'

@@ -1,6 +1,6 @@
 import { codeOf, ConclaveError, sleep } from '@conclave/core'
 import { expect } from 'vitest'
-import { MAX_VALUE_BYTES } from '../../../src/store/segment.ts'
+import { MAX_VALUE_BYTES } from '../../../src/znodes/segment.ts'
 import { MAX_INLINE_BYTES } from '../../../src/values/value-reference.ts'
 import { MEMORY_URL } from '../memory-store.ts'
 import { SWEEPS_MS, type Script, type Story } from './pauses.ts'

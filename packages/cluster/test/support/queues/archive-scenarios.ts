@@ -1,7 +1,7 @@
 import { codeOf, messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
 import { ARCHIVE_LIMITS } from '../../../src/queues/archive/archive-machine.ts'
-import { namedObjects } from '../../../src/queues/keep/named-objects.ts'
+import { namedObjects } from '../../../src/queues/leader/repair/named-objects.ts'
 import { SHELF_LIMITS } from '../../../src/queues/shelf/shelf-limits.ts'
 import { isLookForRivals } from '../memory-store.ts'
 import { replaceNode } from './faults.ts'

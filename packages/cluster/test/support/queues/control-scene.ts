@@ -1,5 +1,5 @@
 import { codeOf } from '@conclave/core'
-import type { QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import type { QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import { FINAL } from './flow-plan.ts'
 import { QueueWorld } from './queue-world.ts'
 import type { TaskCode } from './scripted-flow.ts'

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf, messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
-import { TaskHandle, type QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import { formatTaskId } from '../../../src/tasks/task-id.ts'
 import { between, choose } from '../seeds.ts'
 import { replaceNode } from './faults.ts'

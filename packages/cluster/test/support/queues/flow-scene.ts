@@ -1,5 +1,5 @@
 import { sleep } from '@conclave/core'
-import { TaskHandle, type QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import type { QueuedTaskOptions } from '../../../src/tasks/queue-options.ts'
 import { parseTaskId } from '../../../src/tasks/task-id.ts'
 import { QueueWorld } from './queue-world.ts'

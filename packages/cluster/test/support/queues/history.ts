@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
 import type { LogRecord } from '../../../src/queues/ledger/records.ts'
-import type { QueuedTask } from '../../../src/queues/produce/queued-task.ts'
+import type { QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import type { QueuedTaskOptions } from '../../../src/tasks/queue-options.ts'
 import type { Plan } from './flow-plan.ts'
 

@@ -1,5 +1,5 @@
 import { orAborted, sleep, type Clock } from '@conclave/core'
-import { ChildJobDesk } from '../../../src/jobs/child-job-desk.ts'
+import { ChildJobDesk } from '../../../src/jobs/child-job-responder.ts'
 import { resolveJobOptions } from '../../../src/jobs/job-options.ts'
 import { submitJob } from '../../../src/jobs/job-submission.ts'
 import { StoredJob, type JobSource } from '../../../src/jobs/job.ts'

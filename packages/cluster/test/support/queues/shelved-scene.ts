@@ -1,6 +1,6 @@
 import type { ShelfLimits } from '../../../src/queues/shelf/shelf-limits.ts'
 import type { Shelf } from '../../../src/queues/ledger/shelf.ts'
-import type { ListTasksOptions } from '../../../src/queues/produce/queue.ts'
+import type { ListTasksOptions } from '../../../src/queues/client/queue.ts'
 import { startScene, type Context } from './control-scene.ts'
 
 export const HOUR_MS = 3_600_000

@@ -1,0 +1,79 @@
+import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { baseName, childPath } from '@conclave/protocol'
+import { isInOffice } from '@conclave/recipes'
+import type { ClusterLayout } from '../znodes/layout.ts'
+import { readPublishedToken } from '../znodes/term-tokens.ts'
+import { candidateOf, type CandidateData } from './observe-leader.ts'
+import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
+
+/** A candidate in the election of a cluster. */
+export interface LinePlace {
+  readonly path: string
+  readonly czxid: bigint
+  /** `undefined` if another program has created the candidate. */
+  readonly node: CandidateData | undefined
+}
+
+/** Reads the candidates of a cluster. Their data never change, so it reads each of them once. */
+export class CandidateLine {
+  readonly #zk: ZooKeeper
+  readonly #layout: ClusterLayout
+  readonly #path: string
+  #known = new Map<string, LinePlace>()
+
+  constructor(zk: ZooKeeper, layout: ClusterLayout) {
+    this.#zk = zk
+    this.#layout = layout
+    this.#path = layout.election
+  }
+
+  /** The candidates from the oldest, which leads, to the newest. */
+  async read(): Promise<readonly LinePlace[]> {
+    const { children } = await this.#zk.getChildren(this.#path)
+    const found = await Promise.all(children.map(name => this.at(childPath(this.#path, name))))
+    const line = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
+    this.#known = new Map(line.map(place => [place.path, place]))
+    return line
+  }
+
+  /** Returns the candidate with the oldest release, if that is older than this release. It may lead at any moment. */
+  async oldestBefore(release: string): Promise<NodeRelease | undefined> {
+    if ((await this.#zk.exists(this.#path)) === null) return undefined
+    let oldest: NodeRelease | undefined
+    for (const { node } of await this.read())
+      if (node !== undefined && isBefore(releaseOf(node), oldest?.release ?? release))
+        oldest = { nodeId: node.nodeId, release: releaseOf(node) }
+    return oldest
+  }
+
+  /** Whether a candidate knows no store, and uses zxids as fencing tokens. */
+  async hasOldNode(): Promise<boolean> {
+    return (await this.oldestBefore('0.4.0')) !== undefined
+  }
+
+  /** Returns the fencing token of the present leader or its stand-in, as of this call or later. */
+  async officeToken(): Promise<bigint | undefined> {
+    await this.#zk.sync(this.#path)
+    const [first] = await this.read()
+    if (first === undefined) return undefined
+    const [election, stat] = await Promise.all([this.#zk.getData(this.#path), this.#zk.exists(first.path)])
+    if (stat === null || !isInOffice(election.data, baseName(first.path))) return undefined
+    const zxid = stat.mzxid > election.stat.mzxid ? stat.mzxid : election.stat.mzxid
+    const published = await readPublishedToken(this.#zk, this.#layout)
+    return published?.zxid === zxid ? published.token : zxid
+  }
+
+  /** Returns `undefined` if there is no such candidate. It may return a candidate that has left since the last `read`. */
+  async at(path: string): Promise<LinePlace | undefined> {
+    const known = this.#known.get(path)
+    if (known !== undefined) return known
+    try {
+      const { data, stat } = await this.#zk.getData(path)
+      // A persistent znode is not a candidate.
+      return stat.ephemeralOwner === 0n ? undefined : { path, czxid: stat.czxid, node: candidateOf(data) }
+    } catch (error) {
+      if (error instanceof NoNodeError) return undefined
+      throw error
+    }
+  }
+}

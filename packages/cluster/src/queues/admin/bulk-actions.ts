@@ -1,0 +1,163 @@
+// An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices. The leader keeps
+// nothing between two requests. So each request is short, and the next leader can go on.
+
+import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import type {
+  Applied,
+  ApplyRequest,
+  BulkAction,
+  ControlRequest,
+  DiscardShelvesRequest,
+  Removal,
+  Target,
+} from '../model/control.ts'
+import { BATCH_BYTES } from '../model/limits.ts'
+import type { Shelving } from '../rules/cold/shelving.ts'
+import { audit, noteAction } from '../rules/tasks/actions.ts'
+import { applyChanges, isDelayed } from './changing.ts'
+import { expireTask, removeTask, revive } from '../rules/tasks/dead-letters.ts'
+import { discardShelf, MAX_DROPPED } from './dead-sweeps.ts'
+import { cancelTask } from '../rules/tasks/endings.ts'
+import type { QueueState } from '../state/queue-state.ts'
+import { shelvesOf } from '../shelf/shelf-counts.ts'
+import { shortenBackoffs } from '../rules/flows/step-runs.ts'
+import { matcherOf } from './search/task-search.ts'
+import { dueAtMsOf, fieldsOf, type FoundTask } from './search/task-views.ts'
+
+/** How many remembered keys one request removes. */
+const SLICE_TASKS = 5_000
+/** One request ends when it has logged this much, or has changed tasks of this size. */
+const SLICE_BYTES = 4 * BATCH_BYTES
+
+type RequestOf<Type> = Extract<ControlRequest, { readonly type: Type }>
+
+export function fits(state: QueueState, action: BulkAction, task: FoundTask): boolean {
+  if (action !== 'runNow')
+    return fieldsOf(state, task).details?.state === (action === 'cancel' ? undefined : 'dead')
+  return typeof task === 'number' ? isDelayed(state, task) : dueAtMsOf(state, task) > state.ports.now()
+}
+
+export function targetOf(state: QueueState, action: BulkAction, task: FoundTask): Target {
+  const { id, ticket, orderKey, details } = fieldsOf(state, task)
+  if (typeof task === 'number') return details?.parentId === undefined ? [id, ticket] : [id, ticket, 'child']
+  const keepsOrder = orderKey !== undefined && (action === 'cancel' || action === 'retry')
+  return keepsOrder ? [id, ticket] : [id, ticket, state.tasks.tickets[task.shelf.row]!]
+}
+
+/** Skips each target that no longer matches. Stops at the first that is on a shelf. */
+export function applyToTargets(state: QueueState, shelving: Shelving, request: ApplyRequest): Applied {
+  const { action, queue, filter, targets, spread, total, by } = request
+  const { ledger, tasks, log } = state
+  if (state.isCongested) return { handled: 0, count: 0 }
+  const matches = matcherOf(state, queue, filter)
+  // A cancellation changes the states of other tasks, so the filter sees all targets first.
+  const isMatch = targets.map(([id]) => ledger.find(id) !== NONE && matches(ledger.find(id)))
+  const maxBytes = log.unwrittenBytes + tasks.unpagedBytes + SLICE_BYTES
+  let [handled, count] = [0, 0]
+  for (; handled < targets.length && log.unwrittenBytes + tasks.unpagedBytes < maxBytes; handled++) {
+    const target = targets[handled]!
+    const row = ledger.find(target[0])
+    const shelf = row === NONE ? ledger.shelves.withId(target[0]) : undefined
+    if (shelf !== undefined && shelf.summary.state !== 'remembered') {
+      if (shelving.problemOf(shelf) === undefined) break
+      continue
+    }
+    // A dead letter with another ticket has been retried meanwhile, and has died again.
+    const isSame = action === 'cancel' || tasks.tickets[row] === target[1]
+    if (row !== NONE && isMatch[handled]! && isSame && fits(state, action, row)) {
+      act(state, row, request, spread && Math.round(spread.firstMs + handled * spread.stepMs))
+      count++
+    } else if (isDone(state, action, target)) count++
+  }
+  // The caller repeats a request that has handled nothing.
+  if (total !== undefined && handled > 0)
+    audit(state, { by, action: `queue.${action}All`, subject: queue, count: total })
+  return { handled, count }
+}
+
+/** Skips each shelf that has returned, because a selection finds its tasks. */
+export function discardShelves(
+  state: QueueState,
+  shelving: Shelving,
+  request: DiscardShelvesRequest,
+): Applied {
+  const { queue, targets, total, by } = request
+  const { ledger, tasks } = state
+  let [handled, count] = [0, 0]
+  for (; handled < targets.length && count < MAX_DROPPED; handled++) {
+    const [id, sampleId, size] = targets[handled]!
+    const shelf = ledger.shelves.at(tasks.rowOf(id))
+    if (shelf !== undefined) discardShelf(state, shelving, shelf)
+    // The last leader may have discarded it.
+    if (tasks.rowOf(sampleId) === NONE && ledger.shelves.withId(sampleId) === undefined) count += size
+  }
+  if (total !== undefined) audit(state, { by, action: 'queue.discardAll', subject: queue, count: total })
+  return { handled, count }
+}
+
+/** Removes the remembered keys of a queue without tasks, some in each request, and then the queue. */
+export function removeQueue(
+  state: QueueState,
+  shelving: Shelving,
+  request: RequestOf<'removeQueue'>,
+): Removal {
+  const { queue: name, from, by } = request
+  const { ledger, tasks, log } = state
+  const queue = ledger.catalogue.queues.get(name)
+  if (queue === undefined) return 'removed'
+  const kinds = [...ledger.catalogue.kinds.values()].filter(kind => kind.queue === queue)
+  const shelves = [...shelvesOf(ledger.shelves, queue)]
+  // No action reaches the tasks of a missing object, so they go with their queue.
+  const hasTasks = (shelf: Shelf): boolean =>
+    shelf.summary.state !== 'remembered' && shelving.problemOf(shelf) === undefined
+  const rows = kinds.reduce((sum, kind) => sum + kind.tasks, 0)
+  if (rows > queue.rememberedKeys + shelves.length || shelves.some(hasTasks)) return 'hasTasks'
+  let dropped = 0
+  for (const shelf of shelves) {
+    if (dropped >= MAX_DROPPED) return from
+    dropped += shelf.summary.count
+    shelving.drop(shelf)
+  }
+  let left = SLICE_TASKS
+  for (let row = from as Row; queue.rememberedKeys > 0; row++) {
+    // The rows of a new leader have other numbers.
+    if (row >= tasks.kinds.length) return FIRST_ROW
+    if (tasks.kinds[row]?.queue !== queue) continue
+    if (left-- === 0) return row
+    // The id of a duplicate from the inbox must still lead to the outcome of its first task.
+    if (tasks.details[row]!.firstId === undefined) removeTask(state, row)
+    else expireTask(state, row)
+  }
+  log.beginGroup()
+  log.write(['removeQueue', name])
+  for (const kind of kinds) state.kinds.close(kind)
+  audit(state, { by, action: 'queue.remove', subject: name })
+  return 'removed'
+}
+
+function act(state: QueueState, row: Row, { action, by }: ApplyRequest, delayMs: number | undefined): void {
+  switch (action) {
+    case 'cancel':
+      return cancelTask(state, row, by)
+    case 'discard':
+      return removeTask(state, row)
+    case 'retry':
+      return revive(state, row, { by, delayMs })
+    case 'runNow': {
+      const leftMs = Math.max(0, Math.floor(state.scheduler.dueAtMsOf(row) - state.ports.now()))
+      state.log.beginGroup()
+      noteAction(state, row, { action: 'change', by, detail: 'run now' })
+      shortenBackoffs(state, row, delayMs)
+      return applyChanges(state, row, { delayMs: Math.min(delayMs ?? 0, leftMs) })
+    }
+  }
+}
+
+/** Whether the action has reached this target already: through its parent, or under the last leader. */
+function isDone({ ledger, tasks }: QueueState, action: BulkAction, [id, ticket]: Target): boolean {
+  const row = ledger.find(id)
+  if (action === 'cancel') return ledger.outcomeOf(id)?.status === 'cancelled'
+  if (action === 'discard') return row === NONE && ledger.outcomeOf(id) === undefined
+  return row === NONE ? ledger.outcomeOf(id) !== undefined : tasks.tickets[row] !== ticket
+}

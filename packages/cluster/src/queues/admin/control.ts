@@ -1,0 +1,35 @@
+import { UsageError } from '@conclave/core'
+import type { ControlRequest } from '../model/control.ts'
+import type { Shelving } from '../rules/cold/shelving.ts'
+import { applyToTargets, discardShelves, removeQueue } from './bulk-actions.ts'
+import { answerChange } from './changing.ts'
+import { resolveAddress } from '../rules/tasks/own-ids.ts'
+import type { QueueState } from '../state/queue-state.ts'
+
+/** Throws `UsageError` if an old node could not read the result. */
+export function answerControl(state: QueueState, shelving: Shelving, request: ControlRequest): unknown {
+  const { reason } = state.oldNodes
+  const refusal = reason && refusalInFormat1(request)
+  if (refusal !== undefined) throw new UsageError(`${refusal} ${reason}`)
+  switch (request.type) {
+    case 'resolve': {
+      const found = resolveAddress(state, request.address, { atMs: state.ports.now() })
+      return typeof found === 'number' ? found : undefined
+    }
+    case 'change':
+      return answerChange(state, request)
+    case 'apply':
+      return applyToTargets(state, shelving, request)
+    case 'discardShelves':
+      return discardShelves(state, shelving, request)
+    case 'removeQueue':
+      return removeQueue(state, shelving, request)
+  }
+}
+
+function refusalInFormat1(request: ControlRequest): string | undefined {
+  if (request.type === 'removeQueue') return 'a queue cannot be removed'
+  if (request.type === 'change' || (request.type === 'apply' && request.action === 'runNow'))
+    return 'tasks cannot be changed'
+  return request.type === 'apply' && request.spread !== undefined ? 'retries cannot be spread' : undefined
+}

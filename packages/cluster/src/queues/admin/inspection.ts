@@ -1,0 +1,207 @@
+import type { TaskId } from '../../tasks/task-id.ts'
+import { decodeReference, isReference } from '../../values/value-reference.ts'
+import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue.ts'
+import { FIRST_ROW, NONE } from '../ledger/columns.ts'
+import type { Outcome, OutcomePage } from '../ledger/outcome.ts'
+import type { TaskView } from '../model/messages.ts'
+import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
+import type { QueueStats, TaskCounts, TaskNameStats } from '../model/views.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import { runningAttemptOf } from '../rules/tasks/attempt-notes.ts'
+import { Durations } from './durations.ts'
+import type { KindBacklog } from '../machine/kind-backlog.ts'
+import type { QueueState } from '../state/queue-state.ts'
+import { inServerTime } from './search/server-time.ts'
+import { countShelved, rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
+import { STATES, viewOf } from './search/task-views.ts'
+
+/** Finding the oldest tasks visits every row. With many rows, the result serves for this long. */
+const AGES_MS = 1_000
+const MANY_ROWS = 10_000
+/** A list ends at this size, even if it has fewer tasks than were asked for. */
+export const MAX_LIST_BYTES = 4 * 1024 * 1024
+
+type Counts = { -readonly [Name in keyof TaskCounts]: number }
+
+/** Answers the questions of people and monitors. */
+export class Inspection {
+  readonly #state: QueueState
+  readonly #backlogs: ReadonlyMap<KindEntry, KindBacklog>
+  #ages = { atMs: -Infinity, dueAtMs: new Map<KindEntry, number>() }
+
+  constructor(state: QueueState, backlogs: ReadonlyMap<KindEntry, KindBacklog>) {
+    this.#state = state
+    this.#backlogs = backlogs
+  }
+
+  /** `stallOf` tells why no node can run the tasks of a backlog. A queue that nobody has used is empty. */
+  stats(name: string | undefined, stallOf: (backlogId: string) => string | undefined): QueueStats[] {
+    const { queues, kinds } = this.#state.ledger.catalogue
+    const byTotals = new Map<Totals, KindEntry[]>()
+    for (const kind of kinds.values()) byTotals.set(kind.totals, [...(byTotals.get(kind.totals) ?? []), kind])
+    const roomless = new Map<QueueEntry, number>()
+    for (const [{ queue }, { phases }] of this.#state.scheduler.tracks)
+      roomless.set(queue, (roomless.get(queue) ?? 0) + phases[Phase.roomless]!)
+    return (name === undefined ? [...queues.keys()].sort() : [name]).map(each => {
+      const queue: QueueEntry | undefined = queues.get(each)
+      const tasks = [...(queue?.totals ?? [])].map(([task, totals]) =>
+        this.#nameStats(task, totals, byTotals.get(totals) ?? [], stallOf),
+      )
+      const counts = noCounts()
+      for (const task of tasks)
+        for (const field of Object.keys(counts) as (keyof Counts)[]) counts[field] += task[field]
+      const oldestWaitingMs = tasks.reduce((most, task) => Math.max(most, task.oldestWaitingMs), 0)
+      const shelves = queue === undefined ? [] : [...shelvesOf(this.#state.ledger.shelves, queue)]
+      return {
+        name: each,
+        ...counts,
+        oldestWaitingMs,
+        bytes: queue?.countedBytes ?? 0,
+        rememberedKeys: (queue?.rememberedKeys ?? 0) + rememberedOn(shelves).keys,
+        ...(shelves.length > 0 && { stored: storedOf(shelves) }),
+        waitingForRoom: (queue && roomless.get(queue)) ?? 0,
+        settings: queue?.settings ?? DEFAULT_SETTINGS,
+        tasks,
+      }
+    })
+  }
+
+  /** Returns `undefined` unless the task is in the ledger, or has ended since the last fold. */
+  inspect(id: TaskId): TaskView | undefined {
+    const row = this.#state.ledger.find(id)
+    if (row !== NONE) {
+      const { journal, history } = this.#state.tasks.details[row] ?? {}
+      const running = runningAttemptOf(this.#state, row)
+      const notes = running === undefined ? history?.notes : [...(history?.notes ?? []), running]
+      return this.#shown({ ...viewOf(this.#state, row), journal: journal?.entries, history: notes })
+    }
+    const outcome = this.#state.ledger.outcomeOf(id)
+    return outcome && this.viewOfOutcome(outcome)
+  }
+
+  /** Returns `undefined` if the outcome has expired. */
+  viewOfOutcome({
+    id,
+    name,
+    status,
+    value,
+    attempts,
+    addedAtMs,
+    endedAtMs,
+    expiresAtMs,
+    flow,
+  }: Outcome): TaskView | undefined {
+    if (expiresAtMs <= this.#state.ports.now()) return undefined
+    const text = status === 'failed' ? { error: value } : status === 'cancelled' ? {} : { result: value }
+    return this.#shown({
+      id,
+      queue: name.queue,
+      task: name.task,
+      state: status,
+      attempts,
+      addedAtMs,
+      endedAtMs,
+      ...text,
+      ...flow,
+    })
+  }
+
+  isKept({ expiresAtMs }: { readonly expiresAtMs: number }): boolean {
+    return expiresAtMs > this.#state.ports.now()
+  }
+
+  /** See `QueuePorts.leadMs`. */
+  get leadMs(): number {
+    return this.#state.scheduler.leadMs()
+  }
+
+  get outcomePages(): readonly OutcomePage[] {
+    return this.#state.ledger.outcomePages
+  }
+
+  /** The outcomes that no fold has packed yet. */
+  get recentOutcomes(): Iterable<Outcome> {
+    return this.#state.ledger.outcomes.values()
+  }
+
+  /** Returns the owners of the large values that live tasks and dead letters need: their inputs, and those in their journals. */
+  neededOwners(): Set<string> {
+    const owners = new Set<string>()
+    const note = (value: string): void =>
+      void (isReference(value) && owners.add(decodeReference(value).owner!))
+    for (const details of this.#state.tasks.details) {
+      if (details?.inputOwner !== undefined) owners.add(details.inputOwner)
+      if (details?.journal === undefined) continue
+      for (const { end, lateResult } of details.journal.entries) note(lateResult ?? end?.value ?? '')
+      for (const [, value] of details.journal.early) note(value)
+    }
+    return owners
+  }
+
+  #shown(view: TaskView): TaskView {
+    return inServerTime(view, this.#state.scheduler.leadMs())
+  }
+
+  #nameStats(
+    task: string,
+    totals: Totals,
+    kinds: readonly KindEntry[],
+    stallOf: (backlogId: string) => string | undefined,
+  ): TaskNameStats {
+    const counts = { ...noCounts(), ...totals }
+    const [waitMs, runMs] = [new Durations(), new Durations()]
+    let dueAtMs = Infinity
+    let stalled: string | undefined
+    for (const kind of kinds) {
+      const waitingBefore = counts.waiting
+      for (const [phase, count] of this.#state.scheduler.tracks.get(kind)!.phases.entries()) {
+        const state = STATES[phase as Phase]
+        if (state !== undefined) counts[state] += count
+      }
+      const shelved = countShelved(this.#state.ledger.shelves, kind, this.#state.ports.now())
+      for (const state of ['waiting', 'delayed', 'dead'] as const) counts[state] += shelved[state]
+      waitMs.merge(this.#backlogs.get(kind)!.waitMs)
+      runMs.merge(this.#backlogs.get(kind)!.runMs)
+      dueAtMs = Math.min(dueAtMs, shelved.dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
+      // The dispatcher keeps its last reason after the waiting tasks are cancelled.
+      if (counts.waiting > waitingBefore) stalled ??= stallOf(kind.id)
+    }
+    const oldestWaitingMs =
+      counts.waiting === 0 ? 0 : Math.max(0, Math.floor(this.#state.ports.now() - dueAtMs))
+    return { task, ...counts, oldestWaitingMs, waitMs, runMs, stalled }
+  }
+
+  #oldestDueAtMs(): ReadonlyMap<KindEntry, number> {
+    const { tasks, scheduler, ports } = this.#state
+    const atMs = ports.now()
+    if (atMs - this.#ages.atMs < (tasks.kinds.length < MANY_ROWS ? 1 : AGES_MS)) return this.#ages.dueAtMs
+    const dueAtMs = new Map<KindEntry, number>()
+    for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
+      const phase = scheduler.phaseOf(row)
+      if (STATES[phase] !== 'waiting' || phase === Phase.unwritten) continue
+      const resumedAtMs = tasks.details[row]?.journal?.entries.reduce(
+        (last, { end }) => Math.max(last, end?.atMs ?? 0),
+        0,
+      )
+      const ownAtMs = Math.max(tasks.addedAtMs[row]!, scheduler.dueAtMsOf(row), resumedAtMs ?? 0)
+      if (ownAtMs < (dueAtMs.get(tasks.kinds[row]!) ?? Infinity)) dueAtMs.set(tasks.kinds[row]!, ownAtMs)
+    }
+    this.#ages = { atMs, dueAtMs }
+    return dueAtMs
+  }
+}
+
+function noCounts(): Counts {
+  return {
+    waiting: 0,
+    delayed: 0,
+    running: 0,
+    parked: 0,
+    dead: 0,
+    added: 0,
+    succeeded: 0,
+    failed: 0,
+    cancelled: 0,
+    retried: 0,
+  }
+}

@@ -1,0 +1,168 @@
+import type { KindEntry } from '../../ledger/catalogue.ts'
+import type { Row } from '../../ledger/columns.ts'
+import type { Digest } from '../../ledger/digest-fields.ts'
+import { linePrint, namePrint, orderPrint } from '../../ledger/fingerprints.ts'
+import { mayContain } from '../../ledger/key-filter.ts'
+import { digestOf } from '../../ledger/shelf-digest.ts'
+import type { Shelf, ShelfSummary } from '../../ledger/shelf.ts'
+import type { Shelves } from '../../ledger/shelves.ts'
+import type { BulkAction } from '../../model/control.ts'
+import { isNarrow, type Filter } from '../../model/task-filter.ts'
+import type { Shelving } from '../../rules/cold/shelving.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+import { hasTask, matches, overlaps } from './task-matching.ts'
+import { stateOf, subjectOf, type LiveState, type ShelvedView } from './task-views.ts'
+
+/** How many different filters a shelf remembers the matches of. */
+const MAX_LEARNED = 8
+
+/** Chooses tasks that have no outcome. With an action, it chooses only the states that the action takes. */
+export interface Query {
+  /** Absent: all queues. */
+  readonly queue: string | undefined
+  readonly filter: Filter
+  readonly action?: BulkAction | undefined
+}
+
+/** A shelf that may have matching tasks. */
+export interface Candidate {
+  readonly shelf: Shelf
+  /** Absent while only some of its delayed tasks are due. */
+  readonly state: LiveState | undefined
+  /** The tasks that match, in whatever state. Absent until somebody has read the shelf for this filter. */
+  readonly digest: Digest | undefined
+}
+
+/** By the JSON of a filter. `null`: no task matches. A shelf never changes, so this stays true. */
+const learned = new WeakMap<Shelf, Map<string, Digest | null>>()
+
+export function hasState({ filter, action }: Query, state: string): boolean {
+  const isOfAction =
+    action === undefined || (state === 'dead') === (action === 'retry' || action === 'discard')
+  return isOfAction && (filter.state ?? state) === state
+}
+
+/** Returns a test that passes all shelves of this kind with this key, order key or own id, and rarely another. */
+export function keyTestOf(
+  { indexes, orders }: Shelves,
+  kind: KindEntry,
+  key: string,
+): (shelf: Shelf) => boolean {
+  const print = orderPrint(kind.queue, key)
+  const rows = new Set<Row>([
+    ...indexes.lines.all(linePrint(kind, key)),
+    ...orders.all(print),
+    ...indexes.names.all(namePrint(kind.queue, 'ownId', key)),
+  ])
+  return ({ row, summary: { keyFilter } }) =>
+    rows.has(row) || (keyFilter !== undefined && mayContain(keyFilter, print))
+}
+
+/** Tells which shelves matter for a query. It learns from each read, so that a repeated query needs few. */
+export class ShelfSieve {
+  readonly #state: QueueState
+  readonly #shelving: Shelving
+  readonly #query: Query
+
+  constructor(state: QueueState, shelving: Shelving, query: Query) {
+    this.#state = state
+    this.#shelving = shelving
+    this.#query = query
+  }
+
+  /** A shelf whose object is missing or damaged is no candidate. */
+  candidates(): Candidate[] {
+    const { shelves } = this.#state.ledger
+    const { queue, filter } = this.#query
+    const nowMs = this.#state.ports.now()
+    const found: Candidate[] = []
+    for (const [entry, { all }] of shelves.byKind) {
+      if ((queue ?? entry.kind.queue) !== entry.kind.queue || !hasTask(filter, entry.kind.task)) continue
+      const hasKey = filter.key === undefined ? undefined : keyTestOf(shelves, entry, filter.key)
+      for (const shelf of all) {
+        const { summary } = shelf
+        if (summary.state === 'remembered' || this.#shelving.problemOf(shelf) !== undefined) continue
+        const state = summary.state === 'delayed' ? stateOfDelayed(summary, nowMs) : summary.state
+        if (!this.#mayHaveState(summary, state, nowMs) || hasKey?.(shelf) === false) continue
+        const digest = this.#digestOf(shelf)
+        if (digest !== null) found.push({ shelf, state, digest })
+      }
+    }
+    return found
+  }
+
+  /** Returns those of the tasks of a shelf that match. */
+  sift(shelf: Shelf, tasks: readonly ShelvedView[]): readonly ShelvedView[] {
+    const rest = this.#restOf(shelf.summary)
+    const matching = isNarrow(rest)
+      ? tasks.filter(task => matches(rest, subjectOf(this.#state, task)))
+      : tasks
+    if (this.#digestOf(shelf) === undefined) {
+      const digests = learned.get(shelf) ?? new Map<string, Digest | null>()
+      if (digests.size === MAX_LEARNED) digests.delete(digests.keys().next().value!)
+      learned.set(shelf, digests.set(this.#nameOf(rest), matching.length === 0 ? null : digestOf(matching)))
+    }
+    return matching.filter(task => hasState(this.#query, stateOf(this.#state, task)!))
+  }
+
+  /** Whether no later search with this filter needs the shelf. */
+  hasRuledOut(shelf: Shelf): boolean {
+    return this.#digestOf(shelf) === null
+  }
+
+  #mayHaveState({ lastDueAtMs }: ShelfSummary, state: LiveState | undefined, nowMs: number): boolean {
+    const query = this.#query
+    if (query.action === 'runNow' && lastDueAtMs + this.#state.scheduler.leadMs() <= nowMs) return false
+    return state === undefined
+      ? hasState(query, 'waiting') || hasState(query, 'delayed')
+      : hasState(query, state)
+  }
+
+  #digestOf(shelf: Shelf): Digest | null | undefined {
+    const { summary } = shelf
+    if (!isNarrow(this.#query.filter)) return summary
+    const rest = this.#restOf(summary)
+    if (!isNarrow(rest)) return summary
+    if (!overlaps(rest, ...this.#periodOf(summary))) return null
+    if ((rest.error ?? rest.errorPattern) !== undefined && summary.hasErrors !== true) return null
+    if (rest.errorPattern !== undefined) {
+      const { largest = [], otherSize } = summary.failures ?? {}
+      const group = largest.find(([pattern]) => pattern === rest.errorPattern)
+      if (group === undefined && otherSize === undefined) return null
+      if (group !== undefined && !isNarrow({ ...rest, errorPattern: undefined })) {
+        const [, count, firstPlace] = group
+        return { count, firstPlace, lastPlace: summary.lastPlace, failures: { largest: [group] } }
+      }
+    }
+    return learned.get(shelf)?.get(this.#nameOf(rest))
+  }
+
+  /** Leaves out of the filter what all tasks of a candidate match. So a period that moves with the clock needs few further reads. */
+  #restOf(summary: ShelfSummary): Filter {
+    const { key, since = -Infinity, until = Infinity, error, errorPattern } = this.#query.filter
+    const [firstMs, lastMs] = this.#periodOf(summary)
+    const [commonKey, count] = summary.keys?.largest[0] ?? []
+    return {
+      key: key === commonKey && count === summary.count ? undefined : key,
+      since: since > firstMs ? since : undefined,
+      until: until <= lastMs ? until : undefined,
+      error,
+      errorPattern,
+    }
+  }
+
+  /** By the servers' clock, like a filter. */
+  #periodOf(summary: ShelfSummary): [firstMs: number, lastMs: number] {
+    const { firstAddedAtMs, lastAddedAtMs, firstEndedAtMs, lastEndedAtMs } = summary
+    const leadMs = this.#state.scheduler.leadMs()
+    return [(firstEndedAtMs ?? firstAddedAtMs) - leadMs, (lastEndedAtMs ?? lastAddedAtMs) - leadMs]
+  }
+
+  #nameOf(rest: Filter): string {
+    return JSON.stringify([rest, this.#state.scheduler.leadMs()])
+  }
+}
+
+function stateOfDelayed({ dueAtMs, lastDueAtMs }: ShelfSummary, nowMs: number): LiveState | undefined {
+  return dueAtMs > nowMs ? 'delayed' : lastDueAtMs <= nowMs ? 'waiting' : undefined
+}

@@ -1,0 +1,255 @@
+import {
+  Backoff,
+  ClosedError,
+  deferred,
+  onNextTurn,
+  sleep,
+  UsageError,
+  type Deferred,
+  type Timer,
+} from '@conclave/core'
+import { CandidateLine } from '../../members/candidates.ts'
+import { untilAnswered } from '../../znodes/until-answered.ts'
+import { AddUnknownError } from '../model/errors.ts'
+import type { Frame, KeeperMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
+import { FORMAT_2_RELEASE, whileRuns } from '../model/old-nodes.ts'
+import { InboxWriter, type Measure } from './inbox-writer.ts'
+import type { KeeperLine, QueueSource } from './leader-connection.ts'
+import { hasOwnId, Outbox, type Entry, type Batch } from './outbox.ts'
+import type { OutcomeWatch } from './outcome-watch.ts'
+import { Registration } from './registration.ts'
+
+/** How often the producer looks for adds that have waited for too long. */
+const CHECK_MS = 100
+/** A leader that does not answer a frame for this long may be frozen. */
+const SILENCE_MS = 3_000
+/** Producers take turns at the tally of the inbox. */
+const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
+const OLD_LEADER = 'own ids need a leader of 0.4.0 or later; upgrade all nodes first'
+
+/** See `InboxAnswer` for the strings. */
+type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
+
+/** See `LargeInputs`. */
+interface Uploads {
+  renew(sessionId: bigint): Promise<void> | undefined
+  discard(entries: readonly Entry[]): void
+}
+
+/** Sends adds and commands, one frame at a time. The next frame has everything that was added meanwhile. */
+export class Producer {
+  /** Set while a leader may not have read all frames of this producer from the inbox. */
+  afterInbox: true | undefined
+  uploads: Uploads | undefined
+  readonly #source: QueueSource
+  readonly #line: () => Promise<KeeperLine>
+  readonly #outcomes: OutcomeWatch
+  readonly #outbox = new Outbox()
+  readonly #inbox: InboxWriter
+  readonly #conflicts: Backoff
+  readonly #closing = new AbortController()
+  #registration: Registration | undefined
+  /** Only once this producer has used an own id. */
+  #candidates: CandidateLine | undefined
+  #isRunning = false
+  #checking: Timer | undefined
+  /** The frame that waits for the leader's answer. `undefined` resolves it when the link ends. */
+  #exchange:
+    | {
+        readonly frame: Frame
+        readonly sentAtMs: number
+        readonly line: KeeperLine
+        readonly answer: Deferred<Answer | undefined>
+      }
+    | undefined
+  #idle: Deferred<void> | undefined
+
+  /** `line` resolves to the started line. */
+  constructor(source: QueueSource, line: () => Promise<KeeperLine>, outcomes: OutcomeWatch) {
+    this.#outcomes = outcomes
+    this.#source = source
+    this.#line = line
+    this.#inbox = new InboxWriter(source, this.#closing.signal)
+    this.#conflicts = new Backoff(source.platform.random, CONFLICT_BACKOFF)
+  }
+
+  push(entry: Entry): void {
+    if (hasOwnId(entry)) this.#candidates ??= new CandidateLine(this.#source.zk, this.#source.layout)
+    this.#outbox.push(entry)
+    this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
+    if (this.#isRunning) return
+    this.#isRunning = true
+    void this.#run()
+  }
+
+  onAnswer(message: Extract<KeeperMessage, { type: 'added' | 'forgotten' }>): void {
+    if (this.#exchange?.frame.number !== message.number) return
+    if (message.type === 'added') this.#outcomes.onAdded(this.#exchange.frame, message.isWatched === true)
+    this.#exchange.answer.resolve(message.type === 'added' ? message.notes : 'forgotten')
+  }
+
+  /** Whether a leader may still apply the entry, even if its caller has given up. */
+  isSending(entry: Entry): boolean {
+    return this.#outbox.isInFlight(entry)
+  }
+
+  /** Resolves when a leader has read this producer's frames from the inbox, or when no node runs. */
+  untilRead(signal: AbortSignal | undefined): Promise<void> {
+    return this.#inbox.untilRead(signal)
+  }
+
+  onUnlinked(): void {
+    this.#exchange?.answer.resolve(undefined)
+  }
+
+  /** The servers have lost the queues. */
+  onLost(): void {
+    this.#registration?.lose()
+  }
+
+  /** Resolves when every add has its answer. */
+  idle(): Promise<void> {
+    return this.#isRunning ? (this.#idle ??= deferred()).promise : Promise.resolve()
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#checking?.cancel()
+    this.#outbox.clear(
+      ({ isSent }) => new ClosedError('the connection to the cluster', isSent ? 'unknown' : 'not-applied'),
+    )
+    this.onUnlinked()
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#source.platform
+    const { signal } = this.#closing
+    try {
+      const line = await this.#line()
+      for (await nextTurn(); !this.#outbox.isEmpty; await nextTurn()) {
+        const waitMs = this.#outbox.readyAtMs - clock.nowMs()
+        // New adds to other queues must not wait for a full queue.
+        if (waitMs > 0) await sleep(clock, Math.min(10, waitMs), signal)
+        else await this.#sendNext(line)
+      }
+    } catch (error) {
+      this.#outbox.clear(() => error)
+    }
+    this.#isRunning = false
+    this.#idle?.resolve()
+    this.#idle = undefined
+  }
+
+  async #register(): Promise<void> {
+    const previous = this.#registration
+    previous?.end()
+    this.#registration = undefined
+    this.#registration = await Registration.take(this.#source, this.#closing.signal, previous)
+  }
+
+  /** Nothing may wait between the cut and the send. A caller that gives up meanwhile would be told that nothing was added. */
+  async #sendNext(line: KeeperLine): Promise<void> {
+    const { clock } = this.#source.platform
+    const { signal } = this.#closing
+    // The link opens meanwhile.
+    if (this.#registration === undefined) await this.#register()
+    if (!line.isOpen) await line.awaitBriefly()
+    const candidates = this.#candidates
+    const oldNode =
+      line.isOpen || candidates === undefined
+        ? undefined
+        : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_2_RELEASE), signal)
+    signal.throwIfAborted()
+    // An outdated leader leaves frames of version 2 in the inbox. After a later number, they would count as repeats.
+    const isStranded =
+      (line.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
+    if (this.#registration?.isUsable !== true || isStranded) await this.#register()
+    const measure = line.isOpen ? undefined : await this.#inbox.measure()
+    const registration = this.#registration!
+    if (!registration.isUsable || (line.isOpen && measure !== undefined)) return
+    if (candidates !== this.#candidates) return
+    if (line.isOutdated && registration.inboxFormat !== undefined) return
+    // The inbox takes a frame only while the producer's znode exists, so that check covers the uploads of the same session.
+    const renewing = this.uploads?.renew(registration.sessionId)
+    if (renewing !== undefined) return renewing
+    const refusal = line.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
+    const take = (entry: Entry): Error | string | undefined =>
+      refusal !== undefined && hasOwnId(entry) ? new UsageError(refusal) : measure?.room.take(entry)
+    const batch = this.#outbox.cut(registration.nextFrame, clock.nowMs(), take)
+    if (batch === undefined) return
+    registration.use(batch.frame)
+    for (const entry of batch.entries) entry.isSent = true
+    let answer = await (measure === undefined ? this.#toLeader(line, batch) : this.#toInbox(batch, measure))
+    if (answer === 'forgotten' && measure === undefined) {
+      // No leader has seen this frame before, so none has applied it.
+      this.uploads?.discard(batch.entries)
+      registration.end()
+      this.#registration = undefined
+      answer = 'outdated'
+    }
+    while (answer === undefined) answer = await this.#repeat(line, batch)
+    signal.throwIfAborted()
+    if (answer === 'outdated') {
+      this.#outbox.putBack()
+      return sleep(clock, this.#conflicts.nextDelayMs(), signal)
+    }
+    if (answer !== 'forgotten') return this.#outbox.answered(answer, clock.nowMs())
+    this.#registration = undefined
+    this.#outbox.failed(() => new AddUnknownError())
+  }
+
+  /** A leader may have applied the frame, so only a leader or the inbox can end the doubt. */
+  async #repeat(line: KeeperLine, batch: Batch): Promise<Answer | undefined> {
+    const { signal } = this.#closing
+    if (!line.isOpen) await line.awaitBriefly()
+    signal.throwIfAborted()
+    const needsFormat = this.#registration!.inboxFormat !== undefined || batch.entries.some(hasOwnId)
+    const isServed = (): boolean => line.isOpen && !(line.isOutdated && needsFormat)
+    const hasRoom = isServed() || (await this.#inbox.measure()).room.takesAnyFrame
+    if (this.#registration!.isLost) return 'forgotten'
+    if (isServed()) return this.#toLeader(line, batch)
+    if (hasRoom) return this.#toInbox(batch)
+    await sleep(this.#source.platform.clock, CHECK_MS, signal)
+    return undefined
+  }
+
+  async #toLeader(line: KeeperLine, { frame, lines }: Batch): Promise<Answer | undefined> {
+    const answer = deferred<Answer | undefined>()
+    this.#exchange = { frame, sentAtMs: this.#source.platform.clock.nowMs(), line, answer }
+    line.send(
+      {
+        type: 'frame',
+        frame,
+        afterInbox: this.afterInbox,
+        watch: this.#outcomes.isEager || undefined,
+      } satisfies ProducerMessage,
+      lines,
+    )
+    const result = await answer.promise
+    this.#exchange = undefined
+    if (result !== undefined) this.afterInbox = undefined
+    return result
+  }
+
+  async #toInbox(batch: Batch, measure?: Measure): Promise<Answer> {
+    const answer = await this.#inbox.write(batch, this.#registration!, measure)
+    if (answer !== 'written') return answer
+    this.#conflicts.reset()
+    this.afterInbox = true
+    return []
+  }
+
+  #check(): void {
+    const { clock } = this.#source.platform
+    const nowMs = clock.nowMs()
+    this.#outbox.expire(nowMs)
+    if (this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= SILENCE_MS)
+      this.#exchange.line.reset()
+    this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
+  }
+}
+
+/** Lets all callbacks of this turn of the event loop add their tasks first. */
+export function nextTurn(): Promise<void> {
+  return new Promise<void>(onNextTurn)
+}

@@ -1,0 +1,81 @@
+import type { Timer } from '@conclave/core'
+import { formatTaskId } from '../../tasks/task-id.ts'
+import { NoQueueLeaderError, TaskStalledError } from '../model/errors.ts'
+import type { StalledWaits } from '../model/messages.ts'
+import type { QueueSource } from './leader-connection.ts'
+import type { OutcomeWatch } from './outcome-watch.ts'
+
+const CHECK_MS = 15_000
+/** During a deploy, the nodes may lack a new task for some time. */
+const PATIENCE_MS = 60_000
+
+/** Finds out why waits for results take long. It ends those that nothing else would end. */
+export class StallWatch {
+  readonly #source: QueueSource
+  readonly #outcomes: OutcomeWatch
+  readonly #ask: () => Promise<StalledWaits | undefined>
+  readonly #whyUnserved: () => Promise<string | undefined>
+  /** Since when each task has been stalled. */
+  #sinceMs = new Map<number, number>()
+  /** For how long a leader has been there, but out of reach. */
+  #unservedMs = 0
+  #hasWarned = false
+  #timer: Timer | undefined
+
+  /** `ask` resolves to `undefined` if no leader answers. */
+  constructor(
+    source: QueueSource,
+    outcomes: OutcomeWatch,
+    ask: () => Promise<StalledWaits | undefined>,
+    whyUnserved: () => Promise<string | undefined>,
+  ) {
+    this.#source = source
+    this.#outcomes = outcomes
+    this.#ask = ask
+    this.#whyUnserved = whyUnserved
+  }
+
+  /** Watches until nobody waits. */
+  start(): void {
+    if (this.#timer === undefined) this.#plan()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  #plan(): void {
+    this.#timer = this.#source.platform.clock.setTimer(CHECK_MS, () => void this.#check())
+  }
+
+  async #check(): Promise<void> {
+    const { platform, logger } = this.#source
+    const stalled = this.#outcomes.size === 0 ? [] : await this.#ask()
+    const obstacle = stalled === undefined ? await this.#whyUnserved() : undefined
+    if (stalled === undefined && !this.#hasWarned && this.#outcomes.size > 0) {
+      const fields = { tasks: this.#outcomes.size, ...(obstacle !== undefined && { reason: obstacle }) }
+      logger.log('warn', 'results wait for a leader that serves the queues', fields)
+    }
+    // Each check waits as long for an answer as for its turn.
+    this.#unservedMs = obstacle === undefined ? 0 : this.#unservedMs + 2 * CHECK_MS
+    if (this.#unservedMs >= PATIENCE_MS)
+      for (const id of this.#outcomes.ids())
+        this.#outcomes.failUnlimited(id, () => new NoQueueLeaderError(this.#unservedMs, obstacle))
+    this.#hasWarned = stalled === undefined
+    const nowMs = platform.clock.nowMs()
+    const before = this.#sinceMs
+    this.#sinceMs = new Map()
+    for (const [reason, ids] of stalled ?? []) {
+      if (!ids.some(id => before.has(id)))
+        logger.log('warn', 'results wait for a node', { tasks: ids.length, reason })
+      for (const id of ids) {
+        const sinceMs = before.get(id) ?? nowMs
+        this.#sinceMs.set(id, sinceMs)
+        if (nowMs - sinceMs >= PATIENCE_MS)
+          this.#outcomes.failUnlimited(id, () => new TaskStalledError(formatTaskId(id), reason))
+      }
+    }
+    this.#timer = undefined
+    if (this.#outcomes.size > 0) this.#plan()
+  }
+}

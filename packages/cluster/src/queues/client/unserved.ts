@@ -1,0 +1,46 @@
+import { orAborted } from '@conclave/core'
+import { LeaderElection, limited } from '@conclave/recipes'
+import { cannotReach } from '../../link/service-link.ts'
+import { candidateOf, type CandidateData } from '../../members/observe-leader.ts'
+import { isBefore, releaseOf } from '../../members/releases.ts'
+import { decodeDamage } from '../../znodes/damage.ts'
+import { stopsAllQueues } from '../model/lost.ts'
+import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
+import type { KeeperLine, QueueSource } from './leader-connection.ts'
+
+/** The caller's time is over already, and the servers may be unreachable, too. */
+const READ_MS = 1_000
+
+/** Returns why this process has no link for queues although a node leads. Never rejects. */
+export async function whyUnserved(
+  { zk, layout, platform }: QueueSource,
+  line: KeeperLine | undefined,
+): Promise<string | undefined> {
+  const read = (signal: AbortSignal): Promise<[CandidateData | undefined, Buffer | null]> =>
+    orAborted(
+      Promise.all([
+        new LeaderElection(zk, layout.election).current().then(leader => candidateOf(leader?.data ?? null)),
+        zk.getData(layout.damage).then(
+          ({ data }) => data,
+          () => null,
+        ),
+      ]),
+      signal,
+    )
+  if (line?.isOpen !== false) return undefined
+  const [leader, damage = null] = await limited(
+    platform.clock,
+    'the leader',
+    { timeoutMs: READ_MS },
+    read,
+  ).catch(() => [])
+  const cause = decodeDamage(damage).find(stopsAllQueues)
+  if (cause !== undefined)
+    return `the queues wait for 'conclave repair', because ${cause.path} ${cause.problem}`
+  const failure = line.failure
+  if (leader === undefined) return undefined
+  if (failure?.nodeId === leader.nodeId)
+    return cannotReach(`the leader ${failure.nodeId}`, failure.endpoint, failure.reason)
+  if (!isBefore(releaseOf(leader), FORMAT_2_RELEASE)) return undefined
+  return `node ${leader.nodeId} leads with Conclave ${releaseOf(leader)}; upgrade the leader, or restart it beside a node of this release`
+}

@@ -1,0 +1,108 @@
+import { deferred, onNextTurn, type Clock } from '@conclave/core'
+import type { TermObjects } from '../../../store/term-objects.ts'
+import type { Reading } from '../../admin/search/merged-search.ts'
+import type { QueueMachine } from '../../machine/queue-machine.ts'
+import type { ShelvedView } from '../../admin/search/task-views.ts'
+import type { Shelf } from '../../ledger/shelf.ts'
+import type { Shelves } from '../../ledger/shelves.ts'
+import { StoreUnavailableError } from '../../model/errors.ts'
+import type { TaskView } from '../../model/messages.ts'
+import { isEndedState } from '../../model/task-filter.ts'
+import type { ShelfCache } from '../cold/shelf-cache.ts'
+import { withinStoreTime } from '../cold/store-time.ts'
+
+export interface ShelfReaderOptions {
+  readonly machine: QueueMachine
+  readonly shelves: Shelves
+  readonly cache: ShelfCache
+  readonly objects: TermObjects
+  readonly clock: Clock
+  /** Performs the machine's effects. */
+  readonly flush: () => void
+  /** Runs the work while no shelf comes or goes. */
+  readonly whileStill: <Result>(work: () => Promise<Result>) => Promise<Result>
+}
+
+/** Gets the tasks of shelves for requests that cover many tasks. Each wait for the store is bounded, and then throws `StoreUnavailableError`. */
+export class ShelfReader {
+  readonly whileStill: ShelfReaderOptions['whileStill']
+  readonly #options: ShelfReaderOptions
+
+  constructor(options: ShelfReaderOptions) {
+    this.#options = options
+    this.whileStill = options.whileStill
+  }
+
+  /** Resolves to the tasks in the order of their places. It may resolve to none if the shelf has returned or has a problem. */
+  async read(shelf: Shelf): Promise<readonly ShelvedView[]> {
+    const { machine, shelves, cache, objects, clock } = this.#options
+    if (!shelves.has(shelf) || machine.shelving.problemOf(shelf) !== undefined) return []
+    const tasks =
+      cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock, [shelf.summary.object]))
+    // The object may be gone because the shelf has returned. Otherwise the machine finds the same problem, and reports it.
+    return tasks ?? this.#untilBack([shelf], () => [])
+  }
+
+  /** Asks again if a task lacks its input, because a new leader has not read its loan yet. */
+  async withInputs<Answer>(
+    ask: () => Promise<Answer>,
+    viewsOf: (answer: Answer) => readonly (TaskView | undefined)[],
+  ): Promise<Answer> {
+    const { machine, objects, clock } = this.#options
+    const { loans } = machine.shelving
+    if (!loans.isPending) return ask()
+    const answer = await ask()
+    const lacksInput = (view: TaskView | undefined): boolean =>
+      view !== undefined && view.input === undefined && view.state !== 'moved' && !isEndedState(view.state)
+    if (!viewsOf(answer).some(lacksInput)) return answer
+    await withinStoreTime(new Promise<void>(resolve => loans.whenRead(resolve)), objects, clock)
+    return ask()
+  }
+
+  /** Performs the work, and lets the leader do its other work between the slices. */
+  async run<Result>(work: Reading<Result>): Promise<Result> {
+    for (let step = work.next(); ;) {
+      if (step.done === true) return step.value
+      const contents = await Promise.all(step.value.map(shelf => this.read(shelf)))
+      await new Promise<void>(onNextTurn)
+      step = work.next(contents)
+    }
+  }
+
+  /**
+   * Brings the shelves back, and acts as soon as the first is back or has a problem. A moment later, its tasks may be on another shelf.
+   * The others follow.
+   */
+  async bring<Result>(shelves: readonly (Shelf | undefined)[], act: () => Result): Promise<Result> {
+    const { machine, objects } = this.#options
+    try {
+      return await this.#untilBack(shelves, act)
+    } catch (error) {
+      // No shelf returns while the servers are behind, and that is no fault of the store.
+      if (error instanceof StoreUnavailableError && machine.isBehind && objects.trouble === undefined)
+        return act()
+      throw error
+    }
+  }
+
+  async #untilBack<Result>(
+    [first, ...others]: readonly (Shelf | undefined)[],
+    act: () => Result,
+  ): Promise<Result> {
+    const { machine, objects, clock, flush } = this.#options
+    const acted = deferred<Result>()
+    // A refusal must reach the caller, and not the machine.
+    const onBack = (): void =>
+      void new Promise<Result>(resolve => resolve(act())).then(acted.resolve, acted.reject)
+    const withdrawals = first === undefined ? [] : [machine.shelving.bring(first, onBack)]
+    for (const shelf of others) withdrawals.push(machine.shelving.bring(shelf!, ignore))
+    flush()
+    if (first === undefined) return act()
+    return withinStoreTime(acted.promise, objects, clock, [first.summary.object]).catch((error: unknown) => {
+      for (const withdraw of withdrawals) withdraw()
+      throw error
+    })
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,250 @@
+import { deferred, type Clock } from '@conclave/core'
+import type { TermObjects } from '../../../store/term-objects.ts'
+import type { TaskAddress } from '../../../tasks/own-id.ts'
+import type { TaskId } from '../../../tasks/task-id.ts'
+import type { ShelfAdvice } from '../../rules/tasks/admission.ts'
+import type { QueueMachine } from '../../machine/queue-machine.ts'
+import { Shelf } from '../../ledger/shelf.ts'
+import { StoreUnavailableError } from '../../model/errors.ts'
+import type { Frame, TaskView } from '../../model/messages.ts'
+import { nameKeyOf, ShelvedNames, type KnownNames, type NameHolder } from '../../shelf/shelved-names.ts'
+import type { ShelfCache } from './shelf-cache.ts'
+import { unreadableError, withinStoreTime } from './store-time.ts'
+
+/** How long a frame waits for the store. A producer gives up its link after three seconds. */
+export const FRAME_PATIENCE_MS = 1_500
+/** A store that answers this many reads in that time is not slow. The frame has just named many shelves. */
+const MIN_READS = 16
+const READERS = 4
+/** Enough for a million short names. */
+const MAX_NAME_BYTES = 48 * 1024 * 1024
+
+/** What has been read about some names: by shelf, and by `nameKeyOf`. */
+export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
+
+export interface ColdTasksOptions {
+  readonly machine: QueueMachine
+  readonly cache: ShelfCache
+  readonly objects: TermObjects
+  readonly clock: Clock
+  /** Performs the machine's effects. */
+  readonly flush: () => void
+}
+
+/** The shelves that must return, and the names that must be read from other shelves. */
+interface Needs {
+  readonly returns: readonly Shelf[]
+  readonly reads: ReadonlyMap<Shelf, ReadonlySet<string>>
+}
+
+/**
+ * Does the I/O for frames and requests that name tasks on shelves. A question only reads a shelf. A change brings the shelf back.
+ * The methods for requests throw `StoreUnavailableError`.
+ */
+export class ColdTasks {
+  readonly #options: ColdTasksOptions
+  readonly #cache: ShelfCache
+  /** In the order of their reads. */
+  readonly #names = new Map<Shelf, ShelvedNames>()
+  #nameBytes = 0
+  /** The waits that have outlasted the patience of their frames, and still go on. Other frames of their queues do not wait. */
+  readonly #overdue = new Set<ReadonlySet<string>>()
+  /** Each ends a wait when its shelf becomes unreadable. */
+  readonly #waits = new Map<() => void, Shelf>()
+
+  constructor(options: ColdTasksOptions) {
+    this.#options = options
+    this.#cache = options.cache
+    options.objects.onChange(() => {
+      for (const [end, shelf] of this.#waits) if (this.#isUnreadable(shelf)) end()
+    })
+  }
+
+  /**
+   * Calls `admit` when the leader can answer each item exactly, or should wait no longer. Returns a promise unless it has done so
+   * at once. `notes` belongs to an open link, and serves the items that its producer must send again.
+   */
+  admit(
+    frame: Frame,
+    notes: NameNotes | undefined,
+    admit: (advice?: ShelfAdvice) => void,
+  ): Promise<void> | undefined {
+    const { machine, objects } = this.#options
+    if (notes === undefined || !machine.reach.hasShelves) {
+      admit()
+      return undefined
+    }
+    const look = (): Needs | undefined => this.#needsOf(notes, known => machine.reach.shelvesOf(frame, known))
+    const finish = (isPatient: boolean): void => {
+      admit({ known: (shelf, type, name) => notes.get(shelf)?.get(nameKeyOf(type, name)), isPatient })
+      if (!isPatient) notes.clear()
+    }
+    const needs = look()
+    if (needs !== undefined && !this.#isOverdue(needs) && objects.trouble === undefined)
+      return this.#waitBriefly(needs, notes, look, finish)
+    finish(false)
+    return undefined
+  }
+
+  async resolve(address: TaskAddress): Promise<TaskId | undefined> {
+    const notes: NameNotes = new Map()
+    for (;;) {
+      let found = undefined as TaskId | Shelf | undefined
+      const needs = this.#needsOf(notes, known => {
+        found = this.#options.machine.reach.resolve(address, known)
+        return found instanceof Shelf ? [found] : []
+      })
+      if (needs !== undefined) await this.#inTime(this.#meet(needs, notes, { reads: 0, isOver: false }))
+      else if (found instanceof Shelf) throw this.#lossOf(found)
+      else return found
+    }
+  }
+
+  /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
+  async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
+    const { reach, searches } = this.#options.machine
+    const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf), shelf)
+    if (reach.shelfOf(id) !== shelf) return undefined
+    if (tasks === undefined || reach.hasErrands(shelf)) return this.bring(id, shelf).then(() => undefined)
+    return searches.inspect(tasks.find(task => task.id === id)!)
+  }
+
+  /** Brings a shelf back, and keeps this task of it in the ledger for some seconds. */
+  async bring(id: TaskId, shelf: Shelf): Promise<void> {
+    const { reach, shelving } = this.#options.machine
+    reach.pin(id)
+    await this.#inTime(this.#return(shelf), shelf)
+    if (shelving.problemOf(shelf) !== undefined) throw this.#lossOf(shelf)
+  }
+
+  async #waitBriefly(
+    first: Needs,
+    notes: NameNotes,
+    look: () => Needs | undefined,
+    finish: (isPatient: boolean) => void,
+  ): Promise<void> {
+    const progress = { reads: 0, isOver: false }
+    const late = deferred<void>()
+    const timer = this.#options.clock.setTimer(FRAME_PATIENCE_MS, () => {
+      progress.isOver = true
+      late.resolve()
+    })
+    try {
+      for (let needs: Needs | undefined = first; needs !== undefined; needs = look()) {
+        const work = this.#meet(needs, notes, progress)
+        await Promise.race([work, late.promise])
+        if (!progress.isOver) continue
+        if (progress.reads >= MIN_READS) return finish(true)
+        const queues = queuesOf(needs)
+        this.#overdue.add(queues)
+        const onSettled = (): void => void this.#overdue.delete(queues)
+        work.then(onSettled, onSettled)
+        break
+      }
+      finish(false)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** `look` returns the shelves that it needs. Waiting for a lost shelf would not help. */
+  #needsOf(notes: NameNotes, look: (known: KnownNames) => Iterable<Shelf>): Needs | undefined {
+    const isLost = (shelf: Shelf): boolean =>
+      this.#options.machine.shelving.problemOf(shelf) !== undefined || this.#isUnreadable(shelf)
+    const reads = new Map<Shelf, Set<string>>()
+    const shelves = look((shelf, type, name) => {
+      const key = nameKeyOf(type, name)
+      const noted = notes.get(shelf)?.get(key)
+      if (noted !== undefined || isLost(shelf)) return noted
+      const names = this.#names.get(shelf)
+      if (names !== undefined) return note(notes, shelf, names, key)
+      reads.set(shelf, (reads.get(shelf) ?? new Set<string>()).add(key))
+      // The search goes on, so that one round finds all reads.
+      return []
+    })
+    const returns = [...shelves].filter(shelf => !isLost(shelf))
+    return returns.length + reads.size === 0 ? undefined : { returns, reads }
+  }
+
+  async #meet(
+    { returns, reads }: Needs,
+    notes: NameNotes,
+    progress: { reads: number; isOver: boolean },
+  ): Promise<void> {
+    const bring = (shelf: Shelf): Promise<void> => this.#unlessUnreadable(shelf, () => this.#return(shelf))
+    const unread = reads.entries()
+    const read = async (): Promise<void> => {
+      for (const [shelf, keys] of unread) {
+        if (progress.isOver) return
+        const names = await this.#unlessUnreadable(shelf, () => this.#readNames(shelf))
+        progress.reads++
+        // Only a return finds out that a shelf is lost, and reports it.
+        if (names === undefined) await bring(shelf)
+        else for (const key of keys) note(notes, shelf, names, key)
+      }
+    }
+    await Promise.all([...returns.map(bring), ...Array.from({ length: READERS }, read)])
+  }
+
+  /** Resolves to `undefined` if the object is missing or damaged. */
+  async #readNames(shelf: Shelf): Promise<ShelvedNames | undefined> {
+    const tasks = await this.#cache.read(shelf, { isKept: false })
+    if (tasks === undefined || this.#names.has(shelf)) return this.#names.get(shelf)
+    const names = new ShelvedNames(tasks)
+    this.#names.set(shelf, names)
+    this.#nameBytes += names.bytes
+    for (const [oldest, { bytes }] of this.#names) {
+      if (this.#nameBytes <= MAX_NAME_BYTES) break
+      this.#names.delete(oldest)
+      this.#nameBytes -= bytes
+    }
+    return names
+  }
+
+  #return(shelf: Shelf): Promise<void> {
+    const { machine, flush } = this.#options
+    flush()
+    return new Promise(resolve => machine.shelving.bring(shelf, resolve))
+  }
+
+  #isUnreadable(shelf: Shelf): boolean {
+    return this.#options.objects.unreadable.has(shelf.summary.object)
+  }
+
+  #isOverdue(needs: Needs): boolean {
+    return [...this.#overdue].some(queues => [...queuesOf(needs)].some(name => queues.has(name)))
+  }
+
+  async #unlessUnreadable<T>(shelf: Shelf, work: () => Promise<T>): Promise<T | undefined> {
+    if (this.#isUnreadable(shelf)) return undefined
+    const { promise, resolve } = deferred<undefined>()
+    const end = (): void => resolve(undefined)
+    this.#waits.set(end, shelf)
+    return Promise.race([work(), promise]).finally(() => this.#waits.delete(end))
+  }
+
+  #inTime<T>(work: Promise<T>, shelf?: Shelf): Promise<T> {
+    return withinStoreTime(work, this.#options.objects, this.#options.clock, shelf && [shelf.summary.object])
+  }
+
+  #lossOf(shelf: Shelf): StoreUnavailableError {
+    const { machine, objects } = this.#options
+    return (
+      unreadableError(objects, [shelf.summary.object]) ??
+      new StoreUnavailableError(
+        `${objects.describe(shelf.summary.object)} ${machine.shelving.problemOf(shelf)!}`,
+      )
+    )
+  }
+}
+
+function queuesOf({ returns, reads }: Needs): ReadonlySet<string> {
+  return new Set([...returns, ...reads.keys()].map(({ kind }) => kind.queue.name))
+}
+
+function note(notes: NameNotes, shelf: Shelf, names: ShelvedNames, key: string): readonly NameHolder[] {
+  const holders = names.holdersOf(key)
+  if (!notes.has(shelf)) notes.set(shelf, new Map())
+  notes.get(shelf)!.set(key, holders)
+  return holders
+}

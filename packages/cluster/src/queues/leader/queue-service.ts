@@ -1,0 +1,395 @@
+import { logAudit, MAX_TIMER_MS, type Timer } from '@conclave/core'
+import type { Holder } from '../../dispatch/backlog.ts'
+import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
+import { endingOfJob } from '../../jobs/job-ending.ts'
+import { beginRemoval } from '../../jobs/job-removal.ts'
+import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
+import type { TermObjects } from '../../store/term-objects.ts'
+import type { Damage } from '../../znodes/damage.ts'
+import type { Term } from '../../znodes/duty.ts'
+import type { Begun } from '../../znodes/segment.ts'
+import { untilAnswered } from '../../znodes/until-answered.ts'
+import type { StepRequests } from '../../tasks/step-request.ts'
+import type { Ticket } from '../../tasks/task-id.ts'
+import type { LogPosition } from '../state/commit-log.ts'
+import type { Commit, QueueEffect } from '../state/effects.ts'
+import { QueueMachine, type FoldLimits } from '../machine/queue-machine.ts'
+import type { Fold } from '../ledger/fold.ts'
+import type { Ledger } from '../ledger/ledger.ts'
+import type { OldNodes } from '../model/old-nodes.ts'
+import { Archivist } from './outcomes/archivist.ts'
+import { ColdTasks } from './cold/cold-tasks.ts'
+import { InboxReader } from './inbox-reader.ts'
+import { releasePages } from './records/losses.ts'
+import { OutcomeArchive } from './outcomes/outcome-archive.ts'
+import { ProducerLinks } from './producer-links.ts'
+import { QuestionDesk } from './admin/responder.ts'
+import { QueueClock } from './records/queue-clock.ts'
+import type { QueueStore } from './records/ledger-writer.ts'
+import { ShelfCache } from './cold/shelf-cache.ts'
+import { ShelfMover } from './cold/shelf-mover.ts'
+import { ShelfReader } from './admin/shelf-reader.ts'
+import { SkippingClock } from './records/skipping-clock.ts'
+import { ValueOwners } from './unused-owners.ts'
+import { UsagePublisher } from './usage-publisher.ts'
+
+const RESOLVED = Promise.resolve()
+
+/** What the queues need of the dispatcher. */
+export interface QueueDispatch {
+  step(event: DispatchEvent<never>): void
+  /** Resolves when the workers have obeyed the pauses, limits and cancellations so far. */
+  recalled(): Promise<void>
+  /** Why no node can run the tasks of each backlog. */
+  stalls(): ReadonlyMap<string, string | undefined>
+  holderOf(backlogId: string, ticket: Ticket): Holder | undefined
+  /** See `DispatchMachine.foresee`. */
+  foresee?(backlogId: string, tickets: readonly Ticket[]): Begun | undefined
+  tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
+}
+
+export interface QueueServiceOptions {
+  readonly term: Term
+  readonly store: QueueStore
+  readonly objects: TermObjects
+  readonly dispatch: QueueDispatch
+  readonly ledger: Ledger
+  readonly position: LogPosition
+  /** What to add to this process's clock to get the servers' time. */
+  readonly offsetMs: number
+  /** The stored `Usage.serial`. */
+  readonly inboxSerial?: number | undefined
+  readonly foldLimits?: FoldLimits | undefined
+  readonly onDamage?: (damage: Damage) => void
+  /** See `ShelfMoverOptions`. */
+  readonly onReleased?: (path: string) => void
+  /** Aborts when the term ends. */
+  readonly signal: AbortSignal
+}
+
+/** The loaded queues of one term. It performs the effects of their machine. */
+export class QueueService {
+  readonly machine: QueueMachine
+  readonly #options: QueueServiceOptions
+  readonly #archive: OutcomeArchive
+  readonly #archivist: Archivist
+  readonly #inbox: InboxReader
+  readonly #usage: UsagePublisher
+  readonly #links: ProducerLinks
+  readonly #clock: QueueClock
+  readonly #mover: ShelfMover
+  /** Those who wait for the next fold that begins, and for the fold that has begun. */
+  readonly #rewrites: (() => void)[] = []
+  #folding: (() => void)[] = []
+  #isFlushPlanned = false
+  /** The news for the dispatcher, while it waits for the write of a commit. No later effect may overtake it. */
+  #news: QueueEffect | undefined
+  #timer: Timer | undefined
+  #timerAtMs = Infinity
+
+  constructor(options: QueueServiceOptions) {
+    const { term, store, dispatch, ledger, position, foldLimits, signal } = options
+    const { clock, random } = term.platform
+    this.#options = options
+    const time = new QueueClock(clock, options.offsetMs, ledger.atMs)
+    this.#clock = time
+    const onChange = (): void => this.flushSoon()
+    const ports = {
+      now: () => time.nowMs(),
+      leadMs: () => time.leadMs,
+      random: () => random.float(),
+      holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
+      foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
+      onChange,
+    }
+    const machine = new QueueMachine(ledger, position, ports, foldLimits)
+    this.machine = machine
+    this.#archive = new OutcomeArchive(store, term, ledger.outcomePages, options.onDamage)
+    const { objects, onDamage } = options
+    const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
+    this.#mover = new ShelfMover({
+      ...moving,
+      objects,
+      tasks: ledger.tasks,
+      onReleased: options.onReleased,
+      onFailure: term.onFailure,
+    })
+    const foldSoon = (): void => (machine.foldSoon(), onChange())
+    const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
+    this.#archivist = new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
+    const cache = new ShelfCache({ ...moving, objects, clock })
+    const shelves = new ShelfReader({
+      ...moving,
+      machine,
+      cache,
+      objects,
+      clock,
+      whileStill: work => this.#mover.inTurn(work),
+    })
+    const usage = new UsagePublisher(term, machine, signal)
+    usage.serial = options.inboxSerial ?? 0
+    this.#usage = usage
+    const obeyed = async (): Promise<void> => {
+      await this.durable()
+      await Promise.all([dispatch.recalled(), usage.publish()])
+    }
+    this.#inbox = new InboxReader({
+      term,
+      store,
+      machine,
+      usage,
+      toQueueTime: serverMs => time.fromServerTime(serverMs),
+      flush: onChange,
+      onDamage: options.onDamage,
+      obeyed,
+      signal,
+    })
+    const stalls = (): ReturnType<QueueDispatch['stalls']> => dispatch.stalls()
+    const owners = new ValueOwners({
+      term,
+      ledger,
+      inspection: machine.inspection,
+      inbox: this.#inbox,
+      archive: this.#archive,
+    })
+    this.#links = new ProducerLinks({
+      machine,
+      inbox: this.#inbox,
+      archive: this.#archive,
+      desk: new QuestionDesk(machine, this.#archive, shelves, clock, signal),
+      cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
+      stalls,
+      obeyed,
+      owners,
+      onChange,
+      onFailure: term.onFailure,
+    })
+    if (clock instanceof SkippingClock)
+      clock.attach({ outlook: () => machine.outlook(stalls()), skip: ms => this.skip(ms), signal })
+    signal.addEventListener('abort', () => {
+      this.#timer?.cancel()
+      this.#links.close()
+    })
+  }
+
+  /** Resolves when the dispatcher has the backlogs. No task starts before the inbox is read, because it may have a pause. */
+  async start(): Promise<void> {
+    this.machine.isReadingInbox = true
+    this.#flush()
+    await this.#inbox.catchUp()
+    this.machine.isReadingInbox = false
+    this.#flush()
+    this.#archivist.advance()
+    this.#usage.publishSoon()
+    this.#inbox.sweepProducers().catch(this.#options.term.onFailure)
+  }
+
+  accept(send: ServiceSender): ServiceHandler {
+    return this.#links.accept(send)
+  }
+
+  inputsOf(tickets: readonly Ticket[]): readonly string[] | Promise<readonly string[]> {
+    const { lines, isDurable } = this.machine.inputsOf(tickets)
+    return isDurable ? lines : new Promise(resolve => this.#whenDurable(() => resolve(lines)))
+  }
+
+  keepBegun(backlogId: string, begun: Begun): Promise<void> {
+    this.machine.keepBegun(backlogId, begun)
+    return this.durable()
+  }
+
+  recordSteps(workerId: string, ticket: Ticket, requests: string): void {
+    this.machine.recordSteps(workerId, ticket, JSON.parse(requests) as StepRequests)
+    this.flushSoon()
+  }
+
+  askParents(backlogId: string): void {
+    this.machine.askParents(backlogId)
+    this.flushSoon()
+  }
+
+  setOldNodes(oldNodes: OldNodes): void {
+    this.machine.oldNodes = oldNodes
+    this.#archivist.advance()
+    this.flushSoon()
+  }
+
+  get ledger(): Ledger {
+    return this.#options.ledger
+  }
+
+  /** Writes the manifest and these pages again from memory. Resolves when they and the log so far are gone from the servers. */
+  rewrite(pages: ReadonlySet<number>): Promise<void> {
+    releasePages(this.#options.ledger, pages)
+    this.machine.foldSoon()
+    this.flushSoon()
+    return new Promise(resolve => this.#rewrites.push(resolve))
+  }
+
+  /** Gives up the objects of outcomes that are damaged at these paths. The next fold makes that durable. */
+  async dropOutcomes(paths: readonly string[]): Promise<void> {
+    await this.#archivist.giveUp(new Set(paths))
+  }
+
+  /** Gives up the tasks of the shelves whose objects are lost at these paths, and reads the other damaged shelves again. */
+  repairShelves(lost: ReadonlySet<string>): void {
+    this.#mover.repair(lost)
+    this.flushSoon()
+  }
+
+  /** Moves the clock of the queues forward. Only tests do that. */
+  skip(ms: number): void {
+    this.#clock.skip(ms)
+    this.#onTimer()
+  }
+
+  /** Performs the effects after the present callback, so that one commit has all that a read from a socket has brought. */
+  flushSoon(): void {
+    if (this.#isFlushPlanned) return
+    this.#isFlushPlanned = true
+    // `queueMicrotask` would create an async resource each time.
+    void RESOLVED.then(() => this.#flush())
+  }
+
+  /** Resolves when the changes so far are durable, and their effects have happened. */
+  durable(): Promise<void> {
+    return new Promise(resolve => this.#whenDurable(resolve))
+  }
+
+  #whenDurable(action: () => void): void {
+    this.flushSoon()
+    this.machine.whenDurable(action)
+  }
+
+  #flush(news?: QueueEffect): void {
+    const { signal, term } = this.#options
+    if (signal.aborted || this.#news !== undefined) return
+    this.#isFlushPlanned = true
+    try {
+      if (news !== undefined) this.#perform(news)
+      for (let effects; (effects = this.machine.takeEffects()).length > 0;) {
+        if (effects[0]!.type === 'commit' && effects.at(-1)!.type === 'dispatch') this.#news = effects.pop()
+        for (const effect of effects) this.#perform(effect)
+        if (this.#news !== undefined) return process.nextTick(this.#afterWrite)
+      }
+    } catch (error) {
+      // The ledger may be wrong now. The next term loads it again.
+      return term.onFailure(error)
+    }
+    this.#isFlushPlanned = false
+    this.#armTimer()
+  }
+
+  /** The client sends a commit at the end of the turn. So the dispatcher works while the servers sync, and not before. */
+  readonly #afterWrite = (): void => {
+    const news = this.#news
+    this.#news = undefined
+    this.#flush(news)
+  }
+
+  #perform(effect: QueueEffect): void {
+    const { store, dispatch, term } = this.#options
+    switch (effect.type) {
+      case 'commit':
+        return void (
+          effect.commit.needsServerTime ? this.#commitAndCompare(effect.commit) : store.commit(effect.commit)
+        )
+          .then(zxid => {
+            this.machine.committed(zxid)
+            this.#flush()
+            this.#usage.publishSoon()
+          })
+          .catch(term.onFailure)
+      case 'dispatch':
+        return dispatch.step(effect.event)
+      case 'tell':
+        return this.#links.send(effect.link, effect.message, effect.lines)
+      case 'news':
+        return dispatch.tellAttempt(effect)
+      case 'followJob':
+        return void this.#followJob(effect).catch(term.onFailure)
+      case 'removeJob':
+        return void beginRemoval(term, effect.jobId).catch(term.onFailure)
+      case 'audit':
+        return logAudit(term.logger, effect.entry)
+      case 'errandRefused':
+        return term.logger.log('warn', 'an event for a task in the store is refused', {
+          reason: effect.reason,
+        })
+      case 'durable':
+        return effect.resolve()
+      case 'packed':
+        this.#folding = this.#rewrites.splice(0)
+        this.#archivist.packed()
+        return this.#archive.add(effect.fold)
+      case 'fold':
+        return void this.#fold(effect.fold).catch(term.onFailure)
+      case 'writeObject':
+      case 'readObject':
+      case 'removeObjects':
+      case 'shelfLost':
+      case 'loanLost':
+        return this.#mover.perform(effect)
+    }
+  }
+
+  /** The tasks of the commit wait for the comparison, so none starts early after somebody has set the servers' clock. */
+  async #commitAndCompare(commit: Commit): Promise<bigint | undefined> {
+    const { store, term, signal } = this.#options
+    const sentAtMs = this.#clock.nowMs()
+    const zxid = await store.commit(commit)
+    const path = term.layout.queues.commit(commit.generation, commit.index)
+    const stat = await untilAnswered(term.zk, () => term.zk.exists(path), signal)
+    if (stat !== null && this.#clock.compare(stat.ctime, sentAtMs)) this.machine.moveFixedStarts()
+    return zxid
+  }
+
+  async #followJob(job: Extract<QueueEffect, { type: 'followJob' }>): Promise<void> {
+    const { term, signal } = this.#options
+    this.machine.endJob(job.id, job.jobId, await endingOfJob(term, job, signal))
+    this.flushSoon()
+  }
+
+  async #fold(fold: Fold): Promise<void> {
+    const { store } = this.#options
+    await store.writeFold(fold)
+    this.#archive.written(fold)
+    this.#archivist.written(fold)
+    await store.removeReplaced(fold)
+    for (const resolve of this.#folding.splice(0)) resolve()
+    this.machine.folded()
+    this.flushSoon()
+  }
+
+  /** A timer that fires too early costs less than a new timer after each commit. */
+  #armTimer(): void {
+    const { clock } = this.#options.term.platform
+    const atMs = this.machine.wakeAtMs
+    if (atMs >= this.#timerAtMs || this.#options.signal.aborted) return
+    this.#timer?.cancel()
+    this.#timerAtMs = atMs
+    const delayMs = Math.min(Math.max(0, atMs - this.#clock.nowMs()), MAX_TIMER_MS)
+    this.#timer = clock.setTimer(delayMs, () => this.#onTimer())
+  }
+
+  /** The inbox may have an event that came before a timeout, or a change that came before a delay ended. */
+  #onTimer(): void {
+    const nowMs = this.#clock.nowMs()
+    this.#timer?.cancel()
+    if (this.machine.taskDueAtMs > nowMs) return this.#advance(nowMs)
+    // No further timer is needed during the read.
+    this.#timerAtMs = -Infinity
+    this.#inbox
+      .read()
+      .then(() => this.#advance(nowMs))
+      .catch(this.#options.term.onFailure)
+  }
+
+  #advance(untilMs: number): void {
+    if (this.#options.signal.aborted) return
+    this.#timer?.cancel()
+    this.#timerAtMs = Infinity
+    this.machine.advance(() => this.#options.dispatch.stalls(), untilMs)
+    this.#flush()
+  }
+}

@@ -1,0 +1,42 @@
+import { isRecord, parseJson } from '@conclave/core'
+import type { Damage } from '../../../znodes/damage.ts'
+import { parseInboxName } from '../../model/inbox-frame.ts'
+import { decodeUsage, NO_TALLY, NO_USAGE } from '../../model/inbox-usage.ts'
+import { LOST } from '../../model/lost.ts'
+import type { RecordReader } from './record-reader.ts'
+
+/**
+ * Finds out whether frames have left the inbox before a leader has read them. The tally counts each frame, and a leader deletes a
+ * frame only after its usage covers that count. `serial` is what the usage covers.
+ */
+export async function checkInbox(
+  reader: RecordReader,
+): Promise<{ readonly serial: number; readonly damage: readonly Damage[] }> {
+  const { inbox, usage: usagePath, keeper: keeperPath, head: headPath, log: logPath } = reader.layout
+  // In this order, a frame that comes or goes meanwhile never counts as missing.
+  const [tally, frames, usage, keeper, log] = await Promise.all([
+    reader.read(inbox).catch(ignore),
+    reader.list(inbox).catch(ignore),
+    reader.read(usagePath).catch(ignore),
+    reader.read(keeperPath).catch(ignore),
+    reader.list(logPath).catch(ignore),
+  ])
+  const covered = decodeUsage(usage?.data, NO_USAGE)
+  const { serial } = covered
+  const present = frames?.children.filter(name => parseInboxName(name) !== undefined).length ?? Infinity
+  const missing = decodeUsage(tally?.data, NO_TALLY).serial - serial - present
+  if (missing <= 0) return { serial, damage: [] }
+  // Leaders of release 0.3.0 take frames without a usage.
+  const address = parseJson(keeper?.data ?? null)
+  const isUsageCurrent =
+    covered === NO_USAGE
+      ? log?.children.length === 0 && (await reader.read(headPath).catch(ignore))?.stat.dataLength === 0
+      : !isRecord(address) || address['publishesUsage'] === true
+  const problem = `lacks ${missing === 1 ? '1 batch' : `${missing} batches`}`
+  return { serial, damage: isUsageCurrent ? [{ path: inbox, problem, lost: LOST.inbox }] : [] }
+}
+
+/** Whoever needs the znode reports that it may not be read. */
+function ignore(): undefined {
+  return undefined
+}

@@ -1,0 +1,80 @@
+import { setMaxListeners } from 'node:events'
+import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { orAborted } from '@conclave/core'
+import type { QueueLayout } from '../../../znodes/layout.ts'
+import { untilAnswered } from '../../../znodes/until-answered.ts'
+import { partsOf } from './split-records.ts'
+
+export type Znode = Awaited<ReturnType<ZooKeeper['getData']>>
+export type Listing = Awaited<ReturnType<ZooKeeper['getChildren']>>
+
+/** The servers, or a backup. Each method throws like that of a client. */
+export type Znodes = Pick<ZooKeeper, 'getData' | 'getChildren' | 'exists'>
+
+/** Reads the records of the queues. Each read is repeated until a server answers. */
+export class RecordReader {
+  readonly layout: QueueLayout
+  readonly #zk: ZooKeeper | undefined
+  readonly #znodes: Znodes
+  /** Each read in flight listens to it. */
+  readonly #signal: AbortSignal
+
+  /** Without a client, pass the `znodes` of a backup. */
+  constructor(
+    zk: ZooKeeper | undefined,
+    layout: QueueLayout,
+    signal: AbortSignal | undefined,
+    znodes: Znodes = zk!,
+  ) {
+    this.#znodes = znodes
+    this.#zk = zk
+    this.layout = layout
+    this.#signal = AbortSignal.any(signal === undefined ? [] : [signal])
+    setMaxListeners(0, this.#signal)
+  }
+
+  /** Resolves to `undefined` if the znode is gone, or one of its parts. */
+  async read(path: string): Promise<Znode | undefined> {
+    const znode = await this.#ask(() => this.#znodes.getData(path))
+    const names = znode && partsOf(znode.data, path)
+    if (names === undefined) return znode
+    const read = await Promise.all(
+      names.map(name => this.#ask(() => this.#znodes.getData(this.layout.page(name)))),
+    )
+    const parts = read.flatMap(part => part?.data ?? [])
+    return parts.length < names.length ? undefined : { ...znode!, data: Buffer.concat(parts) }
+  }
+
+  /** Yields each path with its read, while the next reads are in flight. */
+  *readAhead(paths: readonly string[], ahead: number): Generator<[string, Promise<Znode | undefined>]> {
+    const reads: Promise<Znode | undefined>[] = []
+    for (const [at, path] of paths.entries()) {
+      for (let next = at + reads.length; next < Math.min(at + ahead, paths.length); next++) {
+        reads.push(this.read(paths[next]!))
+        // The caller may stop at an earlier failure.
+        reads.at(-1)!.catch(() => {})
+      }
+      yield [path, reads.shift()!]
+    }
+  }
+
+  /** Resolves to `undefined` if the znode is gone. */
+  list(path: string): Promise<Listing | undefined> {
+    return this.#ask(() => this.#znodes.getChildren(path))
+  }
+
+  async czxidOf(path: string): Promise<bigint | undefined> {
+    return (await this.#ask(() => this.#znodes.exists(path)))?.czxid
+  }
+
+  async #ask<T>(read: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await (this.#zk === undefined
+        ? orAborted(read(), this.#signal)
+        : untilAnswered(this.#zk, read, this.#signal))
+    } catch (error) {
+      if (error instanceof NoNodeError) return undefined
+      throw error
+    }
+  }
+}

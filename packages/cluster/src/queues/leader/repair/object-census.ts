@@ -1,0 +1,94 @@
+import { deferred, orAborted, sleep, type Clock } from '@conclave/core'
+import { FIRST_SWEEP_MS, type TermStore } from '../../../store/term-store.ts'
+import { MISSING, UNREADABLE } from '../../../znodes/damage.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
+import { lossesOfObjects } from './named-objects.ts'
+import type { QueueRepair } from './queue-repair.ts'
+import { describeShelf } from '../cold/shelf-mover.ts'
+
+/** The pause between two lists. S3 takes one request for each 1,000 objects, so a large store gets longer pauses. */
+const EVERY = { ms: 60_000, objects: 5_000 }
+/** Losses come in bursts. */
+const GAP_MS = 1_000
+
+export interface CensusParts {
+  readonly ledger: Ledger
+  readonly objects: TermStore
+  readonly repair: QueueRepair
+  readonly clock: Clock
+  /** Aborts when the term ends. */
+  readonly signal: AbortSignal
+}
+
+/** Reports the objects that are unreadable, and all shelves that are missing, also those that no queue has asked for yet. */
+export class ObjectCensus {
+  readonly #parts: CensusParts
+  readonly #unreadable = new Set<string>()
+  /** The paths that the last list has lacked. */
+  #missing: ReadonlySet<string> = new Set()
+  #due = deferred()
+
+  constructor(parts: CensusParts) {
+    this.#parts = parts
+    parts.objects.onChange(() => this.#reportUnreadable())
+    this.#reportUnreadable()
+  }
+
+  /** A read has found damage, so other objects may be gone too. */
+  suspect(path: string): void {
+    if (!this.#missing.has(path)) this.#due.resolve()
+  }
+
+  /** Rejects when the term ends. */
+  async run(): Promise<never> {
+    const { clock, signal } = this.#parts
+    for (let pauseMs = FIRST_SWEEP_MS; ;) {
+      const timer = clock.setTimer(pauseMs, () => this.#due.resolve(), { unref: true })
+      await orAborted(this.#due.promise, signal).finally(() => timer.cancel())
+      this.#due = deferred()
+      const listed = await this.#count()
+      pauseMs = EVERY.ms * Math.max(1, listed / EVERY.objects)
+      await sleep(clock, GAP_MS, signal)
+    }
+  }
+
+  /** Resolves to the length of the list. */
+  async #count(): Promise<number> {
+    const { ledger, objects, repair } = this.#parts
+    // A shelf that is older than the list, and outlasts it, must be in it.
+    const shelves = [...ledger.shelves.values()]
+    // The node's report names a store that fails.
+    const names = shelves.length === 0 ? [] : await objects.listPages().catch(() => undefined)
+    if (names === undefined) return 0
+    const [listed, missing] = [new Set(names), new Set<string>()]
+    for (const shelf of shelves) {
+      const path = objects.describe(shelf.summary.object)
+      if (listed.has(shelf.summary.object)) repair.withdraw(path, MISSING)
+      else if (ledger.shelves.has(shelf)) {
+        missing.add(path)
+        repair.report({ path, problem: MISSING, lost: describeShelf(shelf) })
+      }
+    }
+    this.#missing = missing
+    return names.length
+  }
+
+  #reportUnreadable(): void {
+    const { ledger, objects, repair } = this.#parts
+    for (const name of this.#unreadable) {
+      if (objects.unreadable.has(name)) continue
+      this.#unreadable.delete(name)
+      repair.withdraw(objects.describe(name), UNREADABLE)
+    }
+    const names = new Set([...objects.unreadable.keys()].filter(name => !this.#unreadable.has(name)))
+    if (names.size === 0) return
+    for (const { path, problem, lost } of lossesOfObjects(
+      ledger,
+      { names, isComplete: false },
+      objects.unreadable,
+    )) {
+      this.#unreadable.add(path)
+      repair.report({ path: objects.describe(path), problem: `${UNREADABLE}: ${problem}`, lost })
+    }
+  }
+}

@@ -1,0 +1,277 @@
+import type {
+  AttemptOptions,
+  Backlog,
+  BacklogSpec,
+  BacklogState,
+  Item,
+  Placement,
+  Reporter,
+  Supply,
+} from '../../dispatch/backlog.ts'
+import { EvenPlacement } from '../../dispatch/even-placement.ts'
+import { assert } from '@conclave/core'
+import { splitCauses } from '../../tasks/failure-causes.ts'
+import type { AttemptResult } from '../../tasks/outcome.ts'
+import { isAtMostOnce, workerLostError, type Loss } from '../../tasks/retry-rules.ts'
+import { postponementOf } from '../../tasks/retry-later.ts'
+import type { StepRequests } from '../../tasks/step-request.ts'
+import type { TaskError } from '../../tasks/task-error.ts'
+import type { Ticket } from '../../tasks/task-id.ts'
+import type { KindEntry } from '../ledger/catalogue.ts'
+import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import { Phase, type Track } from '../ready/ready-tasks.ts'
+import { noteAttempt } from '../rules/tasks/attempt-notes.ts'
+import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
+import { Durations } from '../admin/durations.ts'
+import { endTask, failTask } from '../rules/tasks/endings.ts'
+import { postponeTask } from '../rules/tasks/postponing.ts'
+import type { QueueState } from '../state/queue-state.ts'
+import { parkTask } from '../rules/flows/steps.ts'
+
+/** The assumed run time until the first results arrive. It gives each slot three tasks. */
+const FIRST_RUN_MS = 125
+/** Weight of a new result in the average. */
+const AVERAGE_WEIGHT = 0.1
+/** About the time of a round trip to a worker. */
+const MIN_SHARE_MS = 1
+/** How many tasks one step of the dispatcher may fail. */
+const MAX_REFUSED = 1_000
+
+/** While the nodes get a renamed file one by one, the name of its task is ambiguous. Flows wait this long for the last node. */
+const ROLLOUT_MS = 3_600_000
+const ROLLOUT_CHECK_MS = 2_000
+
+/** The tasks of one kind, as the dispatcher sees them. The index of a task is its ticket. */
+export class KindBacklog implements Backlog {
+  spec: BacklogSpec
+  readonly placement: Placement = new EvenPlacement(MIN_SHARE_MS)
+  readonly waitMs = new Durations()
+  readonly runMs = new Durations()
+  averageRunMs = FIRST_RUN_MS
+  readonly #state: QueueState
+  readonly #track: Track
+  /** Since when no task could start, because the name is ambiguous. */
+  #refusedAtMs: number | undefined
+
+  constructor(state: QueueState, entry: KindEntry, track: Track) {
+    const { queue, task, needs = [] } = entry.kind
+    this.spec = {
+      id: entry.id,
+      logFields: { queue, task },
+      queue,
+      task,
+      needs,
+      isAtMostOnce: isAtMostOnce(entry.kind),
+      order: undefined,
+    }
+    this.#state = state
+    this.#track = track
+  }
+
+  get isPaced(): boolean {
+    const { rateLimit, keyRateLimit } = this.#track.lane.kind.queue.settings
+    return (rateLimit ?? keyRateLimit) !== undefined
+  }
+
+  get state(): BacklogState {
+    return this.#track.lane.kind.queue.settings.isPaused ? 'paused' : 'open'
+  }
+
+  get priority(): number {
+    const { lane } = this.#track
+    if (!lane.isMixed) return lane.kind.kind.priority ?? 0
+    return this.#state.scheduler.turns.firstLine(lane, this.#state.ports.now())?.priority ?? 0
+  }
+
+  get turn(): number {
+    return this.#state.scheduler.turns.turnOf(this.#track.lane, this.#state.ports.now())
+  }
+
+  get sharesLimits(): boolean {
+    return this.#state.scheduler.turns.sharesLimits(this.#track.lane)
+  }
+
+  /** The dispatcher learns of all lanes that compete for a free place at once. Otherwise the lane that has freed it would win. */
+  get awaitsRivals(): boolean {
+    return this.sharesLimits && this.#state.scheduler.turns.changed.has(this.#track.lane)
+  }
+
+  get fencingToken(): bigint | undefined {
+    return this.#state.fencingToken
+  }
+
+  get suspect(): Supply['suspect'] {
+    if (this.#track.suspects.size === 0 || this.#room() === 0) return undefined
+    const { scheduler, tasks, ports } = this.#state
+    for (const row of this.#track.suspects)
+      if (scheduler.turns.canStart(this.#track.lane, scheduler.keyOf(row), ports.now()))
+        return { index: tasks.tickets[row]!, doubts: tasks.details[row]!.doubts! }
+    return undefined
+  }
+
+  readyCount(): number {
+    const ready = this.#track.lane.ready + (this.suspect === undefined ? 0 : 1)
+    return ready === 0 ? 0 : Math.min(ready, this.#room())
+  }
+
+  next(): number | undefined {
+    const { scheduler, tasks, flows, ports } = this.#state
+    for (;;) {
+      const row = scheduler.turns.next(this.#track.lane, ports.now())
+      if (row === NONE) return undefined
+      if (!replaceIfOutdated(this.#state, row) && flows.admits(row)) return tasks.tickets[row]
+    }
+  }
+
+  optionsOf(ticket: Ticket): AttemptOptions {
+    const { lane } = this.#track
+    const { tasks } = this.#state
+    const row = lane.isMixed ? tasks.rowOfTicket(ticket) : NONE
+    return row === NONE ? lane.kind.kind : tasks.optionsOf(row)
+  }
+
+  isAwaited(ticket: Ticket): boolean {
+    return this.#state.isAwaited(this.#state.tasks.rowOfTicket(ticket))
+  }
+
+  start(ticket: Ticket): number {
+    const { scheduler, tasks, ports } = this.#state
+    const row = tasks.rowOfTicket(ticket)
+    const details = tasks.details[row]
+    const nowMs = ports.now()
+    if (details?.journal?.seen === undefined)
+      this.waitMs.add(Math.max(0, nowMs - Math.max(tasks.addedAtMs[row]!, scheduler.dueAtMsOf(row))))
+    this.#refusedAtMs = undefined
+    scheduler.start(row, nowMs)
+    this.#state.feeds.onStarted(row)
+    return (details?.attempts ?? 0) + 1
+  }
+
+  /** The machine keeps the times of its tasks. A limit that was just reached may have given it a new time. */
+  advance(): number {
+    this.#state.ports.onChange()
+    return Infinity
+  }
+
+  isUnknown([ticket]: Item): boolean {
+    const row = this.#rowOf(ticket)
+    return row !== NONE && !this.isAssigned(ticket)
+  }
+
+  isAssigned(ticket: number): boolean {
+    const row = this.#rowOf(ticket)
+    return row !== NONE && this.#state.scheduler.phaseOf(row) === Phase.running
+  }
+
+  adopt([ticket]: Item): boolean {
+    const { scheduler, ports } = this.#state
+    const row = this.#rowOf(ticket)
+    if (row === NONE) return false
+    if (scheduler.phaseOf(row) !== Phase.running) scheduler.start(row, ports.now())
+    return true
+  }
+
+  settle(
+    { index: ticket, end, runMs, json, log }: AttemptResult,
+    { workerId, codeVersion, isInFlight }: Reporter,
+  ): 'keep' | 'release' {
+    const state = this.#state
+    const row = this.#rowOf(ticket)
+    if (row === NONE) return 'release'
+    if (end === 'returned') {
+      if (!isInFlight(ticket)) this.takeBack([ticket, 0])
+      // Otherwise a pause would move the oldest tasks behind the whole backlog.
+      if (state.scheduler.phaseOf(row) === Phase.ready)
+        state.scheduler.turns.putFirst(this.#track.lane, state.scheduler.keyOf(row), row)
+      return 'release'
+    }
+    this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
+    this.runMs.add(runMs)
+    const postponement = postponementOf({ end, json })
+    state.log.beginGroup()
+    const isDetailed = this.#track.lane.kind.queue.settings.keepDetails === true
+    if (end === 'succeeded') {
+      if (isDetailed || state.tasks.details[row]?.history !== undefined)
+        noteAttempt(state, row, end, { workerId, codeVersion, runMs, log })
+      endTask(state, row, [end, json], workerId)
+      return 'keep'
+    }
+    const report = { workerId, codeVersion, runMs, log }
+    if (postponement !== undefined) {
+      noteAttempt(state, row, 'postponed', report, splitCauses(json).error)
+      postponeTask(state, row, postponement, { json, workerId })
+    } else if (end === 'parked') {
+      if (isDetailed || log !== undefined) noteAttempt(state, row, end, report)
+      parkTask(state, row, JSON.parse(json) as StepRequests, workerId)
+    } else failTask(state, row, { ...report, error: json, cause: end === 'failed' ? 'thrown' : 'final' })
+    return 'keep'
+  }
+
+  takeBack([ticket]: Item): void {
+    if (!this.isAssigned(ticket)) return
+    const { scheduler, listeners, ports } = this.#state
+    const row = this.#rowOf(ticket)
+    listeners.delete(ticket as Ticket)
+    scheduler.withdraw(row)
+    scheduler.place(row, ports.now())
+  }
+
+  lose([ticket]: Item, workerId: string, cause: Loss, codeVersion?: string): void {
+    const row = this.#rowOf(ticket)
+    if (row === NONE) return
+    const error = JSON.stringify(workerLostError((this.#state.tasks.details[row]?.attempts ?? 0) + 1))
+    this.#state.log.beginGroup()
+    failTask(this.#state, row, { error, workerId, codeVersion, cause })
+  }
+
+  /** Fails the tasks that are ready now, except for flows that have begun. Later tasks may find other nodes. */
+  refuse(error: TaskError): void {
+    const { tasks, scheduler, ports } = this.#state
+    const nowMs = ports.now()
+    const isPatient = nowMs - (this.#refusedAtMs ??= nowMs) < ROLLOUT_MS
+    for (let left = MAX_REFUSED; left > 0; left--) {
+      const ticket = this.suspect?.index ?? this.next()
+      if (ticket === undefined) return
+      const row = this.#rowOf(ticket)
+      const { journal, parentId } = tasks.details[row] ?? {}
+      if (isPatient && (parentId !== undefined || (journal?.entries.length ?? 0) > 0)) {
+        scheduler.delay(row, nowMs + ROLLOUT_CHECK_MS)
+        continue
+      }
+      this.#state.log.beginGroup()
+      failTask(this.#state, row, {
+        error: JSON.stringify(error),
+        workerId: '',
+        cause: 'final',
+      })
+    }
+    this.#state.scheduler.turns.changed.add(this.#track.lane)
+  }
+
+  progress(): { readonly pending: number; readonly recorded: number; readonly failed: number } {
+    const { succeeded, failed } = this.#track.lane.kind.totals
+    return { pending: this.readyCount(), recorded: succeeded + failed, failed }
+  }
+
+  validate(isInFlight: (ticket: Ticket) => boolean): void {
+    const { tasks, scheduler } = this.#state
+    const { kind } = this.#track.lane
+    for (let row = FIRST_ROW; row < tasks.kinds.length; row++)
+      if (tasks.kinds[row] === kind && scheduler.phaseOf(row) === Phase.running)
+        assert(isInFlight(tasks.tickets[row]!), `each running task of ${kind.id} is with a worker`)
+  }
+
+  #room(): number {
+    const { scheduler, isOnHold, ports } = this.#state
+    const awaitsInputs = this.#track.awaitsInputs && !scheduler.shelfWaits.isStoreDown
+    return isOnHold || awaitsInputs ? 0 : scheduler.turns.roomOf(this.#track.lane, ports.now())
+  }
+
+  /** Returns `NONE` unless a worker may have this ticket. */
+  #rowOf(ticket: number): Row {
+    const { tasks, scheduler } = this.#state
+    const row = tasks.rowOfTicket(ticket as Ticket)
+    if (row === NONE || tasks.kinds[row] !== this.#track.lane.kind) return NONE
+    return tasks.details[row]?.state !== undefined || scheduler.order.firstBefore(row) !== row ? NONE : row
+  }
+}

@@ -1,0 +1,61 @@
+import type { KindEntry } from '../ledger/catalogue.ts'
+import type { Row } from '../ledger/columns.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import type { Shelving } from '../rules/cold/shelving.ts'
+import { openJobs } from '../rules/journals/child-jobs.ts'
+import type { KindBacklog } from './kind-backlog.ts'
+import type { QueueState } from '../state/queue-state.ts'
+
+/** What the queues will do if nobody adds or sends anything. */
+export interface QueueOutlook {
+  /** Whether anything goes on without time passing. */
+  readonly isBusy: boolean
+  /** Names one task or job that runs or can start. */
+  readonly activity: string | undefined
+  /** Why no node can run some tasks that are ready. */
+  readonly stall: string | undefined
+  /** The time until a task can go on. The expiry of a dead letter or of a dedup key does not count. */
+  readonly dueInMs: number
+}
+
+export function outlookOf(
+  state: QueueState,
+  shelving: Shelving,
+  backlogs: ReadonlyMap<KindEntry, KindBacklog>,
+  stalls: ReadonlyMap<string, string | undefined>,
+): QueueOutlook {
+  const { scheduler, log, ports } = state
+  const { tracks, timers, turns } = scheduler
+  const nowMs = ports.now()
+  let activity: string | undefined
+  let stall: string | undefined
+  let isLimited = false
+  for (const [entry, { phases }] of tracks) {
+    const canStart = backlogs.get(entry)!.readyCount() > 0
+    const reason = canStart ? stalls.get(entry.id) : undefined
+    if (phases[Phase.running]! > 0 || (canStart && reason === undefined))
+      activity ??= `the task '${entry.kind.task}' in the queue '${entry.kind.queue}'`
+    stall ??= reason
+    isLimited ||= !entry.queue.settings.isPaused && phases[Phase.ready]! + phases[Phase.suspect]! > 0
+  }
+  for (const { jobId, name } of openJobs(state)) {
+    const reason = stalls.get(jobId!)
+    if (reason === undefined) activity ??= `the job ${jobId} of the map '${name}'`
+    stall ??= reason
+  }
+  if (shelving.isBusy) activity ??= 'the move of tasks to or from the store'
+  const isDue = Math.min(timers.nextAtMs, turns.nextAtMs) <= nowMs
+  const isBusy = activity !== undefined || log.last !== undefined || isDue
+  const goesOn = (row: Row): boolean => {
+    const shelf = state.ledger.shelves.at(row)
+    if (shelf === undefined) return scheduler.phaseOf(row) < Phase.dead
+    return shelf.summary.state === 'delayed' && shelving.problemOf(shelf) === undefined
+  }
+  const dueAtMs = timers.nextAtMsOf(goesOn)
+  return {
+    isBusy,
+    activity,
+    stall,
+    dueInMs: Math.min(dueAtMs, isLimited ? turns.nextAtMs : Infinity) - nowMs,
+  }
+}

@@ -1,0 +1,497 @@
+import type { Need } from '../../dispatch/waits.ts'
+import type { Begun } from '../../znodes/segment.ts'
+import type { TaskEnd } from '../../tasks/outcome.ts'
+import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
+import type { StepRequests } from '../../tasks/step-request.ts'
+import { formatTaskId, taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
+import type { ArchiveLimits } from '../archive/archive-machine.ts'
+import type { KindEntry } from '../ledger/catalogue.ts'
+import { NONE } from '../ledger/columns.ts'
+import { excessOf } from '../ledger/compaction.ts'
+import { foldLedger, type Fold } from '../ledger/fold.ts'
+import type { Ledger } from '../ledger/ledger.ts'
+import type { Outcome } from '../ledger/outcome.ts'
+import type { ControlRequest } from '../model/control.ts'
+import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
+import type { Usage } from '../model/inbox-usage.ts'
+import type { Frame, ItemStatus, KeeperMessage, Request, StalledWaits, Swept } from '../model/messages.ts'
+import type { OldNodes } from '../model/old-nodes.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
+import { Shelving } from '../rules/cold/shelving.ts'
+import { audit, UNKNOWN_ACTOR } from '../rules/tasks/actions.ts'
+import { admitFrame, type ShelfAdvice } from '../rules/tasks/admission.ts'
+import { outcomeMessages, type Subscribers, type Ending } from '../state/subscribers.ts'
+import type { ChangeFeeds } from '../state/change-feeds.ts'
+import { adoptJob, endJob, followAllJobs } from '../rules/journals/child-jobs.ts'
+import type { PendingCommit, LogPosition } from '../state/commit-log.ts'
+import { answerControl } from '../admin/control.ts'
+import { expireTask } from '../rules/tasks/dead-letters.ts'
+import { sweepDeadLetters } from '../admin/dead-sweeps.ts'
+import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
+import { offerEarly } from '../rules/tasks/early-offer.ts'
+import type { QueueEffect } from '../state/effects.ts'
+import { cancelTask } from '../rules/tasks/endings.ts'
+import { Inspection } from '../admin/inspection.ts'
+import { inlineBytesForChild, settleDue } from '../rules/journals/journal-news.ts'
+import { KindBacklog } from './kind-backlog.ts'
+import { forgetUnusedKinds } from '../rules/tasks/kinds.ts'
+import { outlookOf, type QueueOutlook } from './outlook.ts'
+import { needsOf } from './needs.ts'
+import { QueueState, type KindRegistry, type QueuePorts } from '../state/queue-state.ts'
+import { Reach } from '../rules/cold/reach.ts'
+import { askParents } from '../rules/flows/renames.ts'
+import { restoreErrands } from '../rules/cold/run-deferred.ts'
+import { Searches } from '../admin/search/searches.ts'
+import { StalledChildren } from '../rules/flows/stalled-children.ts'
+import { stalledWaits } from './stalled-waits.ts'
+import { recordSteps } from '../rules/flows/steps.ts'
+import { WayBack } from './way-back.ts'
+
+/** When the leader folds the log. A takeover replays about this much. */
+export interface FoldLimits {
+  readonly commits: number
+  readonly bytes: number
+  /** Only a fold deletes the inputs and the expired outcomes of a quiet queue. */
+  readonly ageMs: number
+  /** Default: `CAPACITY`. */
+  readonly capacity?: Capacity
+  /** Default: `SHELF_LIMITS`. */
+  readonly shelves?: ShelfLimits
+  /** Default: `ARCHIVE_LIMITS`. */
+  readonly archive?: ArchiveLimits
+}
+
+const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
+/** A fold writes the whole manifest, so the log must be this many times larger. */
+const LOG_PER_MANIFEST = 4
+/** How many times one call of `advance` handles, so that the leader stays responsive. */
+const MAX_DUE = 20_000
+const STAMP_MS = 10_000
+
+/**
+ * Decides everything about the queues of one term. It has no I/O: the dispatcher calls its backlogs, the keeper calls its
+ * methods, and `takeEffects` returns what must happen.
+ */
+export class QueueMachine {
+  readonly inspection: Inspection
+  readonly shelving: Shelving
+  readonly reach: Reach
+  readonly searches: Searches
+  readonly wayBack: WayBack
+  readonly #state: QueueState
+  readonly #limits: FoldLimits
+  readonly #stalledChildren: StalledChildren
+  readonly #backlogs = new Map<KindEntry, KindBacklog>()
+  /** The releases that have become durable since the last `takeEffects`. */
+  #released: PendingCommit['released'][] = []
+  #folding: Fold | undefined
+  #isFoldWanted = false
+  #manifestBytes = 0
+  #foldedAtMs: number
+  #wasOnHold = false
+
+  constructor(ledger: Ledger, position: LogPosition, ports: QueuePorts, limits: FoldLimits = FOLD_LIMITS) {
+    const kinds: KindRegistry = { open: kind => this.#openKind(kind), close: kind => this.#closeKind(kind) }
+    this.#state = new QueueState(ledger, position, ports, kinds, limits.capacity ?? CAPACITY)
+    this.#limits = limits
+    this.#stalledChildren = new StalledChildren(this.#state)
+    this.#foldedAtMs = ports.now()
+    this.inspection = new Inspection(this.#state, this.#backlogs)
+    const { scheduler } = this.#state
+    if (ledger.nextTicket > 1) scheduler.turns.inheritedAtMs = ports.now()
+    for (const kind of ledger.catalogue.kinds.values()) this.#openKind(kind)
+    scheduler.restore(ports.now())
+    this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
+    this.reach = new Reach(this.#state)
+    restoreErrands(this.#state)
+    this.searches = new Searches(this.#state, this.shelving)
+    this.wayBack = new WayBack(this.#state)
+    followAllJobs(this.#state)
+  }
+
+  get subscribers(): Subscribers {
+    return this.#state.subscribers
+  }
+
+  get feeds(): ChangeFeeds {
+    return this.#state.feeds
+  }
+
+  /** While this is set, no task starts. */
+  set isReadingInbox(value: boolean) {
+    this.#state.isReadingInbox = value
+  }
+
+  set oldNodes(value: OldNodes) {
+    if (value.reason !== this.#state.oldNodes.reason) this.wayBack.lookSoon()
+    this.#state.oldNodes = value
+    this.#state.ledger.hasOldReader = value.reason !== undefined
+  }
+
+  /** When the next time of a task ends, such as a delay, a sleep or a timeout. */
+  get taskDueAtMs(): number {
+    return this.#state.scheduler.timers.nextAtMs
+  }
+
+  /** When a delay, a backoff, a sleep, or a limit ends next. */
+  get nextDueAtMs(): number {
+    const { timers, turns } = this.#state.scheduler
+    return Math.min(timers.nextAtMs, turns.nextAtMs)
+  }
+
+  /** When `advance` must be called. */
+  get wakeAtMs(): number {
+    return Math.min(
+      this.#state.isFoldFull ? Infinity : this.nextDueAtMs,
+      this.#foldAtMs,
+      this.#returnAtMs,
+      this.#stampAtMs,
+      this.#state.log.dueAtMs,
+      this.#state.scheduler.order.passAtMs,
+      this.#stalledChildren.checkAtMs,
+      this.shelving.wakeAtMs,
+    )
+  }
+
+  /** Whether the servers must catch up before the leader takes another frame from the inbox. */
+  get isBehind(): boolean {
+    return this.#state.isFoldBehind || this.#state.isCongested
+  }
+
+  /** Whether the queues can still grow beyond their limits. */
+  get hasReserve(): boolean {
+    return this.#state.fill < RESERVE
+  }
+
+  /** Lists the queues by their names. */
+  usage(): Omit<Usage, 'serial'> {
+    const { queues, kinds } = this.#state.ledger.catalogue
+    const sizes = [...queues].map(
+      ([name, { countedBytes, settings }]) => [name, [countedBytes, settings.maxBytes]] as const,
+    )
+    return { fill: this.#state.fill, kinds: kinds.size, queues: Object.fromEntries(sizes) }
+  }
+
+  /** The producers whose last frame the ledger knows. Delete one when it can send no more frames. */
+  get producers(): Pick<Map<number, { readonly number: number }>, 'get' | 'has' | 'keys' | 'delete'> {
+    return this.#state.ledger.producers
+  }
+
+  /** Answers the link when the frame is durable. With `watch`, the link watches its tasks, if all of them are live. */
+  addFrame(link: number, frame: Frame, lines: readonly string[], watch = false, advice?: ShelfAdvice): void {
+    const { ledger, subscribers } = this.#state
+    const { number, firstId, items } = frame
+    const notes = admitFrame(this.#state, frame, lines, undefined, advice)
+    const isWatched = watch && items.every((_, index) => ledger.findLive(taskIdAt(firstId, index)) !== NONE)
+    if (isWatched)
+      for (let index = 0; index < items.length; index++) subscribers.watch(link, taskIdAt(firstId, index))
+    this.tell(link, { type: 'added', number, notes, isWatched })
+  }
+
+  addFromInbox(frame: Frame, lines: readonly string[], writtenAtMs: number): readonly ItemStatus[] {
+    return admitFrame(this.#state, frame, lines, Math.floor(Math.min(writtenAtMs, this.#state.ports.now())))
+  }
+
+  /** Tells the link the outcome of each task when it has one. Returns the ids whose outcomes are not in memory. */
+  watch(link: number, ids: readonly TaskId[]): TaskId[] {
+    const { ledger, tasks, subscribers } = this.#state
+    const endings: Ending[] = []
+    const unknown: TaskId[] = []
+    for (const id of ids) {
+      const row = ledger.find(id)
+      if (row === NONE && ledger.shelves.withId(id)?.isLive === true) subscribers.watch(link, id)
+      else if (row === NONE) {
+        const outcome = ledger.outcomeOf(id)
+        if (outcome === undefined) unknown.push(id)
+        else endings.push(this.#endingOf(id, outcome))
+      } else if (tasks.details[row]?.state === 'dead')
+        endings.push({ id, status: 'failed', value: tasks.details[row].error! })
+      else subscribers.watch(link, id)
+    }
+    if (endings.length + unknown.length < ids.length)
+      this.#state.effects.push({ type: 'dispatch', event: { type: 'resultsAwaited' } })
+    this.#tellEndings(link, endings)
+    return unknown
+  }
+
+  /** Tells the link what the pages of outcomes have about these ids. */
+  tellOutcomes(link: number, ids: readonly TaskId[], found: ReadonlyMap<number, Outcome>): void {
+    this.#tellEndings(
+      link,
+      ids.map(id => this.#endingOf(id, found.get(id))),
+    )
+  }
+
+  /** Sends the message when everything that it may reveal is durable. */
+  tell(link: number, message: KeeperMessage, lines?: readonly string[]): void {
+    this.#state.whenDurable({ type: 'tell', link, message, lines })
+  }
+
+  whenDurable(resolve: () => void): void {
+    this.#state.whenDurable({ type: 'durable', resolve })
+  }
+
+  /** Returns whether the task was live. */
+  cancel(id: TaskId, by: string = UNKNOWN_ACTOR): boolean {
+    const row = this.#state.ledger.findLive(id)
+    if (row === NONE) return false
+    const { queue } = this.#state.tasks.kinds[row]!.kind
+    cancelTask(this.#state, row, by)
+    audit(this.#state, { by, action: 'task.cancel', subject: formatTaskId(id), queue })
+    return true
+  }
+
+  sweepDeadLetters(request: Extract<Request, { type: 'retry' | 'discard' }>): Swept {
+    return sweepDeadLetters(this.#state, this.shelving, request)
+  }
+
+  control(request: ControlRequest): unknown {
+    return answerControl(this.#state, this.shelving, request)
+  }
+
+  /** Returns the lines for a worker. Unless `isDurable`, they contain changes that must not be sent before `whenDurable`. */
+  inputsOf(tickets: readonly Ticket[]): { readonly lines: string[]; readonly isDurable: boolean } {
+    const { tasks } = this.#state
+    let isDurable = true
+    const leadMs = this.#state.scheduler.leadMs()
+    let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
+    const lines = tickets.map(ticket => {
+      const row = tasks.rowOfTicket(ticket)
+      isDurable &&= this.#state.isDurable(row)
+      const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
+      const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]
+      const keepsLog = tasks.kinds[row]!.queue.settings.keepDetails === true || undefined
+      isDurable &&= this.#state.isDurable(row)
+      if ((tasks.details[row] ?? tasks.orderKeys[row] ?? keepsLog) === undefined) {
+        if (addedAtMs !== plain.addedAtMs || maxAttempts !== plain.maxAttempts)
+          plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
+        return `${taskId}\t${input}${plain.text}`
+      }
+      const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
+        tasks.details[row] ?? {}
+      const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(this.#state, row, parentId)
+      const extras = {
+        addedAtMs,
+        maxAttempts,
+        key,
+        orderKey: tasks.orderKeys[row]?.text,
+        dedupKey,
+        debounceKey,
+        ownId,
+        restarts,
+        epoch,
+        trace,
+        journal: journal?.entries,
+        inlineBytes,
+        keepsLog,
+      }
+      return encodeQueuedInput({ taskId, input, extras })
+    })
+    return { lines, isDurable }
+  }
+
+  /** Logs the tasks of a backlog that a worker has. */
+  keepBegun(backlogId: string, begun: Begun): void {
+    this.#state.log.beginGroup()
+    this.#state.log.write(['begun', this.#state.ledger.catalogue.findKind(backlogId)!.number, begun])
+  }
+
+  /** A running attempt has begun steps. The leader ignores an attempt that it has replaced. */
+  recordSteps(workerId: string, ticket: Ticket, requests: StepRequests): void {
+    const { tasks, scheduler } = this.#state
+    const row = tasks.rowOfTicket(ticket)
+    if (row !== NONE && scheduler.phaseOf(row) === Phase.running)
+      recordSteps(this.#state, row, requests, workerId)
+  }
+
+  /** The file of this backlog's task may have a new name. */
+  askParents(backlogId: string): void {
+    askParents(this.#state, backlogId)
+  }
+
+  /** The record of a job names this task as its parent. */
+  adoptJob(id: TaskId, jobId: string): void {
+    adoptJob(this.#state, id, jobId)
+  }
+
+  endJob(id: TaskId, jobId: string, outcome: [TaskEnd, string]): void {
+    endJob(this.#state, id, jobId, outcome)
+  }
+
+  /** Returns what must happen before a task can end. */
+  needsOf(id: TaskId): Iterable<Need> {
+    return needsOf(this.#state, this.shelving, id)
+  }
+
+  stalledWaits(link: number, stalls: ReadonlyMap<string, string | undefined>): StalledWaits {
+    return stalledWaits(this.#state, this.shelving, link, stalls)
+  }
+
+  /** Lets time pass. The times of tasks end only up to `untilMs`. `stalls` tells why no node can run the tasks of each backlog. */
+  advance(stalls: () => ReadonlyMap<string, string | undefined>, untilMs = Infinity): void {
+    const state = this.#state
+    const { timers, turns } = state.scheduler
+    const nowMs = state.ports.now()
+    if (nowMs >= this.#stampAtMs) state.log.stamp()
+    if (state.scheduler.shelfWaits.isIndexing) state.scheduler.indexShelves(nowMs)
+    turns.advance(nowMs)
+    state.passKeys(nowMs)
+    if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())
+    const dueMs = Math.min(nowMs, untilMs)
+    for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= dueMs && !state.isFoldFull; left--) {
+      const row = timers.first
+      const phase = state.scheduler.phaseOf(row)
+      timers.clear(row)
+      state.log.beginGroup()
+      if (phase === Phase.dead || phase === Phase.remembered) expireTask(state, row)
+      else if (phase === Phase.shelved) this.shelving.onDue(row)
+      else if (phase !== Phase.delayed && state.tasks.details[row]?.journal === undefined) {
+        if (phase === Phase.ready) replaceIfOutdated(state, row)
+      } else if (phase !== Phase.delayed && settleDue(state, row, dueMs)) continue
+      else if (phase === Phase.running) state.scheduler.watchJournal(row)
+      else state.scheduler.place(row, nowMs)
+    }
+  }
+
+  /** The commit in flight is durable. `zxid` is its zxid, if it needs one. */
+  committed(zxid: bigint | undefined): void {
+    const state = this.#state
+    const commit = state.log.confirm()
+    state.fencingToken = zxid ?? state.fencingToken
+    state.placeHeld(commit)
+    this.wayBack.onCommitted(commit.bytes)
+    if (commit.released.size > 0) this.#released.push(commit.released)
+    // A producer must learn of an add before it learns of the outcome.
+    for (const effect of commit.effects) state.effects.push(effect)
+    state.subscribers.announce(commit.ended, state.effects)
+  }
+
+  /** `QueuePorts.leadMs` has changed. */
+  moveFixedStarts(): void {
+    this.#state.scheduler.moveFixedStarts(this.#state.ports.now())
+  }
+
+  foldSoon(): void {
+    this.#isFoldWanted = true
+  }
+
+  folded(): void {
+    const { closedLoans: names } = this.#folding!
+    if (names.length > 0) this.#state.effects.push({ type: 'removeObjects', names })
+    this.#folding = undefined
+    this.#state.isReturning = false
+  }
+
+  /** Returns what must happen now, in this order. Performing the effects can cause further effects. */
+  takeEffects(): QueueEffect[] {
+    const state = this.#state
+    const nowMs = state.ports.now()
+    if ((nowMs >= this.#returnAtMs && this.wayBack.prepareFold()) || nowMs >= this.#foldAtMs) this.#fold()
+    state.flows.release()
+    this.shelving.advance()
+    offerEarly(state)
+    const commit = state.log.nextCommit()
+    const effects: QueueEffect[] =
+      commit === undefined ? state.effects : [{ type: 'commit', commit }, ...state.effects]
+    state.effects = []
+    const news = this.#newsForDispatcher()
+    // Producers get their answers first, so that they prepare their next tasks while the leader hands these out.
+    if (news !== undefined) effects.push(news)
+    return effects
+  }
+
+  /** `stalls` tells why no node can run the tasks of each backlog. */
+  outlook(stalls: ReadonlyMap<string, string | undefined>): QueueOutlook {
+    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls)
+  }
+
+  validate(): void {
+    this.#state.scheduler.validate()
+  }
+
+  /** While the servers' clock is behind, the next leader continues from the last record. So waits need recent records. */
+  get #stampAtMs(): number {
+    const { scheduler, ledger } = this.#state
+    return scheduler.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
+  }
+
+  get #returnAtMs(): number {
+    return this.#folding === undefined ? this.wayBack.dueAtMs : Infinity
+  }
+
+  get #foldAtMs(): number {
+    const { log, tasks, ledger, excessBytes, isFoldFull } = this.#state
+    if (this.#folding !== undefined) return Infinity
+    if (this.#isFoldWanted) return 0
+    if (excessBytes > 0 || isFoldFull) return 0
+    const { commits, bytes } = this.#limits
+    const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
+    // With a backlog, a fold packs most of the log, and must not take long.
+    const logBytes = tasks.bytes < bytes ? log.replayBytes : log.bytes
+    const isLong = log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes
+    // The first outcomes after a takeover must not wait for a fold.
+    if (isLong && log.isDurable(1)) return 0
+    const needsAtMs = log.bytes > 0 ? 0 : (ledger.outcomePages[0]?.expiresAtMs ?? Infinity)
+    return Math.min(Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs), this.shelving.foldAtMs)
+  }
+
+  #fold(): void {
+    const state = this.#state
+    forgetUnusedKinds(state)
+    state.log.stamp()
+    const fold = foldLedger(state.ledger, state.log.nextGeneration(), state.capacity)
+    state.excessBytes = excessOf(state.ledger.pages, state.capacity)
+    this.#folding = fold
+    this.#isFoldWanted = false
+    this.shelving.returnedBytes = 0
+    this.#manifestBytes = fold.manifest.length
+    this.#foldedAtMs = state.ports.now()
+    state.effects.push({ type: 'packed', fold })
+    state.whenDurable({ type: 'fold', fold })
+  }
+
+  #newsForDispatcher(): QueueEffect | undefined {
+    const { scheduler, isOnHold } = this.#state
+    const { changed } = scheduler.turns
+    if (isOnHold !== this.#wasOnHold) for (const { lane } of scheduler.tracks.values()) changed.add(lane)
+    this.#wasOnHold = isOnHold
+    if (changed.size === 0 && this.#released.length === 0) return undefined
+    const confirmed = []
+    for (const released of this.#released)
+      for (const [{ id: backlogId }, { tickets, workerIds }] of released)
+        confirmed.push({
+          backlogId,
+          results: tickets.map((index, at) => ({ index, workerId: workerIds[at]! })),
+        })
+    const backlogIds = [...changed].map(({ kind }) => kind.id)
+    changed.clear()
+    this.#released = []
+    return { type: 'dispatch', event: { type: 'backlogsAdvanced', backlogIds, confirmed } }
+  }
+
+  #openKind(kind: KindEntry): void {
+    const backlog = new KindBacklog(this.#state, kind, this.#state.scheduler.open(kind))
+    this.#backlogs.set(kind, backlog)
+    this.#state.effects.push({
+      type: 'dispatch',
+      event: { type: 'backlogAdded', backlog, begun: kind.begun },
+    })
+  }
+
+  #closeKind(kind: KindEntry): void {
+    this.#backlogs.delete(kind)
+    this.#state.scheduler.close(kind)
+    this.#state.effects.push({ type: 'dispatch', event: { type: 'backlogRemoved', backlogId: kind.id } })
+  }
+
+  #endingOf(id: TaskId, outcome: Outcome | undefined): Ending {
+    const isKept = outcome !== undefined && outcome.expiresAtMs > this.#state.ports.now()
+    return isKept ? outcome : { id, status: 'missing', value: '' }
+  }
+
+  #tellEndings(link: number, endings: readonly Ending[]): void {
+    if (endings.length > 0)
+      for (const effect of outcomeMessages(link, endings)) this.#state.whenDurable(effect)
+  }
+}

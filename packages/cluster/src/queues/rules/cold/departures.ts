@@ -1,0 +1,166 @@
+import type { QueueState } from '../../state/queue-state.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { ShelfObject } from '../../ledger/shelf-object.ts'
+import type { ShelfState } from '../../ledger/shelf.ts'
+import { describeShelved } from '../../ledger/shelved-tasks.ts'
+import type { TaskId, Ticket } from '../../../tasks/task-id.ts'
+import type { Demand } from '../../shelf/demand.ts'
+import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
+import { findSurplus, shelfStateOf, type Survey } from '../../shelf/surplus.ts'
+
+const MAX_WRITES = 4
+/** A shelf begins to return this long before its first task is due. */
+const LEAD_MS = 1_000
+/** Beside shelves, new tasks leave when the ledger has this many times the size of a front. */
+const TAIL_FRONTS = 3
+
+/** Tasks that are to leave together. Each change of a task gives it a new ticket or a new size. */
+interface Departure {
+  readonly state: ShelfState
+  readonly rows: readonly Row[]
+  readonly tickets: readonly Ticket[]
+  readonly sizes: readonly number[]
+}
+
+/** Moves tasks onto shelves while the ledger is too large. */
+export class Departures {
+  readonly #state: QueueState
+  readonly #demand: Demand
+  readonly #limits: ShelfLimits
+  /** The last goes first, so no task in the ledger overtakes those that have left. */
+  #planned: Departure[] = []
+  #writes = 0
+  #hasShelved = false
+  /** The size of the tasks that the last survey could not move. */
+  #restBytes = 0
+  /** The next ticket at the last survey. */
+  #surveyedTicket = 0
+
+  constructor(state: QueueState, demand: Demand, limits: ShelfLimits) {
+    this.#state = state
+    this.#demand = demand
+    this.#limits = limits
+  }
+
+  get isMoving(): boolean {
+    return this.#writes > 0
+  }
+
+  /** How much the tasks in the ledger may grow until the next survey. */
+  get roomBytes(): number {
+    const { ledgerBytes, frontBytes } = this.#limits
+    this.#restBytes = Math.min(this.#restBytes, this.#bytes)
+    return Math.max(ledgerBytes, 1.25 * this.#restBytes + frontBytes) - this.#bytes
+  }
+
+  /** When `advance` must be called. Until then, a worker may still report a task from an earlier leader. */
+  get wakeAtMs(): number {
+    return this.#writes === 0 && (this.roomBytes < 0 || this.#hasLongTail)
+      ? this.#state.reportedAtMs
+      : Infinity
+  }
+
+  advance(mayShelve: boolean): void {
+    const { scheduler, ports } = this.#state
+    if (!mayShelve) this.#planned.length = 0
+    else if (this.#planned.length === 0 && this.wakeAtMs < Infinity && this.wakeAtMs <= ports.now())
+      this.#plan()
+    while (this.#writes < MAX_WRITES && this.#planned.length > 0) this.#write(this.#planned.pop()!)
+    if (!this.#hasShelved || this.#writes > 0) return
+    this.#hasShelved = false
+    // Tasks that were added meanwhile must go behind the new shelves.
+    scheduler.reviewLines(ports.now())
+  }
+
+  get #bytes(): number {
+    return this.#state.tasks.bytes - this.#state.ledger.shelves.rowBytes
+  }
+
+  /** New tasks behind shelves wait for long, and would only prolong a takeover. */
+  get #hasLongTail(): boolean {
+    const { ledger, tasks } = this.#state
+    if (ledger.shelves.size === 0) return false
+    const newShare = (ledger.nextTicket - this.#surveyedTicket) / (tasks.count - ledger.shelves.size)
+    return this.#bytes > TAIL_FRONTS * this.#limits.frontBytes && newShare > 0.5
+  }
+
+  get #survey(): Survey {
+    const { tasks, scheduler, pins, ports } = this.#state
+    return { tasks, scheduler, pins, limits: this.#limits, nowMs: ports.now() }
+  }
+
+  #plan(): void {
+    const { tasks, ledger } = this.#state
+    // While there is room, tasks that have returned stay. Otherwise they would go back and forth.
+    const fromPlace = this.roomBytes < 0 ? 0 : this.#surveyedTicket
+    this.#surveyedTicket = ledger.nextTicket
+    const bundles = findSurplus(this.#survey, busy => this.#demand.shareFront(busy), fromPlace)
+    this.#planned = bundles.map(({ state, rows }) => ({
+      state,
+      rows,
+      tickets: rows.map(row => tasks.tickets[row]!),
+      sizes: rows.map(row => tasks.sizeOf(row)),
+    }))
+    this.#restBytes = this.#bytes
+    for (const { sizes } of this.#planned) for (const size of sizes) this.#restBytes -= size
+  }
+
+  /** Returns those rows that are still as they were, in the order of their places. */
+  #unchanged({ state, rows, tickets, sizes }: Departure): Row[] {
+    const survey = this.#survey
+    const { tasks } = survey
+    const isSame = (row: Row, at: number): boolean =>
+      tasks.tickets[row] === tickets[at] &&
+      tasks.sizeOf(row) === sizes[at] &&
+      shelfStateOf(survey, row) === state
+    return rows.filter(isSame).sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
+  }
+
+  #write(departure: Departure): void {
+    const rows = this.#unchanged(departure)
+    if (rows.length === 0) return
+    const written = new Set(rows)
+    const done = (object: string): void => {
+      const state = this.#state
+      const leaving = this.#unchanged(departure).filter(row => written.has(row))
+      // A node of 0.3.0 may have joined during the write.
+      if (leaving.length > 0 && !state.ledger.hasOldReader)
+        shelve(state, leaving, { object, state: departure.state })
+      else state.effects.push({ type: 'removeObjects', names: [object] })
+      this.#writes--
+      this.#hasShelved = true
+    }
+    this.#writes++
+    this.#state.effects.push({ type: 'writeObject', data: ShelfObject.encode(this.#state.tasks, rows), done })
+  }
+}
+
+function shelve(state: QueueState, rows: readonly Row[], place: { object: string; state: ShelfState }): void {
+  const { tasks, scheduler, log, ledger, ports } = state
+  const kind = tasks.kinds[rows[0]!]!
+  const { summary, label } = describeShelved(tasks, rows, place)
+  const orderKeys = new Set<string>()
+  for (const row of rows) {
+    scheduler.withdraw(row)
+    // The scheduler does this only in a queue that has shelves already.
+    scheduler.shelfWaits.touch(row)
+    if (tasks.orderKeys[row] === undefined || tasks.details[row]?.state !== undefined) continue
+    scheduler.order.leave(row)
+    orderKeys.add(tasks.orderKeys[row].text)
+  }
+  log.beginGroup()
+  const id = (0 - ledger.nextTicket) as TaskId
+  const leadMs = place.state === 'delayed' ? LEAD_MS : 0
+  log.write(
+    ['shelve', id, kind.number, place.state === 'waiting' ? 0 : summary.dueAtMs - leadMs, summary],
+    label,
+  )
+  const row = tasks.rowOf(id)
+  scheduler.enter(row)
+  scheduler.place(row, ports.now())
+  for (const key of orderKeys) {
+    const first = scheduler.order.firstOf(kind.queue, key)
+    if (first === NONE) scheduler.shelfWaits.onKeyEmpty(kind, key)
+    else scheduler.reconsiderBehind([first], ports.now())
+  }
+}

@@ -1,0 +1,88 @@
+// Errands run as soon as their shelves are back, before any task of these shelves starts. Each counts from the time of its row.
+
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { Shelf } from '../../ledger/shelf.ts'
+import type { TaskCommand } from '../../model/messages.ts'
+import type { Errand } from '../../shelf/deferred-commands.ts'
+import { addDuplicate } from '../tasks/admission.ts'
+import { removeTask } from '../tasks/dead-letters.ts'
+import { replacedBy } from '../tasks/debouncing.ts'
+import { indexErrand, targetOf } from './deferring.ts'
+import { cancelTask, endTask, leave } from '../tasks/endings.ts'
+import { deliverEvent, eventProblem } from '../journals/events.ts'
+import { firstWithNames, type Lookup } from '../tasks/own-ids.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** The last leader may have died between the return of a shelf and its errands. */
+export function restoreErrands(state: QueueState): void {
+  const { tasks } = state
+  const rows: Row[] = []
+  for (let row = 0 as Row; row < tasks.details.length; row++)
+    if (tasks.details[row]?.errand !== undefined) rows.push(row)
+  for (const row of rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b)))
+    advance(state, indexErrand(state, row))
+}
+
+/** This shelf has returned, or is dropped. */
+export function runErrands(state: QueueState, shelf: Shelf): void {
+  for (const errand of state.errands.release(shelf)) advance(state, errand)
+}
+
+function advance(state: QueueState, errand: Errand): void {
+  const shelf = errand.earlier.find(each => each.shelf !== undefined)?.shelf ?? run(state, errand)
+  if (shelf === undefined) state.errands.finish(errand)
+  else state.errands.wait(errand, shelf)
+}
+
+/** Returns the next shelf that the errand needs. */
+function run(state: QueueState, { id }: Errand): Shelf | undefined {
+  const row = state.tasks.rowOf(id)
+  // An action on the whole queue may have removed the row.
+  const errand = row === NONE ? undefined : state.tasks.details[row]?.errand
+  if (errand === undefined) return undefined
+  const lookup = { atMs: state.tasks.addedAtMs[row]!, isErrand: true }
+  return errand.type === 'add' ? runAdd(state, row, lookup) : runCommand(state, row, errand, lookup)
+}
+
+function runAdd(state: QueueState, row: Row, lookup: Lookup): Shelf | undefined {
+  const { tasks, log } = state
+  const [id, kind, details] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
+  const atLeast = details.errand?.type === 'add' ? details.errand.firstId : undefined
+  const first = firstWithNames(state, kind.queue, details, lookup) ?? atLeast
+  if (first instanceof Shelf) return first
+  log.beginGroup()
+  if (first === undefined) confirm(state, row, lookup.atMs)
+  else {
+    leave(state, row, '')
+    log.write(['remove', id])
+    addDuplicate(state, { id, kind, atMs: lookup.atMs }, first, true)
+    state.announce(id, 'moved', String(first))
+  }
+  return undefined
+}
+
+function confirm(state: QueueState, row: Row, atMs: number): void {
+  const { tasks } = state
+  const [id, { queue }, { debounceKey }] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
+  const latest = debounceKey === undefined ? NONE : (queue.debounceKeys.get(debounceKey) ?? NONE)
+  const isOutdated = latest !== NONE && tasks.placeOf(latest) > tasks.placeOf(row)
+  const replaced = latest === NONE || isOutdated ? NONE : replacedBy(state, queue, debounceKey!, atMs)
+  if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
+  state.log.write(['confirm', id])
+  if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[latest])])
+  else state.hold(row)
+}
+
+function runCommand(state: QueueState, row: Row, command: TaskCommand, lookup: Lookup): Shelf | undefined {
+  const target = targetOf(state, command, lookup)
+  if (target instanceof Shelf) return target
+  // A cancellation may need several commits, and repeating it does no harm.
+  if (target !== NONE && command.type === 'cancel') cancelTask(state, target)
+  const value = state.tasks.inputOf(row)
+  removeTask(state, row)
+  if (target === NONE || command.type === 'cancel') return undefined
+  const reason = eventProblem(state, target, command.event, value)
+  if (reason === undefined) deliverEvent(state, target, [command.event, value], lookup.atMs)
+  else state.effects.push({ type: 'errandRefused', reason })
+  return undefined
+}

@@ -1,0 +1,282 @@
+import type { Found } from '../../../store/term-objects.ts'
+import { CHANGED } from '../../../znodes/damage.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+import { runErrands } from './run-deferred.ts'
+import type { Row } from '../../ledger/columns.ts'
+import { LOAN_MS } from '../../ledger/fold.ts'
+import { isGoneIn } from '../../ledger/page.ts'
+import { ShelfObject } from '../../ledger/shelf-object.ts'
+import type { Shelf } from '../../ledger/shelf.ts'
+import { goneRowsOf, type ShelfContent } from '../../ledger/shelved-tasks.ts'
+import { RESERVE } from '../../model/limits.ts'
+import { Demand } from '../../shelf/demand.ts'
+import { Departures } from './departures.ts'
+import { LoanReader } from './loan-reader.ts'
+import { LOOK_AGAIN_MS, lostError, unlessDamaged } from '../../shelf/lost-objects.ts'
+import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
+
+const MAX_READS = 4
+
+/** See `TermObjects`. */
+export interface StoreState {
+  readonly isOpen: boolean
+  readonly isClosing: boolean
+  readonly isDown: boolean
+  readonly obstacle?: string | undefined
+}
+
+/** Moves tasks to the store and back. It has no I/O: it asks for each read and write by an effect. */
+export class Shelving {
+  /** The size of the tasks that have returned since the last fold. */
+  returnedBytes = 0
+  readonly loans: LoanReader
+  readonly #state: QueueState
+  readonly #limits: ShelfLimits
+  readonly #demand: Demand
+  readonly #departures: Departures
+  readonly #returning = new Set<Shelf>()
+  /** Their reads go on, but nothing waits for them besides their own tasks and order keys. */
+  readonly #unreadable = new Set<Shelf>()
+  readonly #asked = new Map<Shelf, Set<() => void>>()
+  /** What is wrong with the object of a shelf. */
+  readonly #problems = new Map<Shelf, string>()
+  #store: StoreState = { isOpen: false, isClosing: false, isDown: false }
+
+  /** The scheduler must have placed the tasks. */
+  constructor(state: QueueState, limits: ShelfLimits) {
+    this.#state = state
+    this.#limits = limits
+    this.#demand = new Demand(state.ledger.shelves, state.scheduler, limits)
+    this.#departures = new Departures(state, this.#demand, limits)
+    this.loans = new LoanReader(state)
+    state.scheduler.shelfWaits.review()
+  }
+
+  get store(): StoreState {
+    return this.#store
+  }
+
+  set store(store: StoreState) {
+    const { scheduler, ports } = this.#state
+    this.#store = store
+    this.#state.storeObstacle = store.obstacle
+    if (store.isDown === scheduler.shelfWaits.isStoreDown) return
+    scheduler.shelfWaits.isStoreDown = store.isDown
+    scheduler.reviewLines(ports.now())
+  }
+
+  /** Whether tasks are on their way to the store or back. */
+  get isBusy(): boolean {
+    const { isIndexing } = this.#state.scheduler.shelfWaits
+    return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
+  }
+
+  /** Up to this fill, shelves return although nobody needs them. An old node may have joined by mistake, so adds keep room. */
+  get #returnFill(): number {
+    if (this.#store.isClosing) return 1
+    return this.#state.ledger.hasOldReader ? 1 / 2 : 0
+  }
+
+  get wakeAtMs(): number {
+    if (this.#state.scheduler.shelfWaits.isIndexing) return 0
+    return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
+  }
+
+  /** When a fold must close loans. They take memory, and a takeover must read them. */
+  get foldAtMs(): number {
+    const { loans } = this.#state.tasks
+    if (loans.size === 0) return Infinity
+    if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
+    // A node of 0.3.0 cannot lead while an input is lent.
+    const lendMs = this.#state.ledger.hasOldReader ? 0 : 2 * LOAN_MS
+    let atMs = Infinity
+    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + lendMs)
+    return atMs
+  }
+
+  /** Returns what is wrong with the object of a shelf, if the leader has tried to read it. */
+  problemOf(shelf: Shelf): string | undefined {
+    return this.#problems.get(shelf)
+  }
+
+  /**
+   * Brings the tasks of a shelf back into the ledger. Calls `done` as soon as they are there, or the shelf has a problem or is
+   * dropped. Returns a function that withdraws the request.
+   */
+  bring(shelf: Shelf, done: () => void): () => void {
+    if (this.#state.ledger.shelves.has(shelf) && !this.#problems.has(shelf))
+      this.#asked.set(shelf, (this.#asked.get(shelf) ?? new Set<() => void>()).add(done))
+    else done()
+    return () => {
+      const callers = this.#asked.get(shelf)
+      if (callers?.delete(done) === true && callers.size === 0) this.#asked.delete(shelf)
+    }
+  }
+
+  isAsked(shelf: Shelf): boolean {
+    return this.#asked.has(shelf)
+  }
+
+  /** The timer of a shelf's row has fired. */
+  onDue(row: Row): void {
+    const shelf = this.#state.ledger.shelves.at(row)!
+    const { state, dueAtMs } = shelf.summary
+    const isExpired = state === 'remembered' && dueAtMs <= this.#state.ports.now()
+    if (isExpired && !this.#state.errands.waitFor(shelf)) return this.drop(shelf)
+    this.#demand.urgent.add(shelf)
+    this.#state.scheduler.shelfWaits.add(shelf)
+  }
+
+  /** Gives up the tasks of a shelf, without an outcome. */
+  drop(shelf: Shelf): void {
+    const state = this.#state
+    const waiting = this.#unshelve(shelf)
+    if (shelf.isLive) for (const id of shelf.ids()) state.announce(id, 'failed', lostError(id))
+    state.scheduler.reconsiderBehind(waiting, state.ports.now())
+    // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
+    if (shelf.isLive) state.scheduler.shelfWaits.review()
+    state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
+    this.#finish(shelf)
+  }
+
+  /** Begins the reads and writes that are due. */
+  advance(): void {
+    this.#departures.advance(this.#mayShelve)
+    this.loans.advance(MAX_READS)
+    if (this.#state.ledger.shelves.size === 0) return
+    this.#demand.update()
+    // The servers must keep up with the tasks that return.
+    if (this.#state.isCongested || this.#state.fill >= RESERVE) return
+    for (
+      let shelf;
+      this.#returning.size + this.loans.reads < MAX_READS && (shelf = this.#next()) !== undefined;
+    )
+      this.#read(shelf)
+  }
+
+  get #mayShelve(): boolean {
+    if (this.#state.ledger.hasOldReader) return false
+    return this.#store.isOpen && !this.#store.isClosing && !this.#state.scheduler.shelfWaits.isIndexing
+  }
+
+  get #hasRoom(): boolean {
+    return this.#departures.roomBytes > -this.#limits.frontBytes
+  }
+
+  /** A write that fails makes no room, so no read waits for it. */
+  get #isMakingRoom(): boolean {
+    return this.#departures.isMoving && this.#store.obstacle === undefined
+  }
+
+  get #mayGrow(): boolean {
+    return this.#hasRoom || (!this.#isMakingRoom && this.#state.fill < 1)
+  }
+
+  #next(): Shelf | undefined {
+    const { ledger, errands, fill } = this.#state
+    const isBusy = (shelf: Shelf): boolean =>
+      this.#returning.has(shelf) ||
+      this.#unreadable.has(shelf) ||
+      (this.#problems.has(shelf) && !this.#demand.urgent.has(shelf))
+    const firstOf = (shelves: Iterable<Shelf>): Shelf | undefined => {
+      for (const shelf of shelves) if (!isBusy(shelf)) return shelf
+      return undefined
+    }
+    // Further shelves wait while others make room for them.
+    return (
+      (this.#hasRoom || !this.#isMakingRoom
+        ? (firstOf(this.#asked.keys()) ?? firstOf(errands.shelves))
+        : undefined) ??
+      this.#demand.next(this.#returning, isBusy) ??
+      (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
+      (fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
+    )
+  }
+
+  #read(shelf: Shelf): void {
+    this.#returning.add(shelf)
+    const done = (found: Found): void => {
+      this.#returning.delete(shelf)
+      const wasUnreadable = this.#unreadable.delete(shelf)
+      if (!this.#state.ledger.shelves.has(shelf)) return
+      // Thousands of objects may become readable at once.
+      if (wasUnreadable && (!this.#mayGrow || this.#state.isCongested)) return this.onDue(shelf.row)
+      const content = contentOf(shelf, found)
+      if (typeof content === 'string') this.#lose(shelf, content)
+      else this.#return(shelf, content)
+    }
+    const onUnreadable = (): void => {
+      if (!this.#returning.delete(shelf) || !this.#state.ledger.shelves.has(shelf)) return
+      this.#unreadable.add(shelf)
+      this.#leaveLines(shelf)
+    }
+    this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done, onUnreadable })
+  }
+
+  #return(shelf: Shelf, { object, goneRows }: ShelfContent): void {
+    const state = this.#state
+    const { tasks, log, scheduler, ports } = state
+    const waiting = this.#unshelve(shelf)
+    // A damaged log may have given the kind another number than the object has.
+    log.write(['return', shelf.summary.object, shelf.kind.number, goneRows], object.header)
+    tasks.loans.named(shelf.summary.object)!.content = object
+    const isGone = isGoneIn(goneRows)
+    const rows = object.ids.filter((_, at) => !isGone(at)).map(id => tasks.rowOf(id))
+    for (const row of rows) state.markUnwritten(row)
+    scheduler.enterAmong(rows, waiting, ports.now())
+    this.returnedBytes += shelf.summary.bytes
+    this.#finish(shelf)
+  }
+
+  /** Begins a group of records. Returns the rows that have waited for the shelf. */
+  #unshelve(shelf: Shelf): Row[] {
+    const { tasks, log, scheduler } = this.#state
+    const waiting = scheduler.shelfWaits.release(shelf)
+    scheduler.withdraw(shelf.row)
+    log.beginGroup()
+    log.write(['unshelve', tasks.ids[shelf.row]!])
+    return waiting
+  }
+
+  #finish(shelf: Shelf): void {
+    this.#demand.urgent.delete(shelf)
+    this.#problems.delete(shelf)
+    runErrands(this.#state, shelf)
+    this.#answer(shelf)
+  }
+
+  /** The lines go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
+  #lose(shelf: Shelf, problem: string): void {
+    const { scheduler, ports, effects } = this.#state
+    this.#demand.urgent.delete(shelf)
+    scheduler.timers.set(shelf.row, ports.now() + LOOK_AGAIN_MS)
+    if (this.#problems.has(shelf)) return
+    this.#problems.set(shelf, problem)
+    this.#leaveLines(shelf)
+    effects.push({ type: 'shelfLost', shelf, problem })
+    this.#answer(shelf)
+  }
+
+  #leaveLines(shelf: Shelf): void {
+    const { ledger, scheduler, ports } = this.#state
+    ledger.shelves.leaveLines(shelf)
+    scheduler.reviewLines(ports.now())
+    scheduler.shelfWaits.review()
+  }
+
+  #answer(shelf: Shelf): void {
+    const callers = this.#asked.get(shelf) ?? []
+    this.#asked.delete(shelf)
+    for (const done of callers) done()
+  }
+}
+
+/** Returns the content, or what is wrong with the object. */
+export function contentOf(shelf: Shelf, found: Found): ShelfContent | string {
+  if ('problem' in found) return found.problem
+  const content = unlessDamaged(() => {
+    const object = new ShelfObject(shelf.summary.object, found.data)
+    return { object, goneRows: goneRowsOf(shelf, object) }
+  })
+  return content ?? CHANGED
+}

@@ -1,0 +1,63 @@
+// A flow forgets entries of its journal when it starts afresh, and when a person retries it from a chosen step.
+
+import type { JournalEntry } from '../../../tasks/journal-entry.ts'
+import type { Restart } from '../../../tasks/step-request.ts'
+import type { Row } from '../../ledger/columns.ts'
+import type { Journal } from '../../ledger/journal.ts'
+import { noteAction } from '../tasks/actions.ts'
+import { releaseJobs } from '../journals/child-jobs.ts'
+import { failTask } from '../tasks/endings.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Ends an attempt, and lets its task begin with a new input and an empty journal. Only the events that it has not read stay. */
+export function restartTask(
+  state: QueueState,
+  row: Row,
+  { input, delayMs, read }: Restart,
+  workerId: string,
+): void {
+  const { tasks, log, ports } = state
+  const id = tasks.ids[row]!
+  const isRead = new Set(read)
+  const entries = tasks.details[row]?.journal?.entries ?? []
+  const { reason } = state.oldNodes
+  log.beginGroup()
+  // A task that has restarted before needs format version 2 anyway.
+  if (reason !== undefined && tasks.details[row]?.epoch === undefined) {
+    const error = { name: 'UsageError', code: 'USAGE', message: `a task cannot restart ${reason}` }
+    return failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
+  }
+  noteAction(state, row, { action: 'restart' })
+  state.release(row, workerId)
+  log.write(['rewind', id, { unread: eventsAmong(entries.filter(({ name }) => !isRead.has(name))) }])
+  log.write(['change', id, { dueAtMs: Math.floor(ports.now()) + delayMs, hasInput: true }], input)
+  // The next round must have a higher fencing token.
+  log.open.needsZxid = true
+  state.hold(row)
+  releaseJobs(state, id)
+}
+
+/** Returns the step, and all that the task has begun after its end. A sleep that has beaten the step in a race begins again, too. */
+export function entriesFrom({ entries }: Journal, step: JournalEntry): JournalEntry[] {
+  const stepOrder = step.end?.order ?? Infinity
+  const rivals = entries.filter(
+    ({ kind, after, end }) =>
+      kind === 'sleep' && after === step.after && (end?.order ?? Infinity) < stepOrder,
+  )
+  const order = Math.min(step.end?.order ?? step.after, ...rivals.map(({ end }) => end!.order))
+  return entries.filter(entry => entry === step || rivals.includes(entry) || entry.after > order)
+}
+
+/** Drops these entries. Nobody would send an event again, so each wait but `step` gets its event a second time. */
+export function writeRewind(state: QueueState, row: Row, names: ReadonlySet<string>, step: string): void {
+  const entries = state.tasks.details[row]!.journal!.entries.filter(({ name }) => names.has(name))
+  const unread = eventsAmong(entries.filter(({ name }) => name !== step))
+  state.log.write(['rewind', state.tasks.ids[row]!, { dropped: entries.map(({ name }) => name), unread }])
+}
+
+/** Returns the names of the waits that have an event. */
+function eventsAmong(entries: readonly JournalEntry[]): string[] {
+  return entries
+    .filter(({ kind, end, isPassedOn }) => kind === 'event' && end?.status === 'succeeded' && !isPassedOn)
+    .map(({ name }) => name)
+}

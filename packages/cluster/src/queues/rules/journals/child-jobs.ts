@@ -1,0 +1,59 @@
+import type { JournalEntry } from '../../../tasks/journal-entry.ts'
+import type { TaskEnd } from '../../../tasks/outcome.ts'
+import type { TaskId } from '../../../tasks/task-id.ts'
+import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
+import { settleEntry, wake } from './journal-news.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Lets the keeper wait for the end of the entry's job. After a durable write, the leader's server knows that job. */
+export function followJob(state: QueueState, row: Row, { jobId, allowFailures, end }: JournalEntry): void {
+  if (jobId !== undefined && end === undefined)
+    state.whenDurable({
+      type: 'followJob',
+      id: state.tasks.ids[row]!,
+      jobId,
+      allowFailures: allowFailures === true,
+    })
+}
+
+/** A new leader goes on waiting for the jobs of all tasks. */
+export function followAllJobs(state: QueueState): void {
+  const { details } = state.tasks
+  for (let row = FIRST_ROW; row < details.length; row++) {
+    const journal = details[row]?.journal
+    if (journal !== undefined) for (const entry of journal.entries) followJob(state, row, entry)
+  }
+}
+
+/** Yields the entries of the jobs whose end a live task has not got yet. */
+export function* openJobs({ tasks }: QueueState): Generator<JournalEntry> {
+  for (const details of tasks.details)
+    if (details?.journal !== undefined && details.state === undefined)
+      yield* details.journal.entries.filter(({ jobId, end }) => jobId !== undefined && end === undefined)
+}
+
+/** Gives the end of a job to the task that has started it. */
+export function endJob(state: QueueState, id: TaskId, jobId: string, outcome: [TaskEnd, string]): void {
+  const row = state.ledger.find(id)
+  const entry = state.tasks.details[row]?.journal?.entries.find(each => each.jobId === jobId)
+  if (entry === undefined || entry.end !== undefined) return
+  state.log.beginGroup()
+  settleEntry(state, row, entry, outcome)
+  wake(state, row)
+}
+
+/**
+ * Keeps a job for as long as its task may read it, which includes the time as a dead letter. The job's record names the task, so
+ * this also covers a job that no journal knows yet.
+ */
+export function adoptJob(state: QueueState, id: TaskId, jobId: string): void {
+  state.jobsOfTasks.set(id, (state.jobsOfTasks.get(id) ?? new Set<string>()).add(jobId))
+  if (state.ledger.find(id) === NONE && state.ledger.shelves.withId(id) === undefined) releaseJobs(state, id)
+}
+
+/** The task has left the ledger in this group. */
+export function releaseJobs(state: QueueState, id: TaskId): void {
+  if (state.jobsOfTasks.size === 0) return
+  for (const jobId of state.jobsOfTasks.get(id) ?? []) state.whenDurable({ type: 'removeJob', jobId })
+  state.jobsOfTasks.delete(id)
+}

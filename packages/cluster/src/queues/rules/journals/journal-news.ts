@@ -1,0 +1,106 @@
+import {
+  BYTES_LIMIT,
+  inlineBytesOf,
+  isReadyStep,
+  MAX_JOURNAL_BYTES,
+  storedBytes,
+  type JournalEntry,
+} from '../../../tasks/journal-entry.ts'
+import type { TaskEnd } from '../../../tasks/outcome.ts'
+import type { TaskId } from '../../../tasks/task-id.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { recordedBytes } from '../../ledger/unread-events.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Ends an entry of a task's journal. A value that does not fit makes it a failure. */
+export function settleEntry(
+  state: QueueState,
+  row: Row,
+  entry: JournalEntry,
+  [status, value]: [TaskEnd, string],
+): void {
+  const id = state.tasks.ids[row]!
+  const bytes = recordedBytes(state.tasks.details[row]!.journal!)
+  // Each entry has reserved the room for a short value.
+  if (value.length < 32 || bytes + storedBytes(value) <= MAX_JOURNAL_BYTES)
+    state.log.write(['settle', id, entry.name, status], value)
+  else {
+    const message = `the ${status === 'failed' ? 'error' : 'value'} cannot be recorded: ${BYTES_LIMIT}`
+    state.log.write(
+      ['settle', id, entry.name, 'failed'],
+      JSON.stringify({ name: 'JournalLimitError', message, code: 'JOURNAL_LIMIT' }),
+    )
+  }
+}
+
+/** How large the result of a child may be in the journal of its parent. All open entries share the room. */
+export function inlineBytesForChild(state: QueueState, row: Row, parentId: TaskId): number | undefined {
+  const parent = state.ledger.find(parentId)
+  const journal = state.tasks.details[parent]?.journal
+  if (journal === undefined) return undefined
+  const inJournal = inlineBytesOf(recordedBytes(journal), journal.entries.length - journal.ends)
+  return Math.min(inJournal, state.flows.resultBytesOf(row, parent))
+}
+
+/** Gives the outcome of a child to its parent, in the same commit. So the parent does not depend on retention. */
+export function tellParent(state: QueueState, row: Row, outcome: [TaskEnd, string]): void {
+  const parentId = state.tasks.details[row]?.parentId
+  const parent = parentId === undefined ? NONE : state.ledger.find(parentId)
+  if (parent === NONE) return
+  const childId = state.tasks.ids[row]
+  const entry = state.tasks.details[parent]!.journal!.entries.find(each => each.childId === childId)
+  if (entry === undefined || entry.end !== undefined) return
+  settleEntry(state, parent, entry, outcome)
+  wake(state, parent)
+}
+
+/** The journal has changed. A parked task may go on, and a running attempt learns of new ends, of steps that may run again, and of `begun`. */
+export function wake(state: QueueState, row: Row, begun: ReadonlySet<string> = new Set()): void {
+  const { scheduler, tasks } = state
+  const phase = scheduler.phaseOf(row)
+  if (phase === Phase.parked || phase === Phase.unwritten) return state.hold(row)
+  if (state.log.open.lines.length > 0) state.markUnwritten(row)
+  if (phase !== Phase.running) return
+  scheduler.watchJournal(row)
+  const ticket = tasks.tickets[row]!
+  const listener = state.listeners.get(ticket)
+  const journal = tasks.details[row]?.journal
+  if (listener === undefined || journal === undefined) return
+  const news = journal.entries.filter(
+    entry => begun.has(entry.name) || (entry.end?.order ?? -1) >= listener.told || isReadyStep(entry),
+  )
+  listener.told = journal.ends
+  if (news.length === 0) return
+  const { workerId } = listener
+  state.whenDurable({
+    type: 'news',
+    workerId,
+    backlogId: tasks.kinds[row]!.id,
+    ticket,
+    entries: JSON.stringify(news),
+  })
+}
+
+/** Ends the sleeps, the backoffs and the waits for events whose time has come. Returns whether there were any. */
+export function settleDue(state: QueueState, row: Row, nowMs: number): boolean {
+  const journal = state.tasks.details[row]!.journal!
+  const due = journal.entries.filter(({ end, dueAtMs = Infinity }) => end === undefined && dueAtMs <= nowMs)
+  for (const entry of due.sort((a, b) => a.dueAtMs! - b.dueAtMs!)) {
+    if (entry.kind === 'step') {
+      state.log.write(['put', state.tasks.ids[row]!, { ...entry, dueAtMs: undefined }])
+      continue
+    }
+    // No entry has reserved the room to repeat a long name.
+    const event =
+      recordedBytes(journal) < MAX_JOURNAL_BYTES / 2 ? `the event '${entry.subject}'` : 'the event'
+    const message = `${event} did not arrive within ${entry.dueAtMs! - entry.startedAtMs} ms`
+    const [status, value] =
+      entry.kind === 'sleep'
+        ? (['succeeded', 'null'] as const)
+        : (['failed', JSON.stringify({ name: 'EventTimeoutError', message, code: 'EVENT_TIMEOUT' })] as const)
+    state.log.write(['settle', state.tasks.ids[row]!, entry.name, status], value)
+  }
+  if (due.length > 0) wake(state, row)
+  return due.length > 0
+}

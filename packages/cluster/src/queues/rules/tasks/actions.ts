@@ -1,0 +1,37 @@
+import type { AuditEntry } from '@conclave/core'
+import { clip } from '../../../tasks/attempt-log.ts'
+import type { Row } from '../../ledger/columns.ts'
+import type { ActionInfo } from '../../model/history.ts'
+import type { QueueChanges } from '../../model/queue-settings.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Programs of the release 0.3.0 do not say who they are. */
+export const UNKNOWN_ACTOR = 'unknown'
+
+const MAX_TEXT_BYTES = 300
+
+/** Adds what a person has done to the history of a task. Call this before the record that has the effect. */
+export function noteAction(
+  state: QueueState,
+  row: Row,
+  { action, by, detail }: Pick<ActionInfo, 'action' | 'by' | 'detail'>,
+): void {
+  const texts = { by: by && clip(by, MAX_TEXT_BYTES), detail: detail && clip(detail, MAX_TEXT_BYTES) }
+  const atMs = Math.floor(state.ports.now())
+  state.log.write(['note', state.tasks.ids[row]!, { type: 'action', action, atMs, ...texts }])
+}
+
+/** Logs the command of a person when it is durable. Call this once for each command, after its records. */
+export function audit(state: QueueState, entry: AuditEntry): void {
+  state.whenDurable({ type: 'audit', entry })
+}
+
+export function auditSettings(
+  state: QueueState,
+  { queue, changes, by }: { readonly queue: string; readonly changes: QueueChanges; readonly by?: string },
+): void {
+  const who = { by: by ?? UNKNOWN_ACTOR, subject: queue }
+  const names = Object.entries(changes).flatMap(([name, value]) => (value === undefined ? [] : name))
+  if (names.join() !== 'isPaused') audit(state, { ...who, action: 'queue.configure', changes })
+  else audit(state, { ...who, action: changes.isPaused === true ? 'queue.pause' : 'queue.resume' })
+}

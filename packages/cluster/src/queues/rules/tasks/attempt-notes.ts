@@ -1,0 +1,108 @@
+import { clip } from '../../../tasks/attempt-log.ts'
+import { summaryOf, type TaskError } from '../../../tasks/task-error.ts'
+import type { AttemptLog } from '../../../tasks/task-event.ts'
+import type { Row } from '../../ledger/columns.ts'
+import type { AttemptInfo } from '../../model/history.ts'
+import { lastErrorOf, type AttemptNote, type StepNote } from '../../model/notes.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+import { roomOf, Tier } from '../../state/room.ts'
+
+const MAX_ERROR_BYTES = 4 * 1024
+
+/** What is known about an attempt that has ended. */
+export interface AttemptReport {
+  /** Empty if the leader has ended the attempt. */
+  readonly workerId: string
+  readonly codeVersion?: string | undefined
+  readonly runMs?: number | undefined
+  readonly log?: AttemptLog | undefined
+}
+
+/** Returns the note of the attempt that a worker has now, if there is one. */
+export function runningAttemptOf(state: QueueState, row: Row): AttemptNote | undefined {
+  const { tasks, scheduler, ports } = state
+  if (scheduler.phaseOf(row) !== Phase.running) return undefined
+  return {
+    type: 'attempt',
+    attempt: numberOf(state, row),
+    state: 'running',
+    startedAtMs: Math.floor(scheduler.startedAtMsOf(row)),
+    ...ports.holderOf?.(tasks.kinds[row]!.id, tasks.tickets[row]!),
+  }
+}
+
+/** Adds an attempt to the history of its task. Call this before the record that ends the attempt. `error` is JSON. */
+export function noteAttempt(
+  state: QueueState,
+  row: Row,
+  end: AttemptInfo['state'],
+  { workerId, codeVersion, runMs, log }: AttemptReport,
+  error?: string,
+): void {
+  const endedAtMs = Math.floor(state.ports.now())
+  const running = runMs === undefined ? runningAttemptOf(state, row) : undefined
+  const note: AttemptNote = {
+    type: 'attempt',
+    attempt: numberOf(state, row),
+    state: end,
+    startedAtMs: runMs === undefined ? running?.startedAtMs : endedAtMs - Math.round(runMs),
+    endedAtMs,
+    workerId: workerId || running?.workerId,
+    codeVersion: codeVersion ?? running?.codeVersion,
+    log,
+  }
+  // A task that ends frees its room.
+  const isLast = end === 'succeeded' || end === 'cancelled'
+  if (isLast || hasRoom(state, row)) write(state, row, note, error)
+  else state.log.write(['note', state.tasks.ids[row]!, { type: 'omitted', count: 1 }])
+}
+
+/** Adds a failed run of a step to the history of its task. The journal forgets a step that the next attempt repeats. */
+export function noteFailedStep(
+  state: QueueState,
+  row: Row,
+  run: { readonly name: string; readonly attempts?: number | undefined; readonly runMs: number },
+  error: string,
+): void {
+  if (!hasRoom(state, row)) return
+  const endedAtMs = Math.floor(state.ports.now())
+  const times = { startedAtMs: endedAtMs - Math.round(run.runMs), endedAtMs }
+  const attempt = run.attempts ?? numberOf(state, row)
+  write(state, row, { type: 'step', name: run.name, attempt, ...times }, error)
+}
+
+function numberOf({ tasks }: QueueState, row: Row): number {
+  return (tasks.details[row]?.attempts ?? 0) + 1
+}
+
+/** Histories may exceed `maxBytes` like the flows that have begun, because producers keep a busy queue at that limit. */
+function hasRoom(state: QueueState, row: Row): boolean {
+  return roomOf(state, state.tasks.kinds[row]!.queue, Tier.resume) > 0
+}
+
+function write(state: QueueState, row: Row, note: AttemptNote | StepNote, json: string | undefined): void {
+  if (json !== undefined) {
+    const error = bounded(json)
+    const last = lastErrorOf(state.tasks.details[row]?.history?.notes ?? [], note.type)
+    note.error = JSON.stringify(error) === JSON.stringify(last) ? null : error
+  }
+  state.log.write(['note', state.tasks.ids[row]!, note])
+}
+
+function bounded(json: string): TaskError {
+  const error = JSON.parse(json) as TaskError
+  if (Buffer.byteLength(json) <= MAX_ERROR_BYTES) return error
+  const { name, message, code, stack, cause = error.errors?.[0] } = error
+  return {
+    name: clip(name, 200),
+    message: clip(message, 1_000),
+    code: typeof code === 'string' ? clip(code, 100) : code,
+    stack: stack && clip(stack, 2_000),
+    cause: cause && { name: clip(cause.name, 100), message: clip(reasonOf(cause), 500) },
+  }
+}
+
+function reasonOf({ message, cause }: TaskError): string {
+  return cause === undefined ? message : `${message}, caused by ${summaryOf(cause)}`
+}

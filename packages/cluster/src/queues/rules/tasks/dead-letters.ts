@@ -1,0 +1,72 @@
+import type { TaskId } from '../../../tasks/task-id.ts'
+import type { KindEntry } from '../../ledger/catalogue.ts'
+import type { Row } from '../../ledger/columns.ts'
+import { isRememberedId } from '../../ledger/ledger.ts'
+import type { Details } from '../../ledger/task-table.ts'
+import { noteAction } from './actions.ts'
+import { releaseJobs } from '../journals/child-jobs.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+import { deadChildrenOf, writeRevival } from '../journals/repeats.ts'
+
+/** How often the leader looks whether the id of a duplicate is still needed. It then becomes an outcome. */
+export const DUPLICATE_CHECK_MS = 60_000
+
+/** The time of a dead letter or of a remembered row is over. */
+export function expireTask(state: QueueState, row: Row): void {
+  const { tasks, ledger, ports } = state
+  const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
+  const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
+  const mustStay = ledger.hasOldReader && isRememberedId(tasks.details[row])
+  if (mustStay || (firstId !== undefined && ledger.has(firstId)))
+    return state.scheduler.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
+  removeTask(state, row)
+  if (firstId !== undefined) state.log.write(['duplicate', id, kind.number, firstId])
+  else if (dedupUntilMs > ports.now()) remember(state, { id, kind }, dedupUntilMs, { dedupKey, dedupUntilMs })
+}
+
+/** Keeps these details under the id of a task that will never run. */
+export function remember(
+  state: QueueState,
+  { id, kind }: { readonly id: TaskId; readonly kind: KindEntry },
+  untilMs: number,
+  details: Details,
+): void {
+  state.log.write(['add', id, kind.number, Math.ceil(untilMs), null, { state: 'remembered', ...details }])
+  const row = state.tasks.rowOf(id)
+  state.scheduler.enter(row)
+  state.hold(row)
+}
+
+/** Removes a dead letter or a remembered row. */
+export function removeTask(state: QueueState, row: Row): void {
+  state.log.beginGroup()
+  state.scheduler.withdraw(row)
+  const id = state.tasks.ids[row]!
+  state.log.write(['remove', id])
+  releaseJobs(state, id)
+}
+
+export interface Revival {
+  readonly by: string
+  /** For the history of the task. */
+  readonly detail?: string | undefined
+  readonly delayMs?: number | undefined
+  /** The children that stay dead. */
+  readonly except?: ReadonlySet<TaskId>
+}
+
+/** A task goes on from what has failed. Its failed children go on too, and go first, so that it never waits for a dead child. */
+export function revive(state: QueueState, root: Row, { by, detail, delayMs = 0, except }: Revival): void {
+  const { tasks, log, ports } = state
+  const rows = [root]
+  for (const row of rows)
+    rows.push(...deadChildrenOf(state, row).filter(child => except?.has(tasks.ids[child]!) !== true))
+  for (const row of rows.reverse()) {
+    log.beginGroup()
+    noteAction(state, row, { action: 'retry', by, detail: row === root ? detail : 'with its parent' })
+    writeRevival(state, row)
+    if (delayMs > 0) log.write(['change', tasks.ids[row]!, { dueAtMs: Math.floor(ports.now()) + delayMs }])
+    state.scheduler.enter(row)
+    state.hold(row)
+  }
+}

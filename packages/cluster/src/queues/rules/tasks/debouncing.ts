@@ -1,0 +1,30 @@
+import type { QueueEntry } from '../../ledger/catalogue.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import { endTask } from './endings.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Returns the task that a change at `atMs` replaces, or `NONE`. */
+export function replacedBy(state: QueueState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
+  const { scheduler } = state
+  const row = queue.debounceKeys.get(debounceKey)
+  if (row === undefined || state.tasks.hasBegun(row) || scheduler.phaseOf(row) === Phase.running) return NONE
+  // No leader starts a delayed task before it has read the inbox.
+  if (scheduler.dueAtMsOf(row) > atMs || !state.mayRun(row)) return row
+  // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.
+  if (scheduler.phaseOf(row) === Phase.ready) scheduler.timers.set(row, state.reportedAtMs)
+  return NONE
+}
+
+/** Ends a ready task that has not begun, if a later change has its key. Returns whether it has ended. */
+export function replaceIfOutdated(state: QueueState, row: Row): boolean {
+  const { tasks } = state
+  const debounceKey = tasks.details[row]?.debounceKey
+  if (debounceKey === undefined || tasks.hasBegun(row)) return false
+  const latest = tasks.kinds[row]!.queue.debounceKeys.get(debounceKey) ?? row
+  if (latest === row || tasks.details[latest]!.state !== undefined) return false
+  state.log.beginGroup()
+  endTask(state, row, ['moved', String(tasks.ids[latest])])
+  state.ports.onChange()
+  return true
+}

@@ -1,0 +1,37 @@
+import type { Ticket } from '../../../tasks/task-id.ts'
+import type { Row } from '../../ledger/columns.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** More tasks share the cost of their dispatch, so it adds little to their wait. */
+const MAX_EARLY_TASKS = 16
+
+/**
+ * Call this before `nextCommit`. If that commit adds a few plain tasks of one kind, the dispatcher assigns them while the servers
+ * write it. Their workers get them only when it is durable. Tasks for the leader's own node need no second commit, because this
+ * commit records that they begin.
+ */
+export function offerEarly(state: QueueState): void {
+  const { log, tasks, scheduler, ports } = state
+  const { held } = log.open
+  if (held.length === 0 || held.length > MAX_EARLY_TASKS || !log.isOpenNext || state.isOnHold) return
+  const kind = tasks.kinds[held[0]!]
+  if (kind === undefined || !held.every(row => tasks.kinds[row] === kind && isPlain(state, row))) return
+  // A limit must count a task from its true start.
+  const { isPaused, concurrency, rateLimit, keyConcurrency, keyRateLimit } = kind.queue.settings
+  if (isPaused || (concurrency ?? rateLimit ?? keyConcurrency ?? keyRateLimit) !== undefined) return
+  const tickets: Ticket[] = []
+  const nowMs = ports.now()
+  for (const row of held.splice(0)) {
+    if (scheduler.phaseOf(row) !== Phase.unwritten) continue
+    scheduler.place(row, nowMs)
+    tickets.push(tasks.tickets[row] as Ticket)
+  }
+  const begun = ports.foresee?.(kind.id, tickets)
+  if (begun !== undefined) log.write(['begun', kind.number, begun])
+}
+
+function isPlain({ tasks, scheduler }: QueueState, row: Row): boolean {
+  const isNew = scheduler.phaseOf(row) === Phase.unwritten && tasks.dueAtMs[row] === 0
+  return isNew && (tasks.details[row] ?? tasks.orderKeys[row]) === undefined
+}

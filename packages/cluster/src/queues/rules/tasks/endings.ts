@@ -1,0 +1,159 @@
+import { splitCauses } from '../../../tasks/failure-causes.ts'
+import { planRetry, type FailureCause } from '../../../tasks/retry-rules.ts'
+import type { TaskError } from '../../../tasks/task-error.ts'
+import { formatTaskId, type TaskId } from '../../../tasks/task-id.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { keepsInput } from '../../ledger/outcome-extras.ts'
+import { CALLS_QUEUE, toCallError } from '../../model/calls-queue.ts'
+import { RESERVE } from '../../model/limits.ts'
+import type { OutcomeStatus } from '../../model/messages.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import { noteAction } from './actions.ts'
+import { noteAttempt, type AttemptReport } from './attempt-notes.ts'
+import { releaseJobs } from '../journals/child-jobs.ts'
+import { tellParent } from '../journals/journal-news.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+import { dropForNextAttempt } from '../journals/repeats.ts'
+
+const MAX_ERROR_BYTES = 64 * 1024
+/** What remains of an error that is too large, or whose queue is full. */
+const SHORT_ERROR_CHARS = 200
+
+/** A failed attempt. */
+export interface Failure extends AttemptReport {
+  /** The `TaskError` as JSON. */
+  readonly error: string
+  readonly cause: FailureCause
+}
+
+/** Gives a live task its outcome. `workerId` has reported it, and is empty if the leader ends the task. */
+export function endTask(
+  state: QueueState,
+  row: Row,
+  [status, value]: [OutcomeStatus, string],
+  workerId = '',
+): void {
+  const { tasks, log } = state
+  const id = tasks.ids[row]!
+  const details = tasks.details[row]
+  const isLazy = status === 'succeeded' && !state.isAwaited(row)
+  if (details?.parentId !== undefined) tellParent(state, row, outcomeForParent(id, status, value))
+  leave(state, row, workerId)
+  if (keepsInput(tasks, row) && tasks.loans.of(row)?.isUnread === false)
+    log.write(['input', id], tasks.inputOf(row))
+  if (isLazy) log.writeLazily(['end', id, status], value)
+  else log.write(['end', id, status], value)
+  state.announce(id, status, value)
+  releaseJobs(state, id)
+  const remembered = (details?.dedupKey ?? details?.ownId) === undefined ? NONE : tasks.rowOf(id)
+  if (remembered === NONE) return
+  // A cancelled task has not done its work, so it must not keep another task from it.
+  if (status === 'cancelled' && details!.ownId === undefined) log.write(['remove', id])
+  else state.hold(remembered)
+}
+
+/** Records a failed attempt. The task runs again after its backoff, or has failed for good. */
+export function failTask(state: QueueState, row: Row, report: Failure): void {
+  const { error: json, workerId, cause } = report
+  const { error: whole, causes } = splitCauses(json)
+  const { tasks, log, ports } = state
+  const id = tasks.ids[row]!
+  const { kind, queue } = tasks.kinds[row]!
+  const details = tasks.details[row]
+  const attempt = (details?.attempts ?? 0) + 1
+  const isFull = state.fill > RESERVE || queue.countedBytes > RESERVE * queue.settings.maxBytes
+  const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
+  noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
+  const atMs = Math.floor(ports.now())
+  const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random)
+  let retryAtMs: number | undefined
+  if (planned !== undefined) {
+    retryAtMs = atMs + planned.waitMs
+    const retry = {
+      attempts: planned.attempts,
+      dueAtMs: retryAtMs,
+      doubts: planned.doubts,
+      // A lost attempt may have caught a failure, and acted on it without a record.
+      dropped: cause === 'thrown' ? dropForNextAttempt(state, row, causes) : [],
+    }
+    state.release(row, workerId)
+    log.write(['retry', id, retry], error)
+    state.hold(row)
+  } else if (queue.name === CALLS_QUEUE)
+    endTask(state, row, ['failed', toCallError(error, workerId)], workerId)
+  else if (queue.settings.deadLetterMs === 0) endTask(state, row, ['failed', error], workerId)
+  else {
+    tellParent(state, row, ['failed', error])
+    leave(state, row, workerId)
+    const bury = ['bury', id, atMs + queue.settings.deadLetterMs] as const
+    log.write(causes === undefined ? bury : [...bury, [...causes.unhandled, ...causes.others]], error)
+    state.announce(id, 'failed', error)
+    state.hold(row)
+  }
+  log.open.needsZxid = true
+  const leadMs = state.scheduler.leadMs()
+  const times = { atMs: atMs - leadMs, retryAtMs: retryAtMs === undefined ? undefined : retryAtMs - leadMs }
+  const failure = { id, queue: kind.queue, task: kind.task, attempt, workerId, ...times }
+  for (const effect of state.subscribers.reportFailure(failure, error)) state.whenDurable(effect)
+}
+
+/**
+ * Cancels a live task and its live descendants. The children go first, so a leader that dies in between leaves no orphans. With `by`,
+ * their histories tell of it.
+ */
+export function cancelTask(state: QueueState, root: Row, by?: string): void {
+  const rows = [root]
+  for (const row of rows) for (const each of state.ledger.family.dependantsOf(row)) rows.push(each)
+  for (const row of rows.reverse()) {
+    if (state.tasks.details[row]?.state === 'dead') continue
+    state.log.beginGroup()
+    if (by !== undefined) {
+      if (state.scheduler.phaseOf(row) === Phase.running)
+        noteAttempt(state, row, 'cancelled', { workerId: '' })
+      noteAction(state, row, { action: 'cancel', by, detail: row === root ? undefined : 'with its parent' })
+    }
+    endTask(state, row, ['cancelled', 'null'])
+  }
+}
+
+/** Takes a task out of the schedule, and passes its order key on. */
+export function leave(state: QueueState, row: Row, workerId: string): void {
+  const { scheduler } = state
+  if (workerId === '' && state.mayRun(row)) {
+    state.log.open.needsZxid = true
+    // The attempt is aborted only when its end is durable. Until then it counts towards the limits.
+    state.log.open.effects.push({ type: 'durable', resolve: scheduler.occupy(row) })
+    state.keepKey(row)
+  }
+  state.release(row, workerId)
+  scheduler.withdraw(row)
+  const next = scheduler.order.leave(row)
+  const key = state.tasks.orderKeys[row]
+  if (next !== NONE) state.hold(next)
+  else if (key?.head === NONE) scheduler.shelfWaits.onKeyEmpty(state.tasks.kinds[row]!, key.text)
+}
+
+function outcomeForParent(
+  id: TaskId,
+  status: OutcomeStatus,
+  value: string,
+): ['succeeded' | 'failed', string] {
+  if (status === 'succeeded' || status === 'failed') return [status, value]
+  return [
+    'failed',
+    JSON.stringify({
+      name: 'TaskCancelledError',
+      message: `task ${formatTaskId(id)} was cancelled`,
+      code: 'TASK_CANCELLED',
+    }),
+  ]
+}
+
+/** Keeps the start of the name and of the message. */
+export function shorten(error: string): string {
+  const { name, message } = JSON.parse(error) as TaskError
+  return JSON.stringify({
+    name: name.slice(0, SHORT_ERROR_CHARS),
+    message: message.slice(0, SHORT_ERROR_CHARS),
+  })
+}

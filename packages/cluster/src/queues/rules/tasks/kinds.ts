@@ -1,0 +1,86 @@
+import { DEFAULT_ATTEMPTS, isAtMostOnce } from '../../../tasks/retry-rules.ts'
+import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
+import { kindIdOf, type Catalogue, type KindEntry } from '../../ledger/catalogue.ts'
+import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS } from '../../model/limits.ts'
+import type { QueueState } from '../../state/queue-state.ts'
+
+/** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
+const MANY_KINDS = MAX_KINDS / 2
+const MANY_QUEUES = MAX_QUEUES / 2
+/** While an old node may return, the leader bears this many kinds before it mixes any. */
+const CHEAP_KINDS = 1_000
+
+/**
+ * Each kind is a backlog, and part of every fold. So options such as a timestamp for a priority must not make a kind each.
+ * Returns the kind under which the ledger keeps such a task.
+ */
+function storedKindOf(state: QueueState, given: TaskKind): TaskKind {
+  if (!mayMix(state)) return given
+  const { catalogue } = state.ledger
+  const { queue, task, needs, attempts, priority, timeoutMs, backoff } = given
+  const isPlain = attempts === DEFAULT_ATTEMPTS && (priority ?? timeoutMs ?? backoff) === undefined
+  if (isPlain || catalogue.variantsOf(given) < (catalogue.kinds.size < MANY_KINDS ? MAX_VARIANTS : 1))
+    return given
+  return { queue, task, needs, attempts: isAtMostOnce(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
+}
+
+/** A mixed kind needs format version 2, and only saves time. */
+function mayMix({ oldNodes, isReturning, expectsOldNode, ledger }: QueueState): boolean {
+  if (oldNodes.reason !== undefined || isReturning) return false
+  return !expectsOldNode || ledger.catalogue.kinds.size >= CHEAP_KINDS
+}
+
+/** Returns the entry for tasks with these options, if it exists. */
+function findKind(state: QueueState, given: TaskKind): KindEntry | undefined {
+  const { catalogue } = state.ledger
+  return catalogue.findKind(kindIdOf(given)) ?? catalogue.findKind(kindIdOf(storedKindOf(state, given)))
+}
+
+/** Returns the options that a task must keep itself, because its kind lacks them. */
+export function ownOptionsOf(entry: KindEntry, given: RunOptions): RunOptions | undefined {
+  const { attempts, priority, timeoutMs, backoff } = given
+  return entry.kind.isMixed ? { attempts, priority, timeoutMs, backoff } : undefined
+}
+
+/** Returns the entry for tasks with these options, which it creates if necessary, or else why there is no room for it. */
+export function internKind(state: QueueState, given: TaskKind, isForced = false): KindEntry | string {
+  const known = findKind(state, given)
+  if (known !== undefined) return known
+  const { catalogue } = state.ledger
+  const kind = storedKindOf(state, given)
+  if (!isForced && catalogue.kinds.size >= MAX_KINDS)
+    return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and ${mayMix(state) ? 'labels' : 'options'}`
+  const problem = isForced ? undefined : queueProblem(state, kind.queue)
+  if (problem !== undefined) return problem
+  const number = catalogue.nextKind
+  state.log.write(['kind', number, kind])
+  const entry = catalogue.kinds.get(number)!
+  state.kinds.open(entry)
+  return entry
+}
+
+/** Returns why the cluster cannot have this queue. */
+export function queueProblem({ ledger: { catalogue } }: QueueState, name: string): string | undefined {
+  if (catalogue.queues.has(name) || catalogue.queues.size < MAX_QUEUES) return undefined
+  return `the cluster has ${MAX_QUEUES} queues with tasks or settings`
+}
+
+/** Call this between groups of records. */
+export function makeRoomForKinds(state: QueueState, given: readonly TaskKind[]): void {
+  if (isCrowded(state.ledger.catalogue) && given.some(kind => findKind(state, kind) === undefined))
+    forgetUnusedKinds(state)
+}
+
+function isCrowded({ kinds, queues }: Catalogue): boolean {
+  return kinds.size >= MANY_KINDS || queues.size >= MANY_QUEUES
+}
+
+/** Call this between groups of records. */
+export function forgetUnusedKinds(state: QueueState): void {
+  const { catalogue } = state.ledger
+  if (!isCrowded(catalogue)) return
+  const unused = [...catalogue.kinds.values()].filter(({ tasks }) => tasks === 0)
+  if (unused.length === 0) return
+  state.log.write(['forgetUnused'])
+  for (const kind of unused) state.kinds.close(kind)
+}

@@ -1,0 +1,73 @@
+import type { AuditEntry } from '@conclave/core'
+import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
+import type { Found } from '../../store/term-objects.ts'
+import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { Fold } from '../ledger/fold.ts'
+import type { Loan } from '../ledger/loans.ts'
+import type { Shelf } from '../ledger/shelf.ts'
+import type { KeeperMessage } from '../model/messages.ts'
+
+/** One znode of the log. */
+export interface Commit {
+  /** See `Ledger.format`. */
+  readonly format?: number | undefined
+  readonly generation: number
+  /** Counts from 0 in each generation. */
+  readonly index: number
+  readonly lines: readonly string[]
+  /** The next ticket before its first record, and the names of the queues that it changes. Both limit the harm of a lost commit. */
+  readonly ticket: number
+  readonly queues: readonly string[]
+  /** An attempt was given up. Later attempts need the zxid of this commit as their fencing token. */
+  readonly needsZxid: boolean
+  /** A task has a fixed start. The leader must check that nobody has set the servers' clock. */
+  readonly needsServerTime?: boolean
+}
+
+export type QueueEffect =
+  /** Write it in a fenced transaction, and call `committed`. Only one is in flight at a time. */
+  | { readonly type: 'commit'; readonly commit: Commit }
+  /** From now on, only the pages of this fold have its outcomes. */
+  | { readonly type: 'packed'; readonly fold: Fold }
+  /** The log before the fold is durable. Write the fold, delete what it replaces, and call `folded`. */
+  | { readonly type: 'fold'; readonly fold: Fold }
+  | { readonly type: 'dispatch'; readonly event: DispatchEvent<never> }
+  /** `link` numbers the links from producers. */
+  | {
+      readonly type: 'tell'
+      readonly link: number
+      readonly message: KeeperMessage
+      readonly lines?: readonly string[] | undefined
+    }
+  /** Entries of its journal for a running attempt, as a JSON array. */
+  | {
+      readonly type: 'news'
+      readonly workerId: string
+      readonly backlogId: string
+      readonly ticket: Ticket
+      readonly entries: string
+    }
+  /** Call `endJob` when this job of the task is over. */
+  | {
+      readonly type: 'followJob'
+      readonly id: TaskId
+      readonly jobId: string
+      readonly allowFailures: boolean
+    }
+  | { readonly type: 'removeJob'; readonly jobId: string }
+  /** See `TermObjects`. `takeEffects` must follow each `done`. */
+  | { readonly type: 'writeObject'; readonly data: Buffer; readonly done: (name: string) => void }
+  | {
+      readonly type: 'readObject'
+      readonly name: string
+      readonly done: (found: Found) => void
+      /** See `TermObjects.read`. */
+      readonly onUnreadable: () => void
+    }
+  | { readonly type: 'removeObjects'; readonly names: readonly string[] }
+  | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
+  | { readonly type: 'loanLost'; readonly loan: Loan; readonly problem: string }
+  | { readonly type: 'errandRefused'; readonly reason: string }
+  | { readonly type: 'audit'; readonly entry: AuditEntry }
+  /** Everything before `whenDurable` is durable. */
+  | { readonly type: 'durable'; readonly resolve: () => void }

@@ -1,0 +1,56 @@
+import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { codeOf } from '@conclave/core'
+import { decodeStoreHold, extendStoreHold } from '@conclave/protocol'
+import { ClusterLayout } from '../znodes/layout.ts'
+
+interface Source {
+  readonly zk: ZooKeeper
+  readonly layout: ClusterLayout
+}
+
+export interface StoreHold {
+  /** When somebody last asked for the hold, and when it ends. Both follow the clock of the servers. */
+  readonly atMs: number
+  readonly untilMs: number
+}
+
+/** Resolves to `undefined` unless the store is held now. */
+export async function readStoreHold({ zk, layout }: Source): Promise<StoreHold | undefined> {
+  try {
+    const { data, stat } = await zk.getData(layout.storeHold)
+    const untilMs = decodeStoreHold(data)
+    return untilMs > zk.platform.clock.wallMs() ? { atMs: stat.mtime, untilMs } : undefined
+  } catch (error) {
+    if (error instanceof NoNodeError) return undefined
+    throw error
+  }
+}
+
+/** Holds the store for at least this time, and resolves to the end of the hold. With 0, it ends all holds. */
+export async function holdStore(source: Source, forMs: number): Promise<number> {
+  const { zk, layout } = source
+  for (;;) {
+    await createStoreHold(source)
+    const { data: present, stat } = await zk.getData(layout.storeHold)
+    const data = forMs === 0 ? null : extendStoreHold(present, zk.platform.clock.wallMs() + forMs)
+    try {
+      await zk.setData(layout.storeHold, data, { expectedVersion: stat.version })
+      return decodeStoreHold(data)
+    } catch (error) {
+      if (codeOf(error) !== 'BAD_VERSION') throw error
+    }
+  }
+}
+
+/** The embedded server holds a store for its snapshots only if this znode exists. */
+export async function createStoreHold({ zk, layout }: Source): Promise<void> {
+  if ((await zk.exists(layout.storeHold)) !== null) return
+  await zk.create(layout.storeHold).catch((error: unknown) => {
+    if (codeOf(error) !== 'NODE_EXISTS') throw error
+  })
+}
+
+/** `holdStore` for the command line. @internal */
+export function holdStoreOf(zk: ZooKeeper, cluster: string, forMs: number): Promise<number> {
+  return holdStore({ zk, layout: new ClusterLayout(cluster) }, forMs)
+}
