@@ -5,18 +5,37 @@ import { importsOf, packages } from './repository.ts'
 /** Each folder imports only from the folders before it. docs/architecture/cluster.md describes them. */
 const LAYERS = [
   'tasks',
-  'store',
+  'znodes',
   'members',
   'link',
   'secret',
   'death',
-  'objects',
+  'store',
   'values',
   'run',
   'dispatch',
   'jobs',
   'audit',
-  'queues',
+  'queues/model',
+  'queues/ledger',
+  'queues/ready',
+  'queues/shelf',
+  'queues/archive',
+  'queues/state',
+  'queues/rules/journals',
+  'queues/rules/tasks',
+  'queues/rules/flows',
+  'queues/rules/cold',
+  'queues/admin/search',
+  'queues/admin',
+  'queues/machine',
+  'queues/leader/records',
+  'queues/leader/cold',
+  'queues/leader/outcomes',
+  'queues/leader/admin',
+  'queues/leader/repair',
+  'queues/leader',
+  'queues/client',
   'calls',
   'schedules',
   'partitions',
@@ -32,7 +51,11 @@ const LAYERS = [
 ]
 
 const { sources } = packages.find(({ folder }) => folder === 'cluster')!
-const layerOf = (path: string): string => path.split('/src/')[1]!.split('/')[0]!
+/** Each subfolder of the queues is a layer of its own. */
+function layerOf(path: string): string {
+  const inner = path.split('/src/')[1]!
+  return inner.startsWith('queues/') ? posix.dirname(inner) : inner.split('/')[0]!
+}
 const imports = sources.flatMap(source =>
   importsOf(source)
     .filter(specifier => specifier.startsWith('.'))
@@ -51,4 +74,11 @@ test('cluster - no folder imports from a later layer', () => {
 
 test('cluster - dispatching and running know nothing of each other', () => {
   expect(imports.filter(({ from, to }) => layerOf(from) === 'dispatch' && layerOf(to) === 'run')).toEqual([])
+})
+
+test('cluster - the client of the queues knows only their model', () => {
+  const used = imports.filter(({ from }) => layerOf(from) === 'queues/client').map(({ to }) => layerOf(to))
+  expect(new Set(used.filter(layer => layer.startsWith('queues/')))).toEqual(
+    new Set(['queues/client', 'queues/model']),
+  )
 })

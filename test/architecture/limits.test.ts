@@ -9,15 +9,15 @@ type Source = string | (() => number)
 
 const QUEUES = 'cluster/queues/model/limits'
 const SETTINGS = 'cluster/queues/model/queue-settings'
-const INBOX = 'cluster/queues/produce/inbox-room'
+const INBOX = 'cluster/queues/client/inbox-room'
 const HISTORY = 'cluster/queues/ledger/history'
 const JOURNAL = 'cluster/tasks/journal-entry'
 const LOG = 'cluster/tasks/attempt-log'
-const EVENTS = 'cluster/run/task-journal'
+const EVENTS = 'cluster/run/recent-logs'
 const SERVER = 'server/server-options'
 const STORE = 'registry/consul/store/key-writes'
 const INLINE = 'cluster/values/value-reference MAX_INLINE_BYTES'
-const SEGMENT = 'cluster/store/segment MAX_VALUE_BYTES'
+const SEGMENT = 'cluster/znodes/segment MAX_VALUE_BYTES'
 
 /** The sources of each row, in the order of its numbers. */
 const ROWS: Readonly<Record<string, readonly Source[]>> = {
@@ -41,11 +41,11 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   ],
   'the age of a dead letter': [`${SETTINGS} deadLetterMs`],
   '`max` of a rate limit': ['cluster/tasks/option-rules MAX_RATE'],
-  'a page of `list`': ['cluster/queues/produce/list-tasks MAX_LISTED'],
+  'a page of `list`': ['cluster/queues/client/list-tasks MAX_LISTED'],
 
   'the journal of a flow': [`${JOURNAL} MAX_JOURNAL_ENTRIES`, `${JOURNAL} MAX_JOURNAL_BYTES`],
   'the name of a step or an event': [
-    same('cluster/run/steps/step-calls MAX_NAME_CHARS', 'cluster/queues/produce/queued-task MAX_EVENT_CHARS'),
+    same('cluster/run/steps/step-calls MAX_NAME_CHARS', 'cluster/queues/client/queued-task MAX_EVENT_CHARS'),
   ],
   'unread events of a flow': [
     'cluster/queues/ledger/unread-events MAX_UNREAD_EVENTS',
@@ -79,10 +79,10 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'failed runs of steps': [`${HISTORY} MAX_NOTES_PER_TYPE`],
   'the log of an attempt': [sum(`${LOG} lines`), sum(`${LOG} bytes`), `${LOG} MAX_LINE_BYTES`],
   'an error, or the last progress': [
-    same('cluster/queues/decide/attempt-notes MAX_ERROR_BYTES', `${LOG} MAX_PROGRESS_BYTES`),
+    same('cluster/queues/rules/tasks/attempt-notes MAX_ERROR_BYTES', `${LOG} MAX_PROGRESS_BYTES`),
   ],
   'the whole history': [`${HISTORY} MAX_HISTORY_BYTES`],
-  'unread changes of `queue.events()`': ['cluster/queues/decide/change-feeds FEED_LENGTH'],
+  'unread changes of `queue.events()`': ['cluster/queues/state/change-feeds FEED_LENGTH'],
 
   'a request, and so a znode': [
     same('protocol/frame-decoder DEFAULT_MAX_FRAME_BYTES', `${SERVER} maxFrameBytes`),

@@ -7,7 +7,7 @@ export type Direction = 'toServer' | 'toClient'
 const BOTH: readonly Direction[] = ['toServer', 'toClient']
 
 /** The faults of one direction, for all connections. */
-interface Lane {
+interface OneWay {
   isHeld: boolean
   delayMs: number
   /** An action to run after this many more bytes, if any. */
@@ -23,7 +23,7 @@ interface Lane {
 export class FaultProxy implements AsyncDisposable {
   readonly #target: Endpoint
   readonly #links = new Set<Link>()
-  readonly #lanes: Record<Direction, Lane> = { toServer: newLane(), toClient: newLane() }
+  readonly #ways: Record<Direction, OneWay> = { toServer: newLane(), toClient: newLane() }
   readonly #server: Server
   #endpoint: Endpoint = { host: '127.0.0.1', port: 0 }
   #isRefusing = false
@@ -67,7 +67,7 @@ export class FaultProxy implements AsyncDisposable {
 
   /** Number of bytes that have passed in this direction since the start, over all connections. */
   passedBytes(direction: Direction): number {
-    return this.#lanes[direction].passedBytes
+    return this.#ways[direction].passedBytes
   }
 
   /** Resets all connections. New ones are accepted. */
@@ -89,7 +89,7 @@ export class FaultProxy implements AsyncDisposable {
    * call replaces the action.
    */
   after(direction: Direction, bytes: number, action: () => void): void {
-    this.#lanes[direction].plan = { bytesLeft: bytes, action }
+    this.#ways[direction].plan = { bytesLeft: bytes, action }
   }
 
   /** Resets new connections at once, until `heal`. Existing ones stay open. */
@@ -102,14 +102,14 @@ export class FaultProxy implements AsyncDisposable {
    * everything that was held is delivered.
    */
   hold(...directions: readonly Direction[]): void {
-    for (const direction of directions.length === 0 ? BOTH : directions) this.#lanes[direction].isHeld = true
+    for (const direction of directions.length === 0 ? BOTH : directions) this.#ways[direction].isHeld = true
     this.#update()
   }
 
   /** Delays all later bytes by this many milliseconds. */
   delay(delayMs: number, ...directions: readonly Direction[]): void {
     for (const direction of directions.length === 0 ? BOTH : directions)
-      this.#lanes[direction].delayMs = delayMs
+      this.#ways[direction].delayMs = delayMs
   }
 
   /** Closes this direction of every connection properly. The other direction stays open. */
@@ -121,7 +121,7 @@ export class FaultProxy implements AsyncDisposable {
   heal(): void {
     this.#isRefusing = false
     for (const direction of BOTH)
-      Object.assign(this.#lanes[direction], { ...newLane(), passedBytes: this.passedBytes(direction) })
+      Object.assign(this.#ways[direction], { ...newLane(), passedBytes: this.passedBytes(direction) })
     this.#update()
   }
 
@@ -148,32 +148,32 @@ export class FaultProxy implements AsyncDisposable {
       return
     }
     const server = connect({ ...this.#target, allowHalfOpen: true, noDelay: true })
-    const link = new Link(client, server, this.#lanes, () => this.#links.delete(link))
+    const link = new Link(client, server, this.#ways, () => this.#links.delete(link))
     this.#links.add(link)
     link.update()
   }
 }
 
-function newLane(): Lane {
+function newLane(): OneWay {
   return { isHeld: false, delayMs: 0, plan: undefined, passedBytes: 0 }
 }
 
 /** A client's connection together with the matching connection to the server. */
 class Link {
-  readonly #lanes: Record<Direction, Lane>
+  readonly #ways: Record<Direction, OneWay>
   readonly #pipes: Record<Direction, Pipe>
   readonly #sockets: readonly Socket[]
   readonly #onGone: () => void
   /** One side is gone. The other side learns this when nothing is held. */
   #isBroken = false
 
-  constructor(client: Socket, server: Socket, lanes: Record<Direction, Lane>, onGone: () => void) {
-    this.#lanes = lanes
+  constructor(client: Socket, server: Socket, ways: Record<Direction, OneWay>, onGone: () => void) {
+    this.#ways = ways
     this.#sockets = [client, server]
     this.#onGone = onGone
     this.#pipes = {
-      toServer: new Pipe(client, server, lanes.toServer),
-      toClient: new Pipe(server, client, lanes.toClient),
+      toServer: new Pipe(client, server, ways.toServer),
+      toClient: new Pipe(server, client, ways.toClient),
     }
     for (const socket of this.#sockets) {
       // Pass an error on as a reset.
@@ -189,7 +189,7 @@ class Link {
 
   update(): void {
     for (const direction of BOTH) this.#pipes[direction].update()
-    if (this.#isBroken && BOTH.every(direction => !this.#lanes[direction].isHeld)) this.reset()
+    if (this.#isBroken && BOTH.every(direction => !this.#ways[direction].isHeld)) this.reset()
   }
 
   end(direction: Direction): void {
@@ -211,7 +211,7 @@ class Link {
 class Pipe {
   readonly #from: Socket
   readonly #to: Socket
-  readonly #lane: Lane
+  readonly #way: OneWay
   /** Bytes that are not delivered yet, in order. `end` is the end of the stream. */
   readonly #queue: { item: Buffer | 'end'; dueMs: number }[] = []
   #timer: NodeJS.Timeout | undefined
@@ -219,18 +219,18 @@ class Pipe {
   /** The action of a plan is running. Nothing else passes before it has finished. */
   #isPlanDue = false
 
-  constructor(from: Socket, to: Socket, lane: Lane) {
+  constructor(from: Socket, to: Socket, way: OneWay) {
     this.#from = from
     this.#to = to
-    this.#lane = lane
+    this.#way = way
     from.on('data', chunk => this.#add(chunk))
     from.on('end', () => this.#add('end'))
     to.on('drain', () => this.update())
   }
 
-  /** Call this after every change of the lane. */
+  /** Call this after every change of the direction. */
   update(): void {
-    if (this.#lane.isHeld || this.#to.writableNeedDrain) this.#from.pause()
+    if (this.#way.isHeld || this.#to.writableNeedDrain) this.#from.pause()
     else this.#from.resume()
     this.#deliver()
   }
@@ -248,13 +248,13 @@ class Pipe {
   }
 
   #add(item: Buffer | 'end'): void {
-    this.#queue.push({ item, dueMs: performance.now() + this.#lane.delayMs })
+    this.#queue.push({ item, dueMs: performance.now() + this.#way.delayMs })
     this.#deliver()
   }
 
   #deliver(): void {
     clearTimeout(this.#timer)
-    while (!this.#lane.isHeld && !this.#isEnded && !this.#isPlanDue) {
+    while (!this.#way.isHeld && !this.#isEnded && !this.#isPlanDue) {
       const next = this.#queue[0]
       if (next === undefined) return
       const waitMs = next.dueMs - performance.now()
@@ -269,23 +269,23 @@ class Pipe {
   }
 
   #pass(chunk: Buffer): void {
-    const lane = this.#lane
-    const { plan } = lane
+    const way = this.#way
+    const { plan } = way
     if (plan === undefined || chunk.length < plan.bytesLeft) {
       if (plan !== undefined) plan.bytesLeft -= chunk.length
-      lane.passedBytes += chunk.length
+      way.passedBytes += chunk.length
       if (!this.#to.write(chunk)) this.#from.pause()
       return
     }
-    lane.plan = undefined
-    lane.passedBytes += plan.bytesLeft
+    way.plan = undefined
+    way.passedBytes += plan.bytesLeft
     const item = chunk.subarray(plan.bytesLeft)
     // Wait until the last bytes are sent, because a reset would overtake them.
     this.#isPlanDue = true
     this.#to.write(chunk.subarray(0, plan.bytesLeft), () => {
       this.#isPlanDue = false
       plan.action()
-      if (item.length > 0) this.#queue.unshift({ item, dueMs: performance.now() + lane.delayMs })
+      if (item.length > 0) this.#queue.unshift({ item, dueMs: performance.now() + way.delayMs })
       this.#deliver()
     })
   }

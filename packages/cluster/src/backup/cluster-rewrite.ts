@@ -1,6 +1,6 @@
 import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf, ConclaveError, uuid } from '@conclave/core'
-import { CandidateLine } from '../members/candidates.ts'
+import { Candidates } from '../members/candidates.ts'
 import { oustOps } from '../repair/repair-right.ts'
 import { applyOnce } from '../znodes/apply-once.ts'
 import { isMark, newMark } from '../znodes/deletion.ts'
@@ -180,7 +180,7 @@ export class ClusterRewrite {
   /** A write to the first candidate's znode fences the leader. Its next term waits for the end of the restore. */
   async #endTerm(): Promise<void> {
     const zk = this.#zk
-    const [first] = (await new CandidateLine(zk, this.#layout).read().catch(undefinedIfGone)) ?? []
+    const [first] = (await new Candidates(zk, this.#layout).read().catch(undefinedIfGone)) ?? []
     const znode = first && (await zk.getData(first.path).catch(undefinedIfGone))
     if (znode !== undefined) await zk.setData(first!.path, znode.data).catch(undefinedIfGone)
   }

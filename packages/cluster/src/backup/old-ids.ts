@@ -2,11 +2,11 @@
 // ids of children from the ledger's next ticket. A restore turns both back, so it must move them forward again.
 
 import { Permission, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import { CandidateLine } from '../members/candidates.ts'
-import { QueueStore, type StoreTerm } from '../queues/leader/records/ledger-writer.ts'
+import { Candidates } from '../members/candidates.ts'
+import { LedgerWriter, type StoreTerm } from '../queues/leader/records/ledger-writer.ts'
 import { foldLedger } from '../queues/ledger/fold.ts'
 import { CorruptQueueError } from '../queues/model/errors.ts'
-import { decodeKeeperAddress } from '../queues/model/leader-address.ts'
+import { decodeLeaderAddress } from '../queues/model/leader-address.ts'
 import { CAPACITY } from '../queues/model/limits.ts'
 import { numberAt } from '../znodes/counter.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
@@ -29,9 +29,9 @@ export async function readOldIds(
   const [producers, keeper, hasOldNode] = await Promise.all([
     zk.exists(layout.queues.producers),
     zk.getData(layout.queues.keeper).catch(undefinedIfGone),
-    new CandidateLine(zk, layout).hasOldNode(),
+    new Candidates(zk, layout).hasOldNode(),
   ])
-  const address = decodeKeeperAddress(keeper)
+  const address = decodeLeaderAddress(keeper)
   const hadOldLeader = address !== undefined && address.queueFormat === undefined
   return { producers: producers?.version ?? 0, hasOldNodes: hasOldNode || hadOldLeader }
 }
@@ -74,7 +74,7 @@ export async function prepareProducers(
 
 /** Folds the restored queues with a higher next ticket. Damaged queues stay as they are, for `conclave repair`. */
 export async function raiseTickets(term: StoreTerm, floor: number): Promise<void> {
-  const store = new QueueStore(term)
+  const store = new LedgerWriter(term)
   try {
     const { ledger, position } = await store.load()
     ledger.nextTicket = Math.max(ledger.nextTicket, floor) as Ticket

@@ -1,7 +1,7 @@
 import { MAX_TIMER_MS, orAborted, TimeoutError } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
-import { CandidateLine } from '../members/candidates.ts'
+import { Candidates } from '../members/candidates.ts'
 import { CALLS_QUEUE, type CallError } from '../queues/model/calls-queue.ts'
 import { TaskCancelledError, TaskFailedError } from '../queues/model/errors.ts'
 import { DEFAULT_WAIT_MS, sendCommand } from '../queues/client/commands.ts'
@@ -22,13 +22,13 @@ type Submit<Output> = (attempts: number, signal: AbortSignal) => Promise<Job<Out
 /** Calls that the servers store, so that they survive the death of every process. */
 export class DurableCalls {
   readonly #connection: QueueConnection
-  readonly #line: CandidateLine
+  readonly #line: Candidates
   /** Concurrent calls share one look at the nodes. */
   #looking: Promise<boolean> | undefined
 
   constructor(connection: QueueConnection) {
     this.#connection = connection
-    this.#line = new CandidateLine(connection.source.zk, connection.source.layout)
+    this.#line = new Candidates(connection.source.zk, connection.source.layout)
   }
 
   /** Runs the call as a task of a queue. Where that may not work, it submits a job with one task. */

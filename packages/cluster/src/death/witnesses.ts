@@ -1,6 +1,6 @@
 import type { Clock, Network } from '@conclave/core'
 import { askWitness } from '../link/probe.ts'
-import type { CandidateLine } from '../members/candidates.ts'
+import type { Candidates } from '../members/candidates.ts'
 import type { HostProcess, MemberProcess, Testimony } from '../members/member-process.ts'
 
 /** Several processes of a host can die together. The newest ones are most likely to live. */
@@ -11,7 +11,7 @@ export interface WitnessesOptions {
   /** Connects only to nodes of the same cluster. */
   readonly network: Network
   /** Every node is a candidate. */
-  readonly line: CandidateLine
+  readonly candidates: Candidates
   /** What this process knows itself. */
   readonly testify: (process: HostProcess) => Testimony
 }
@@ -23,8 +23,8 @@ export async function askWitnesses(options: WitnessesOptions, process: MemberPro
   const own = options.testify(hostProcess)
   if (own !== 'none') return own
   // Without the servers, nobody could act on a proof.
-  const line = await options.line.read().catch(() => [])
-  const witnesses = line
+  const candidates = await options.candidates.read().catch(() => [])
+  const witnesses = candidates
     .flatMap(({ node }) => node ?? [])
     .filter(node => node.hostProcess?.pidScope === hostProcess.pidScope && node.incarnation !== incarnation)
     .slice(-MAX_WITNESSES)

@@ -9,7 +9,7 @@ import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-eve
 import { ownWorkerFor } from './foresight.ts'
 import { GroupCommit, type Confirmation } from './group-commit.ts'
 import { asksForName, followRename } from './renames.ts'
-import { Roster } from './worker-table.ts'
+import { WorkerTable } from './worker-table.ts'
 import { assignTasks } from './round.ts'
 import { WaitKeeper } from './wait-keeper.ts'
 import type { NeedsOfTask } from './waits.ts'
@@ -39,7 +39,7 @@ export interface DispatchState {
 export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, DispatchEffect<Write>> {
   readonly #agenda: Agenda = new Agenda(backlogId => this.#commits.update(backlogId))
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
-  readonly #roster = new Roster()
+  readonly #table = new WorkerTable()
   readonly #waits: WaitKeeper
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
@@ -50,7 +50,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #effects: DispatchEffect<Write>[] = []
 
   constructor(needsOfTask: NeedsOfTask = () => []) {
-    this.#waits = new WaitKeeper(this.#agenda, this.#roster, needsOfTask)
+    this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
   }
 
   get wakeAtMs(): number {
@@ -69,8 +69,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#handle(event)
     this.#agenda.update(nowMs)
     this.#record()
-    const usable = this.#roster.usable(nowMs)
-    const canAssign = !this.#roster.isIncomplete(nowMs) && !this.#commits.isCongested
+    const usable = this.#table.usable(nowMs)
+    const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
     if (canAssign && this.#agenda.ready.length > 0) {
       this.#effects = this.#effects.concat(assignTasks(this.#agenda, usable, nowMs))
       this.#agenda.update(nowMs)
@@ -79,7 +79,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (canAssign && this.#waits.isNeeded) this.#effects.push(...this.#waits.step(usable, nowMs))
     this.#balance(canAssign ? usable : [])
     this.#checkForeseen()
-    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#roster.hasMissing
+    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#table.hasMissing
     return this.#effects
   }
 
@@ -90,7 +90,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   foresee(backlogId: string, indexes: readonly number[], nowMs: number): Begun | undefined {
     const entry = this.#agenda.peek(backlogId)
     if (entry === undefined || this.#agenda.ready.length > 0 || this.#foreseen !== undefined) return undefined
-    const worker = ownWorkerFor(entry, indexes.length, this.#roster.usable(nowMs), nowMs)
+    const worker = ownWorkerFor(entry, indexes.length, this.#table.usable(nowMs), nowMs)
     if (worker === undefined) return undefined
     const { workerId, incarnation, items } = worker.begunOf(backlogId)
     entry.foreseen = { workerId, indexes }
@@ -110,7 +110,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   }
 
   #handle(event: DispatchEvent<Write>): void {
-    const { workers } = this.#roster
+    const { workers } = this.#table
     switch (event.type) {
       case 'backlogAdded':
         if (event.writer !== undefined) this.#commits.add(event.backlog.spec.id, event.writer)
@@ -134,9 +134,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         this.#forget(event.backlogId)
         return this.#dropEverywhere(event.backlogId)
       case 'workerFound':
-        return this.#roster.found(event.workerId, this.#nowMs)
+        return this.#table.found(event.workerId, this.#nowMs)
       case 'connectFailed':
-        return this.#roster.stopAwaiting(event.workerId)
+        return this.#table.stopAwaiting(event.workerId)
       case 'workerLinked':
         return this.#workerLinked(event)
       case 'workerLeaving':
@@ -148,10 +148,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         return this.#forgetStalls()
       }
       case 'workersDrained':
-        this.#roster.drained = event.workerIds
+        this.#table.drained = event.workerIds
         return
       case 'workerUnlinked':
-        for (const worker of this.#roster.neighboursOf(event.workerId)) worker.linked = false
+        for (const worker of this.#table.neighboursOf(event.workerId)) worker.linked = false
         return
       case 'workerGone':
         return this.#workerGone(event.workerId)
@@ -175,13 +175,13 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   #add(backlog: Backlog, lists: readonly Begun[]): void {
     const begunBy = new Set(lists.map(({ workerId }) => workerId))
-    this.#agenda.add({ backlog, unableSinceMs: this.#roster.aloneSinceMs, begunBy, stalled: undefined })
+    this.#agenda.add({ backlog, unableSinceMs: this.#table.aloneSinceMs, begunBy, stalled: undefined })
     for (const begun of lists) this.#awaitWorker(backlog, begun)
   }
 
   /** The worker keeps the tasks that an earlier leader has recorded, because it may still link. */
   #awaitWorker(backlog: Backlog, begun: Begun): void {
-    const { workers } = this.#roster
+    const { workers } = this.#table
     const items = begun.items.filter(item => backlog.isUnknown(item))
     // A worker that links before the backlog is added drops its tasks. So the list is left from an earlier run.
     if (items.length === 0 || workers.get(begun.workerId)?.linked === true) return
@@ -198,7 +198,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #changed(backlogId: string): void {
     const backlog = this.#agenda.touch(backlogId)?.backlog
     if (backlog?.state === 'cancelled') this.#dropEverywhere(backlogId)
-    else if (backlog !== undefined) this.#recallIfPaused(backlog, this.#roster.workers.values())
+    else if (backlog !== undefined) this.#recallIfPaused(backlog, this.#table.workers.values())
   }
 
   #recallIfPaused({ state, placement, spec }: Backlog, workers: Iterable<WorkerLoad>): void {
@@ -208,11 +208,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #forget(backlogId: string): void {
     this.#commits.remove(backlogId)
     this.#agenda.remove(backlogId)
-    this.#roster.health.forgetBacklog(backlogId)
+    this.#table.health.forgetBacklog(backlogId)
   }
 
   #dropEverywhere(backlogId: string): void {
-    for (const worker of this.#roster.workers.values()) {
+    for (const worker of this.#table.workers.values()) {
       worker.removeBacklog(backlogId)
       // Tell workers without tasks in flight, too: they may keep results that will not be written now.
       if (worker.linked) this.#effects.push({ type: 'drop', workerId: worker.workerId, backlogId })
@@ -223,11 +223,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #check(): void {
     if (this.#nowMs < this.#checkedAtMs + WAKE_MS) return
     this.#checkedAtMs = this.#nowMs
-    const workers = [...this.#roster.workers.values()]
+    const workers = [...this.#table.workers.values()]
     for (const { workerId, missingSinceMs = Infinity } of workers)
-      if (this.#nowMs - Math.max(missingSinceMs, this.#roster.foundAtMs) >= MISSING_MS)
+      if (this.#nowMs - Math.max(missingSinceMs, this.#table.foundAtMs) >= MISSING_MS)
         this.#workerGone(workerId)
-    if (this.#roster.isBeginning(this.#nowMs) || workers.length === 0) return
+    if (this.#table.isBeginning(this.#nowMs) || workers.length === 0) return
     for (const entry of this.#agenda.ready) {
       followRename(entry, workers)
       const { spec } = entry.backlog
@@ -242,15 +242,15 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   /** Some worker may be able to run the tasks now. The next check finds the reasons that remain. */
   #forgetStalls(): void {
-    const workers = [...this.#roster.workers.values()]
+    const workers = [...this.#table.workers.values()]
     for (const entry of this.#agenda.ready)
       if (workers.some(worker => worker.canRun(entry.backlog.spec))) entry.stalled = undefined
   }
 
   #workerLinked({ held, pools, ...linked }: LinkedWorker): void {
     const { workerId, incarnation } = linked
-    const { workers } = this.#roster
-    this.#roster.stopAwaiting(workerId)
+    const { workers } = this.#table
+    this.#table.stopAwaiting(workerId)
     if (workers.has(workerId) && workers.get(workerId)!.incarnation !== incarnation)
       this.#workerGone(workerId)
     const heldIndexes = new Map(
@@ -263,7 +263,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const [backlog, item] of unsent) backlog.takeBack(item, workerId)
     const worker = new WorkerLoad(
       linked,
-      this.#roster.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
+      this.#table.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
     )
     workers.set(workerId, worker)
     for (const { backlogId, items } of held) {
@@ -273,7 +273,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       for (const item of items) {
         // Two attempts at a queued task would repeat each other's steps, and exceed the limits of its queue.
         const isElsewhere =
-          backlog.spec.queue !== undefined && this.#roster.isWithLinkedWorker(backlogId, item[0])
+          backlog.spec.queue !== undefined && this.#table.isWithLinkedWorker(backlogId, item[0])
         if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
         else unwanted.push(item[0])
       }
@@ -283,7 +283,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const backlog of new Set(unsent.map(([each]) => each))) this.#shortenBegun(worker, backlog)
     if (pools !== undefined) {
       for (const pool of pools) this.#workerLinked(pool)
-      for (const other of this.#roster.neighboursOf(workerId))
+      for (const other of this.#table.neighboursOf(workerId))
         if (!other.linked) this.#workerGone(other.workerId)
     }
     this.#forgetStalls()
@@ -301,31 +301,31 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return (worker?.takeAll() ?? []).flatMap(([backlogId, items]) => {
       const backlog = this.#agenda.touch(backlogId)?.backlog
       const own = items.filter(
-        ([index]) => backlog?.isAssigned(index) && !this.#roster.isInFlight(backlogId, index),
+        ([index]) => backlog?.isAssigned(index) && !this.#table.isInFlight(backlogId, index),
       )
       return own.map((item): [Backlog, Item] => [backlog!, item])
     })
   }
 
   #workerGone(workerId: string): void {
-    const gone = this.#roster
+    const gone = this.#table
       .neighboursOf(workerId)
       .filter(each => each.workerId === workerId || each.nodeId === workerId)
     const losses = gone.map(({ loss }) => loss)
-    this.#roster.stopAwaiting(workerId)
+    this.#table.stopAwaiting(workerId)
     for (const [at, worker] of gone.entries()) {
-      this.#roster.remove(worker.workerId)
+      this.#table.remove(worker.workerId)
       for (const [backlog, item] of this.#takeInFlight(worker))
         backlog.lose(item, worker.workerId, losses[at]!, worker.codeVersion)
     }
   }
 
   #results({ workerId, backlogId, results }: DispatchEvent<Write> & { readonly type: 'results' }): void {
-    const { workers, health } = this.#roster
+    const { workers, health } = this.#table
     const worker = workers.get(workerId)
     const backlog = this.#wanted(backlogId, workerId)
     if (backlog === undefined) return
-    const isInFlight = (index: number): boolean => this.#roster.isInFlight(backlogId, index)
+    const isInFlight = (index: number): boolean => this.#table.isInFlight(backlogId, index)
     const from: Reporter = { workerId, codeVersion: worker?.codeVersion, isInFlight }
     const unneeded: number[] = []
     const hasReturned = results.some(({ end }) => end === 'returned')
@@ -370,7 +370,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   /** Releases each result at every worker that has or had its task, and each failure at the worker that has reported it. */
   #confirm(backlogId: string, { results, failures }: Omit<Confirmation, 'isOver'>): void {
-    const { workers } = this.#roster
+    const { workers } = this.#table
     const byWorker = new Map<string, number[]>()
     const tell = (workerId: string, index: number): unknown =>
       byWorker.get(workerId)?.push(index) ?? byWorker.set(workerId, [index])
@@ -397,42 +397,42 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   /** Recalls tasks that wait on one worker while another has an idle slot. */
   #balance(usable: readonly WorkerLoad[]): void {
-    const isUneven = this.#roster.hasQueue && usable.some(each => each.hasIdleSlot && !each.isReserve)
+    const isUneven = this.#table.hasQueue && usable.some(each => each.hasIdleSlot && !each.isReserve)
     if (isUneven && this.#nowMs < this.#recallAtMs) {
       this.#recallAtMs = Math.min(this.#recallAtMs, this.#nowMs + RECALL_MS)
       return
     }
     if (isUneven)
       this.#effects.push(
-        ...recallTasks(this.#agenda, { all: this.#roster.workers.values(), usable }, this.#nowMs),
+        ...recallTasks(this.#agenda, { all: this.#table.workers.values(), usable }, this.#nowMs),
       )
     this.#recallAtMs = isUneven ? this.#nowMs + RECALL_MS : Infinity
   }
 
   validate(): void {
     for (const { backlog } of this.#agenda.all()) {
-      backlog.validate(index => this.#roster.isInFlight(backlog.spec.id, index))
+      backlog.validate(index => this.#table.isInFlight(backlog.spec.id, index))
       const isListed = this.#agenda.ready.some(entry => entry.backlog === backlog)
       assert(
         isListed === backlog.readyCount(this.#nowMs) > 0,
         `the agenda knows whether ${backlog.spec.id} is ready`,
       )
     }
-    for (const worker of this.#roster.workers.values()) worker.validate()
+    for (const worker of this.#table.workers.values()) worker.validate()
   }
 
   holds(workerId: string, backlogId: string, index: number): boolean {
-    return this.#roster.workers.get(workerId)?.has(backlogId, index) === true
+    return this.#table.workers.get(workerId)?.has(backlogId, index) === true
   }
 
   holderOf(backlogId: string, index: number): Holder | undefined {
-    const worker = [...this.#roster.workers.values()].find(each => each.has(backlogId, index))
+    const worker = [...this.#table.workers.values()].find(each => each.has(backlogId, index))
     return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
   }
 
   /** With `ready`, the state leaves out the backlogs whose tasks cannot start now, and they cost nothing. */
   inspect(which: 'all' | 'ready' = 'all'): DispatchState {
-    const { workers, health } = this.#roster
+    const { workers, health } = this.#table
     const ready = new Set(this.#agenda.ready)
     return {
       backlogs: (which === 'all' ? this.#agenda.all() : this.#agenda.ready).map(entry => ({

@@ -3,7 +3,7 @@ import type { Agenda } from './agenda.ts'
 import { findDeadlocks } from './deadlocks.ts'
 import type { DispatchEffect } from './dispatch-events.ts'
 import { lendSlots } from './lending.ts'
-import type { Roster } from './worker-table.ts'
+import type { WorkerTable } from './worker-table.ts'
 import { needsResolver, type NeedsOf, type NeedsOfTask } from './waits.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
@@ -14,20 +14,20 @@ export class WaitKeeper {
   /** Whether some attempt may wait. Otherwise `step` has nothing to do. */
   isNeeded = false
   readonly #agenda: Agenda
-  readonly #roster: Roster
+  readonly #table: WorkerTable
   readonly #needsOf: NeedsOf
   #checkAtMs = 0
   /** The workers that have begun to lend since the last step. */
   readonly #fresh = new Set<WorkerLoad>()
 
-  constructor(agenda: Agenda, roster: Roster, needsOfTask: NeedsOfTask) {
+  constructor(agenda: Agenda, table: WorkerTable, needsOfTask: NeedsOfTask) {
     this.#agenda = agenda
-    this.#roster = roster
+    this.#table = table
     this.#needsOf = needsResolver(agenda, needsOfTask)
   }
 
   change(workerId: string, waits: readonly WaitItem[], nowMs: number): void {
-    const worker = this.#roster.workers.get(workerId)
+    const worker = this.#table.workers.get(workerId)
     if (worker === undefined) return
     const wasLending = worker.isLending
     for (const [backlogId, index, targets] of waits) worker.setWait(backlogId, index, targets, nowMs)
@@ -37,7 +37,7 @@ export class WaitKeeper {
 
   /** Call this after the usual assignment. */
   step(usable: readonly WorkerLoad[], nowMs: number): DispatchEffect<never>[] {
-    const all = [...this.#roster.workers.values()]
+    const all = [...this.#table.workers.values()]
     const isDue = nowMs >= this.#checkAtMs
     // A thread gives up the tasks behind a waiting attempt only after a while, so the recall repeats.
     const effects = (isDue ? all : [...this.#fresh]).flatMap(worker => this.#recall(worker))
@@ -51,7 +51,7 @@ export class WaitKeeper {
     this.#checkAtMs = nowMs + CHECK_MS
     for (const deadlock of findDeadlocks(this.#agenda, all, this.#needsOf, nowMs)) {
       const { workerId, backlogId, index } = deadlock
-      this.#roster.workers.get(workerId)!.setWait(backlogId, index, [], nowMs)
+      this.#table.workers.get(workerId)!.setWait(backlogId, index, [], nowMs)
       effects.push({ type: 'deadlock', ...deadlock })
     }
     return effects

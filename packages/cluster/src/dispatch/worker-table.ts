@@ -6,7 +6,7 @@ import type { WorkerLoad } from './worker-load.ts'
 export const FIRST_LINKS_MS = 1_000
 
 /** The workers of a leader, and which of them may get tasks. */
-export class Roster {
+export class WorkerTable {
   readonly workers = new Map<string, WorkerLoad>()
   readonly health = new WorkerHealth()
   /** Nodes that get no more tasks. */

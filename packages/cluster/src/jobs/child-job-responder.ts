@@ -1,6 +1,6 @@
 import { AbortedError, NoNodeError } from '@conclave/client'
 import { deferred, orAborted, type Deferred } from '@conclave/core'
-import type { ChildJob, JobAnswer, JobDesk, JobQuestion } from '../run/job-questions.ts'
+import type { ChildJob, JobAnswer, JobResponder, JobQuestion } from '../run/job-questions.ts'
 import { CorruptSegmentError } from '../znodes/segment.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { Budget, DEFAULT_BUDGET_BYTES } from './budget.ts'
@@ -26,7 +26,7 @@ interface Upload {
 }
 
 /** Submits and reads the jobs that the tasks of a node start with `map`, through the node's session. */
-export class ChildJobDesk implements JobDesk {
+export class ChildJobResponder implements JobResponder {
   readonly #source: JobSource
   readonly #budget: Budget
   /** By number. */
@@ -54,7 +54,7 @@ export class ChildJobDesk implements JobDesk {
     return nextAnswerOf(upload)
   }
 
-  onEnded(outcomes: Parameters<JobDesk['onEnded']>[0]): void {
+  onEnded(outcomes: Parameters<JobResponder['onEnded']>[0]): void {
     for (const upload of this.#uploads.values())
       if (outcomes.some(({ attempt }) => attempt.id === upload.attemptId)) void this.#abandon(upload)
   }

@@ -7,7 +7,7 @@ import { candidateOf, type CandidateData } from './observe-leader.ts'
 import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
 
 /** A candidate in the election of a cluster. */
-export interface LinePlace {
+export interface CandidatePlace {
   readonly path: string
   readonly czxid: bigint
   /** `undefined` if another program has created the candidate. */
@@ -15,11 +15,11 @@ export interface LinePlace {
 }
 
 /** Reads the candidates of a cluster. Their data never change, so it reads each of them once. */
-export class CandidateLine {
+export class Candidates {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #path: string
-  #known = new Map<string, LinePlace>()
+  #known = new Map<string, CandidatePlace>()
 
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
     this.#zk = zk
@@ -28,12 +28,12 @@ export class CandidateLine {
   }
 
   /** The candidates from the oldest, which leads, to the newest. */
-  async read(): Promise<readonly LinePlace[]> {
+  async read(): Promise<readonly CandidatePlace[]> {
     const { children } = await this.#zk.getChildren(this.#path)
     const found = await Promise.all(children.map(name => this.at(childPath(this.#path, name))))
-    const line = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
-    this.#known = new Map(line.map(place => [place.path, place]))
-    return line
+    const candidates = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
+    this.#known = new Map(candidates.map(place => [place.path, place]))
+    return candidates
   }
 
   /** Returns the candidate with the oldest release, if that is older than this release. It may lead at any moment. */
@@ -64,7 +64,7 @@ export class CandidateLine {
   }
 
   /** Returns `undefined` if there is no such candidate. It may return a candidate that has left since the last `read`. */
-  async at(path: string): Promise<LinePlace | undefined> {
+  async at(path: string): Promise<CandidatePlace | undefined> {
     const known = this.#known.get(path)
     if (known !== undefined) return known
     try {

@@ -1,16 +1,16 @@
-import type { CandidateLine } from '../members/candidates.ts'
+import type { Candidates } from '../members/candidates.ts'
 import type { Failures, Probe } from '../store/store-probe.ts'
 import type { StorePlace } from '../store/store-setting.ts'
 import type { ValueClient } from '../values/value-client.ts'
 
 /** Lets the candidates behind the leader probe the store. A drained node would give the lead back at once. */
 export async function askCandidates(
-  { line, client }: { readonly line: CandidateLine; readonly client: ValueClient },
+  { candidates, client }: { readonly candidates: Candidates; readonly client: ValueClient },
   place: StorePlace,
   probe: Probe,
   own: Failures,
 ): Promise<ReadonlyMap<string, Failures>> {
-  const waiting = new Set((await line.read()).slice(1).map(({ node }) => node?.nodeId))
+  const waiting = new Set((await candidates.read()).slice(1).map(({ node }) => node?.nodeId))
   const nodes = (await client.nodes()).filter(node => !node.isDrained && waiting.has(node.place.nodeId))
   const answers = new Map<string, Failures>()
   // A node of release 0.4.0 only reads the marker.

@@ -15,7 +15,7 @@ import type { Registration, ServiceDescription, ServiceRegistry } from '@conclav
 import type { Lease } from '@conclave/recipes'
 import { AuditDuty } from '../audit/audit-duty.ts'
 import type { DeathWatch } from '../death/death-watch.ts'
-import type { CandidateLine } from '../members/candidates.ts'
+import type { Candidates } from '../members/candidates.ts'
 import type { NodeRole, RoleReport } from '../members/node-report.ts'
 import { observeLeader } from '../members/observe-leader.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
@@ -53,7 +53,7 @@ export interface CampaignParts {
   readonly network: ClusterNetwork
   /** Connects only to nodes of this cluster. */
   readonly links: Network
-  readonly line: CandidateLine
+  readonly candidates: Candidates
   readonly registry: ServiceRegistry
   readonly deathWatch: DeathWatch
   readonly values: NodeValues
@@ -161,7 +161,7 @@ export class Campaign {
   }
 
   #watchStore(signal: AbortSignal): Promise<never> {
-    const { zk, network, line, store, options } = this.#parts
+    const { zk, network, candidates, store, options } = this.#parts
     const client = new ValueClient({ zk, network, layout: options.layout })
     return new StoreWatch({
       store,
@@ -169,7 +169,7 @@ export class Campaign {
       wantedUrl: options.storeUrl,
       hasValueStore: options.valueStore !== undefined,
       askCandidates: async (...question) =>
-        this.#resign === undefined ? new Map() : askCandidates({ line, client }, ...question),
+        this.#resign === undefined ? new Map() : askCandidates({ candidates, client }, ...question),
       resign: () => this.#resign?.(),
     }).run(signal)
   }
@@ -199,7 +199,7 @@ export class Campaign {
   }
 
   async #campaign(signal: AbortSignal): Promise<void> {
-    const { zk, links, line, deathWatch, worker, endpoints } = this.#parts
+    const { zk, links, candidates, deathWatch, worker, endpoints } = this.#parts
     const { layout, platform, nodeId, priority } = this.#parts.options
     const { incarnation, hostProcess } = worker
     const candidacy = new Candidacy({
@@ -208,7 +208,7 @@ export class Campaign {
       platform,
       logger: this.#logger,
       network: links,
-      line,
+      candidates,
       deathWatch,
       self: {
         nodeId,
@@ -281,8 +281,14 @@ export class Campaign {
   }
 
   #takeTokens(lease: Office, isElected: boolean): Promise<TermTokens> {
-    const { zk, line, options } = this.#parts
-    return takeTokens({ zk, layout: options.layout, lease, isElected, hasOldNode: () => line.hasOldNode() })
+    const { zk, candidates, options } = this.#parts
+    return takeTokens({
+      zk,
+      layout: options.layout,
+      lease,
+      isElected,
+      hasOldNode: () => candidates.hasOldNode(),
+    })
   }
 
   /** A term fails if the servers have lost their data. The next term needs the znodes of an empty cluster. */

@@ -3,7 +3,7 @@ import { Backoff, messageOf, sleep, type Logger, type Network, type Platform } f
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import type { DeathWatch } from '../death/death-watch.ts'
 import { untilUnlinked } from '../link/probe.ts'
-import type { CandidateLine, LinePlace } from '../members/candidates.ts'
+import type { Candidates, CandidatePlace } from '../members/candidates.ts'
 import type { MemberProcess } from '../members/member-process.ts'
 import type { CandidateData } from '../members/observe-leader.ts'
 import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
@@ -23,7 +23,7 @@ export interface CandidacyOptions {
   readonly logger: Logger
   /** Connects only to nodes of the same cluster. */
   readonly network: Network
-  readonly line: CandidateLine
+  readonly candidates: Candidates
   readonly deathWatch: DeathWatch
   /** The data that this node publishes to the other candidates. */
   readonly self: Omit<CandidateData, 'version' | 'entries' | 'allowsStandIn' | 'runsQueues' | 'countsTokens'>
@@ -99,8 +99,8 @@ export class Candidacy {
 
   /** Runs until the predecessor is gone. Each round asks the witnesses again, because a new one may have joined. */
   async #watchLine(path: string, signal: AbortSignal): Promise<void> {
-    const { platform, line } = this.#options
-    const predecessor = await line.at(path)
+    const { platform, candidates } = this.#options
+    const predecessor = await candidates.at(path)
     if (predecessor?.node === undefined) return
     if (isUnencryptedCandidate(predecessor.node)) return this.#passUnencrypted(path, predecessor.node.nodeId)
     const backoff = new Backoff(platform.random, RELINK_BACKOFF)
@@ -128,9 +128,9 @@ export class Candidacy {
   }
 
   /** Walks from the predecessor to the front of the line. Stays with a candidate for as long as it lives. */
-  async #firstIfAllSuspected(predecessor: LinePlace, watch: Watch): Promise<LinePlace | undefined> {
+  async #firstIfAllSuspected(predecessor: CandidatePlace, watch: Watch): Promise<CandidatePlace | undefined> {
     if ((await this.#outlive(predecessor, watch)) !== 'suspected') return undefined
-    const before = (await this.#options.line.read()).filter(({ czxid }) => czxid < predecessor.czxid)
+    const before = (await this.#options.candidates.read()).filter(({ czxid }) => czxid < predecessor.czxid)
     let first = predecessor
     for (const place of before.slice(-MAX_SUSPECTS).reverse()) {
       const fate = await this.#outlive(place, watch)
@@ -142,7 +142,7 @@ export class Candidacy {
 
   /** Resolves when there is no link to the candidate. */
   async #outlive(
-    { path, node }: LinePlace,
+    { path, node }: CandidatePlace,
     { signal, backoff, processes }: Watch,
   ): Promise<'expelled' | 'suspected' | 'other'> {
     if (node === undefined || signal.aborted) return 'other'

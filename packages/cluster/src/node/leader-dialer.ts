@@ -10,7 +10,7 @@ import {
 } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { observeLeader, type LeaderInfo } from '../members/observe-leader.ts'
-import { decodeKeeperAddress } from '../queues/model/leader-address.ts'
+import { decodeLeaderAddress } from '../queues/model/leader-address.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import type { Worker } from './worker.ts'
 
@@ -77,7 +77,7 @@ export class LeaderDialer {
 
   #update(): void {
     if (this.#closing.signal.aborted) return
-    const keeper = decodeKeeperAddress(this.#keeper.current)
+    const keeper = decodeLeaderAddress(this.#keeper.current)
     // A stand-in works in the name of a leader. Without a leader, the address of the keeper is outdated.
     const nodes = this.#leader === null ? [] : [this.#leader, keeper ?? this.#leader]
     const wanted = new Map(nodes.map(({ endpoint }) => [formatEndpoint(endpoint), endpoint]))

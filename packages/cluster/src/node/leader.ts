@@ -13,7 +13,7 @@ import { unreachableList } from '../members/unreachable-workers.ts'
 import type { TermStoreOptions } from '../store/term-store.ts'
 import { reportedJobs } from '../observe/reported-jobs.ts'
 import { storeContentsOf } from '../queues/shelf/store-contents.ts'
-import { QueueKeeper } from '../queues/leader/queue-leader.ts'
+import { QueueLeader } from '../queues/leader/queue-leader.ts'
 import { isKindId } from '../queues/ledger/catalogue.ts'
 import type { Duty, Term } from '../znodes/duty.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
@@ -45,7 +45,7 @@ export interface LeaderOptions
 export class Leader {
   readonly #nodeId: string
   readonly #dispatcher: Dispatcher<JobWrite>
-  readonly #queues: QueueKeeper
+  readonly #queues: QueueLeader
   readonly #fleet: Fleet
   /** In the order of their start. */
   readonly #duties: readonly Duty[]
@@ -68,7 +68,7 @@ export class Leader {
       // Tokens are zxids as long as an old node may lead.
       { hasRoster: fencingToken !== lease.fencingToken },
     )
-    const queues: QueueKeeper = new QueueKeeper({
+    const queues: QueueLeader = new QueueLeader({
       ...options,
       logger,
       onFailure,
@@ -139,7 +139,7 @@ export class Leader {
   }
 
   /** Absent while the cluster has no queues, and while they load. */
-  get queues(): QueueKeeper['service'] {
+  get queues(): QueueLeader['service'] {
     return this.#queues.service
   }
 

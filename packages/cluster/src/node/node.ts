@@ -20,8 +20,8 @@ import { agentChannel } from '../agent/agent-channel.ts'
 import { DeathWatch } from '../death/death-watch.ts'
 import { endSession } from '../death/end-session.ts'
 import { askWitnesses } from '../death/witnesses.ts'
-import { ChildJobDesk } from '../jobs/child-job-responder.ts'
-import { CandidateLine } from '../members/candidates.ts'
+import { ChildJobResponder } from '../jobs/child-job-responder.ts'
+import { Candidates } from '../members/candidates.ts'
 import { shareSession } from '../members/member-process.ts'
 import { ConnectedCluster, type Cluster } from '../connect/cluster.ts'
 import { checkRuntime } from '../link/runtime.ts'
@@ -232,14 +232,14 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     const clusterId = identity.id
     await inheritValues({ disk: platform.disk, logger: this.#logger, folder }, identity)
     const context = { connect, session, platform, logger: this.#logger, zk }
-    const line = new CandidateLine(zk, layout)
+    const candidates = new Candidates(zk, layout)
     this.#deathWatch = new DeathWatch({
       platform,
       network: links,
       logger: this.#logger,
       askWitnesses: suspect =>
         askWitnesses(
-          { clock: platform.clock, network: links, line, testify: this.#worker!.testify },
+          { clock: platform.clock, network: links, candidates, testify: this.#worker!.testify },
           suspect,
         ),
       endSession: (dead, signal) => endSession(dead, { ...context, signal }),
@@ -274,8 +274,8 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       modules: this.#options.modules,
       imports: this.#options.threadImports,
       values: this.#values,
-      newJobDesk: () =>
-        new ChildJobDesk({
+      newJobResponder: () =>
+        new ChildJobResponder({
           zk,
           layout,
           platform,
@@ -288,7 +288,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       queues: () => this.#campaign?.queues,
       session: () => shareSession(zk.session),
       nodeSession: sessionOf(zk),
-      officeToken: () => line.officeToken(),
+      officeToken: () => candidates.officeToken(),
       role: () =>
         this.#campaign?.report() ?? { role: 'worker', fencingToken: null, jobs: [], sickWorkers: [] },
     })
@@ -305,7 +305,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
       clusterId,
       network,
       links,
-      line,
+      candidates,
       registry,
       deathWatch: this.#deathWatch,
       values: this.#values,

@@ -16,14 +16,14 @@ import { LENT_DEPTH, poolIdOf, type WorkerIntroduction } from '../link/messages.
 import { OfferedLinks } from '../link/offered-links.ts'
 import type { OwnLink } from '../link/own-link.ts'
 import { WorkerLink, type LeaderHello } from '../link/worker-link.ts'
-import { TaskJournal } from '../run/recent-logs.ts'
+import { RecentLogs } from '../run/recent-logs.ts'
 import { NodeReporter, type NodeState } from '../observe/node-reporter.ts'
 import type { QueueService } from '../queues/leader/queue-service.ts'
 import type { NodeValues } from '../values/node-values.ts'
 import type { RoleReport } from '../members/node-report.ts'
 import { Assignments } from '../run/assignments.ts'
 import { FailureLog } from '../run/failure-log.ts'
-import type { JobDesk } from '../run/job-questions.ts'
+import type { JobResponder } from '../run/job-questions.ts'
 import type { TaskOutputMode } from '../run/printer.ts'
 import type { AttemptOutcome } from '../run/run-events.ts'
 import type { NodeSession } from '../run/session-permits.ts'
@@ -58,8 +58,8 @@ export interface WorkerOptions {
   readonly modules: readonly URL[]
   readonly imports: readonly string[]
   readonly values: NodeValues
-  /** Each runner numbers its attempts, and so needs its own desk. */
-  readonly newJobDesk: () => JobDesk
+  /** Each runner numbers its attempts, and so needs its own responder. */
+  readonly newJobResponder: () => JobResponder
   readonly health?: NodeHealth | undefined
   /** The node's present session. The leader or the next candidate ends it when the death of this process is proven. */
   readonly session: () => SharedSession
@@ -95,7 +95,7 @@ export class Worker {
   readonly #assignments: Assignments
   readonly #calls: CallServer
   readonly #failures: FailureLog
-  readonly #journal: TaskJournal
+  readonly #recentLogs: RecentLogs
   readonly pools: Pools
   readonly offers: OfferedLinks
 
@@ -103,7 +103,7 @@ export class Worker {
     this.#options = options
     this.#logger = withFields(options.logger, { workerId: options.workerId })
     this.incarnation = uuid(options.platform.random)
-    this.#journal = new TaskJournal(options.workerId, this.incarnation)
+    this.#recentLogs = new RecentLogs(options.workerId, this.incarnation)
     this.#reporter = new NodeReporter(options.platform.clock, () => this.#state())
     const { platform, slots, threads } = options
     const limits = {
@@ -111,7 +111,7 @@ export class Worker {
       threads,
     }
     this.#runner = new TaskRunner(
-      { ...options, logger: this.#logger, jobs: options.newJobDesk(), limits },
+      { ...options, logger: this.#logger, jobs: options.newJobResponder(), limits },
       {
         onEnded: (outcomes, place) => this.#onEnded(outcomes, place),
         onEvents: events => this.#onEvents(events),
@@ -134,7 +134,7 @@ export class Worker {
     this.offers = new OfferedLinks(
       {
         onReport: report => this.#reporter.relay(report),
-        onEvents: (ownerId, events) => this.#journal.add(ownerId, events),
+        onEvents: (ownerId, events) => this.#recentLogs.add(ownerId, events),
       },
       { workerId: options.workerId, accept: link => (this.#isClosed ? link.destroy() : this.#link(link)) },
     )
@@ -153,7 +153,7 @@ export class Worker {
         const workerId = poolIdOf(options.workerId, pool)
         const logger = withFields(options.logger, { workerId })
         return new TaskRunner(
-          { ...options, ...own, workerId, logger, jobs: options.newJobDesk() },
+          { ...options, ...own, workerId, logger, jobs: options.newJobResponder() },
           { ...handler, onEvents: events => this.#onEvents(events) },
         )
       },
@@ -169,7 +169,7 @@ export class Worker {
 
   #onEvents({ lane, ownerId, events }: OwnedEvents): void {
     if (this.#listener === undefined) this.#assignments.leader?.send({ type: 'events', ownerId, events })
-    else if (lane !== 'call') this.#journal.add(ownerId, events)
+    else if (lane !== 'call') this.#recentLogs.add(ownerId, events)
   }
 
   /** The leader connects again, and the introduction tells it which tasks it may assign. Leaders of all releases obey that. */
@@ -324,7 +324,7 @@ export class Worker {
         },
         onOffer: (id, offered) => this.offers.accept(id, offered),
         onVisitor: (service, send) => {
-          const servers = { calls: this.#calls, events: this.#journal, values, queues: queues() }
+          const servers = { calls: this.#calls, events: this.#recentLogs, values, queues: queues() }
           const handler = servers[service]?.accept(send)
           return handler && { tasks: this.tasks, ...handler }
         },

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Lease } from '@conclave/recipes'
-import { CandidateLine } from '../members/candidates.ts'
+import { Candidates } from '../members/candidates.ts'
 import { numberAt, reserveNumbers } from '../znodes/counter.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { keepsZxids } from '../znodes/term-tokens.ts'
@@ -10,7 +10,7 @@ import { untilAnswered } from '../znodes/until-answered.ts'
 export class PartitionTokens {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
-  readonly #line: CandidateLine
+  readonly #line: Candidates
   #floor = 0
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<bigint | undefined> | undefined
@@ -18,7 +18,7 @@ export class PartitionTokens {
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
     this.#zk = zk
     this.#layout = layout
-    this.#line = new CandidateLine(zk, layout)
+    this.#line = new Candidates(zk, layout)
   }
 
   /** Resolves to `undefined` if the lease has ended. */

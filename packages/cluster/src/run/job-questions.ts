@@ -28,7 +28,7 @@ export interface JobAnswer {
 }
 
 /** The node's side of these questions. */
-export interface JobDesk {
+export interface JobResponder {
   answer(question: JobQuestion): Promise<JobAnswer>
   /** Abandons the uploads of attempts that have ended. */
   onEnded(outcomes: readonly { readonly attempt: { readonly id: number } }[]): void

@@ -22,7 +22,7 @@ interface JobEvents {
 }
 
 /** The last events of the tasks on this node. Observers ask for them, one answer at a time. */
-export class TaskJournal {
+export class RecentLogs {
   readonly #workerId: string
   readonly #id: string
   readonly #jobs = new Map<string, JobEvents>()

@@ -7,7 +7,7 @@ import { RetryLaterError } from '../tasks/retry-later.ts'
 import type { NodeValues } from '../values/node-values.ts'
 import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
-import type { JobDesk } from './job-questions.ts'
+import type { JobResponder } from './job-questions.ts'
 import { LazyResults } from './lazy-results.ts'
 import { printToLog, printUnchanged, type TaskOutputMode } from './printer.ts'
 import { Programs } from './programs.ts'
@@ -46,7 +46,7 @@ export interface TaskRunnerOptions {
   readonly maxTaskHeapMb?: number | undefined
   readonly taskOutput?: TaskOutputMode | undefined
   readonly workerId: string
-  readonly jobs: JobDesk
+  readonly jobs: JobResponder
   readonly nodeSession?: NodeSession | undefined
   /** For large inputs and results. */
   readonly values: Pick<NodeValues, 'folder' | 'share' | 'obtain'>

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
 import { deferred, orAborted, sleep } from '@conclave/core'
-import { CandidateLine } from '../members/candidates.ts'
+import { Candidates } from '../members/candidates.ts'
 import { CHANGED, MISSING } from '../znodes/damage.ts'
 import type { Duty, Term } from '../znodes/duty.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
@@ -137,7 +137,7 @@ export class TermStore implements TermObjects, Duty {
       this.#follow(layout.store, async watch => {
         const setting = await this.#retries.run(() => read(watch), this.#closing.signal)
         if (setting?.place !== undefined && !this.#isFollowingNodes) {
-          await this.#followNodes(new CandidateLine(zk, layout))
+          await this.#followNodes(new Candidates(zk, layout))
           this.#followHold()
         }
         this.#apply(store, setting)
@@ -306,7 +306,7 @@ export class TermStore implements TermObjects, Duty {
   }
 
   /** Resolves after the first look at the candidates. */
-  #followNodes(line: CandidateLine): Promise<void> {
+  #followNodes(line: Candidates): Promise<void> {
     const { zk, layout } = this.#options
     const { signal } = this.#closing
     const known = deferred()

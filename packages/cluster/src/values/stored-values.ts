@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, orAborted } from '@conclave/core'
 import { limited } from '@conclave/recipes'
-import { CandidateLine } from '../members/candidates.ts'
+import { Candidates } from '../members/candidates.ts'
 import { listAll } from '../store/checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from '../store/cluster-store.ts'
 import { SET_ASIDE, setAsideOf, valueObjectOf, VALUES } from '../store/object-names.ts'
@@ -36,7 +36,7 @@ export class StoredValues {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #store: ClusterStore
-  readonly #line: CandidateLine
+  readonly #line: Candidates
   readonly #history: PlaceHistory
   #claim: { readonly untilMs: number; readonly done: Promise<void> } | undefined
   #restsUntilMs = -Infinity
@@ -47,7 +47,7 @@ export class StoredValues {
     this.#zk = zk
     this.#layout = layout
     this.#store = store
-    this.#line = new CandidateLine(zk, layout)
+    this.#line = new Candidates(zk, layout)
     this.#history = new PlaceHistory({ zk, layout }, store)
   }
 

@@ -3,7 +3,7 @@ import { silentLogger } from '@conclave/core'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { DeathWatch } from '../../src/death/death-watch.ts'
 import { askWitnesses } from '../../src/death/witnesses.ts'
-import { CandidateLine } from '../../src/members/candidates.ts'
+import { Candidates } from '../../src/members/candidates.ts'
 import type { HostProcess, Testimony } from '../../src/members/member-process.ts'
 import { Candidacy } from '../../src/node/candidacy.ts'
 import { holdOffice, type Office } from '../../src/znodes/office.ts'
@@ -60,11 +60,11 @@ async function join(nodeId: string, { host = 'shared', isReachable = true } = {}
   worker.session = { sessionId: `0x${nodeId}`, sessionPassword: '' }
   worker.testify = testify
   if (isReachable) await worker.listen({ clock, network })
-  const line = new CandidateLine(zk, layout)
+  const line = new Candidates(zk, layout)
   const context = { platform: zk.platform, network, logger: silentLogger }
   const deathWatch = new DeathWatch({
     ...context,
-    askWitnesses: suspect => askWitnesses({ clock, network, line, testify }, suspect),
+    askWitnesses: suspect => askWitnesses({ clock, network, candidates: line, testify }, suspect),
     endSession: ({ sessionId }) => Promise.resolve(ended.push(sessionId)),
   })
   const work = (office: Office): Promise<unknown> => {
@@ -72,7 +72,15 @@ async function join(nodeId: string, { host = 'shared', isReachable = true } = {}
     return new Promise(resolve => office.signal.addEventListener('abort', () => resolve(undefined)))
   }
   const self = { nodeId, pid: 1, endpoint: worker.endpoint, incarnation: nodeId, hostProcess }
-  const candidacy = new Candidacy({ ...context, zk, layout, line, deathWatch, self, standIn: work })
+  const candidacy = new Candidacy({
+    ...context,
+    zk,
+    layout,
+    candidates: line,
+    deathWatch,
+    self,
+    standIn: work,
+  })
   const leaving = new AbortController()
   const campaign = async (): Promise<void> => {
     while (!leaving.signal.aborted) {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { parseNoteName } from '../../src/queues/leader/records/changed-queues.ts'
-import { QueueStore } from '../../src/queues/leader/records/ledger-writer.ts'
+import { LedgerWriter } from '../../src/queues/leader/records/ledger-writer.ts'
 import type { LogRecord } from '../../src/queues/ledger/records.ts'
 import { MAX_RECORD_BYTES } from '../../src/queues/model/limits.ts'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
@@ -92,7 +92,7 @@ test.for([
     await using world = await start()
     const { zk, layout } = world
     const lease = { signal: new AbortController().signal, check: { op: 'check', path: layout.queues.root } }
-    const store = new QueueStore({ zk, layout, platform: zk.platform, lease } as unknown as Term)
+    const store = new LedgerWriter({ zk, layout, platform: zk.platform, lease } as unknown as Term)
     const linesOf = (input: string): string[] => [...SETUP, line(['add', ID, 0], JSON.stringify(input))]
     const commit = (input: string) => ({
       generation: 0,

@@ -2,7 +2,7 @@ import { codeOf } from '@conclave/core'
 import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'
-import { KeeperLine } from '../../src/queues/client/leader-connection.ts'
+import { LeaderConnection } from '../../src/queues/client/leader-connection.ts'
 import type { QueueOptions } from '../../src/queues/client/queue.ts'
 import { TaskHandle } from '../../src/queues/client/queued-task.ts'
 import { parseTaskId } from '../../src/tasks/task-id.ts'
@@ -275,7 +275,7 @@ test('close - ends the link to the leader for good', async () => {
   const { world, pass } = scene
   const other = await world.addProducer()
   const handler = { onOpen: vi.fn(), onMessage: vi.fn(), onClose: vi.fn(), onLost: vi.fn() }
-  const line = new KeeperLine(other.connection.source, handler)
+  const line = new LeaderConnection(other.connection.source, handler)
   await pass(line.start())
   await pass(line.close())
   handler.onOpen.mockClear()

@@ -33,7 +33,7 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
   })
   const searches = fc.array(fc.tuple(filters, fc.boolean(), fc.integer({ min: 1, max: 5 })), { minLength: 8 })
   const property = fc.asyncProperty(moves, searches, async (all, asked) => {
-    const { add, start, machine, flush, fold, clock, desk, info } = bareMachine()
+    const { add, start, machine, flush, fold, clock, responder, info } = bareMachine()
     const known = new Map<TaskId, ReturnType<typeof info> | undefined>()
     for (const [move, n] of all) {
       clock.nowMs += n % 2
@@ -65,7 +65,7 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
       if (isNewestFirst && isEnded) matching.sort((a, b) => b!.endedAtMs! - a!.endedAtMs!)
       const listed: string[] = []
       for (let from: Partial<Search> | undefined = {}; from !== undefined;) {
-        const { views, next, nextAtMs } = await desk.search({
+        const { views, next, nextAtMs } = await responder.search({
           queue: 'q',
           filter,
           isNewestFirst,
@@ -78,7 +78,7 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
         from = next === undefined ? undefined : { after: next, afterMs: nextAtMs }
       }
       expect(listed).toEqual(matching.map(each => each!.id))
-      expect(await desk.answer({ type: 'count', queue: 'q', filter })).toBe(matching.length)
+      expect(await responder.answer({ type: 'count', queue: 'q', filter })).toBe(matching.length)
     }
   })
   await fc.assert(property, { seed: 1, numRuns: 20 })
@@ -124,7 +124,7 @@ test(
 )
 
 test('search - reads only the pages of outcomes that a list needs', async () => {
-  const { add, start, fold, clock, desk, archive } = bareMachine()
+  const { add, start, fold, clock, responder, archive } = bareMachine()
   for (let page = 0; page < 20; page++) {
     for (const _ of add(Array(10).fill(0))) {
       clock.nowMs++
@@ -134,7 +134,7 @@ test('search - reads only the pages of outcomes that a list needs', async () => 
   }
   const read = vi.spyOn(archive, 'read')
   for (const isNewestFirst of [false, true]) {
-    await desk.search({ queue: 'q', filter: { state: 'succeeded' }, isNewestFirst, limit: 5 })
+    await responder.search({ queue: 'q', filter: { state: 'succeeded' }, isNewestFirst, limit: 5 })
     expect(read).toHaveBeenCalledOnce()
     read.mockClear()
   }
@@ -153,7 +153,7 @@ test.for([
 })
 
 test('failure groups - have counts and times, and their filter chooses exactly their tasks', async () => {
-  const { add, start, clock, desk } = bareMachine()
+  const { add, start, clock, responder } = bareMachine()
   const kinds = ['charge', 'old#charge'].map(task => ({ ...KIND, task, attempts: 1 }))
   const ids = add([0, 0, 0, 1], kinds)
   for (const [at, message] of ['no order 1', '409 duplicate', 'no order 22', 'no order 3'].entries()) {
@@ -161,22 +161,24 @@ test('failure groups - have counts and times, and their filter chooses exactly t
     start(Number(at === 3))!(failure(message))
   }
   const group = { task: 'charge', errorPattern: 'Error: no order #' }
-  expect(await desk.answer({ type: 'failureGroups', queue: 'q', filter: { state: 'dead' } })).toMatchObject([
+  expect(
+    await responder.answer({ type: 'failureGroups', queue: 'q', filter: { state: 'dead' } }),
+  ).toMatchObject([
     { ...group, count: 2, firstAtMs: START_MS, lastAtMs: START_MS + 2, lastId: formatTaskId(ids[2]!) },
     { task: 'charge', errorPattern: 'Error: 409 duplicate', count: 1 },
     { task: 'old#charge', count: 1, lastError: { message: 'no order 3' } },
   ])
-  expect(await desk.answer({ type: 'count', queue: 'q', filter: group })).toBe(2)
+  expect(await responder.answer({ type: 'count', queue: 'q', filter: group })).toBe(2)
 })
 
 test.for([MAX_CANDIDATES - 2, MAX_CANDIDATES + 1])(
   'backlog - ranks keys exactly beside %i others',
   async count => {
-    const { add, desk } = bareMachine()
+    const { add, responder } = bareMachine()
     const keyed = (key: string, delayMs = 0): FrameItem => [0, { key, delayMs }]
     add([keyed('a'), ...Array.from({ length: count }, (_, at) => keyed(`k${at}`))])
     add([keyed('a'), keyed('a', 1e6), [0, { orderKey: 'b' }], [0, { orderKey: 'b' }], 0])
-    expect(await desk.answer({ type: 'backlogByKey', queue: 'q', limit: 2 })).toEqual([
+    expect(await responder.answer({ type: 'backlogByKey', queue: 'q', limit: 2 })).toEqual([
       { key: 'a', waiting: 2, delayed: 1, running: 0, oldestAddedAtMs: START_MS },
       { key: 'b', waiting: 2, delayed: 0, running: 0, oldestAddedAtMs: START_MS },
     ])

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { MAX_READS } from '../../src/queues/admin/search/merged-search.ts'
 import { MAX_SURVEYED_BYTES } from '../../src/queues/admin/search/shelf-aggregate.ts'
-import { orderPrint } from '../../src/queues/ledger/fingerprints.ts'
+import { orderFingerprint } from '../../src/queues/ledger/fingerprints.ts'
 import { QueueEntry } from '../../src/queues/ledger/catalogue.ts'
 import { encodeKeyFilter, mayContain } from '../../src/queues/ledger/key-filter.ts'
 import type { TaskFilter } from '../../src/queues/model/task-filter.ts'
@@ -232,7 +232,7 @@ test('shelved tasks - are in the outlook of a test cluster', async () => {
 })
 
 test('key filter - has all its keys, and few others', () => {
-  const printOf = (at: number) => orderPrint(new QueueEntry('q'), `customer-${at}`)
+  const printOf = (at: number) => orderFingerprint(new QueueEntry('q'), `customer-${at}`)
   for (const count of [1, 10, 1_000]) {
     const filter = encodeKeyFilter(range(count).map(printOf))
     const found = range(count + 10_000).filter(at => mayContain(filter, printOf(at)))

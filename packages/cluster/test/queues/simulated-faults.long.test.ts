@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { WaitKeeper } from '../../src/dispatch/wait-keeper.ts'
 import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
 import { QueueState } from '../../src/queues/state/queue-state.ts'
-import { QueueStore } from '../../src/queues/leader/records/ledger-writer.ts'
+import { LedgerWriter } from '../../src/queues/leader/records/ledger-writer.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { Page } from '../../src/queues/ledger/page.ts'
 import { OutcomeWatch } from '../../src/queues/client/outcome-watch.ts'
@@ -165,7 +165,7 @@ const PLANTED_BUGS: Record<
     /a reload changes/,
   ],
   'removes nothing after a fold': [
-    () => vi.spyOn(QueueStore.prototype, 'removeReplaced').mockResolvedValue(),
+    () => vi.spyOn(LedgerWriter.prototype, 'removeReplaced').mockResolvedValue(),
     /never removed|left over/,
   ],
   'asks no new leader for outcomes': [

@@ -11,38 +11,40 @@ function open(settings: Partial<QueueSettings>) {
   catalogue.queue('q').configure(settings)
   const turns = new Turns(() => 0)
   turns.grow(5_000)
-  const lanes = ['a', 'b'].map((task, number) =>
-    turns.openLane(catalogue.addKind(number, { queue: 'q', task, attempts: 1 })),
+  const kindQueues = ['a', 'b'].map((task, number) =>
+    turns.openKind(catalogue.addKind(number, { queue: 'q', task, attempts: 1 })),
   )
-  return { turns, lanes, lane: lanes[0]! }
+  return { turns, kindQueues, kindQueue: kindQueues[0]! }
 }
 
 test('turns - a key with many tasks delays no other key', () => {
-  const { turns, lane } = open({})
+  const { turns, kindQueue } = open({})
   const keys = [...new Array<string>(100).fill('large'), 'small', 'tiny', 'small']
-  for (const [row, key] of keys.entries()) turns.push(lane, key, row)
+  for (const [row, key] of keys.entries()) turns.push(kindQueue, key, row)
   const order = Array.from({ length: 6 }, () => {
-    const row = turns.next(lane, 1)
-    turns.start(lane, keys[row], row, 1)
+    const row = turns.next(kindQueue, 1)
+    turns.start(kindQueue, keys[row], row, 1)
     return row
   })
   expect(order).toEqual([0, 100, 101, 1, 102, 2])
 })
 
 test('turns - a new leader waits for one period of an inherited rate limit', () => {
-  const { turns, lane } = open({ rateLimit: { max: 5, durationMs: 1_000 } })
+  const { turns, kindQueue } = open({ rateLimit: { max: 5, durationMs: 1_000 } })
   turns.inheritedAtMs = 100
-  expect([turns.roomOf(lane, 1_099), turns.nextAtMs, turns.roomOf(lane, 1_100)]).toEqual([0, 1_100, 5])
+  expect([turns.roomOf(kindQueue, 1_099), turns.nextAtMs, turns.roomOf(kindQueue, 1_100)]).toEqual([
+    0, 1_100, 5,
+  ])
 })
 
 test('turns - keep nothing of the keys whose tasks were cancelled during a pause', () => {
-  const { turns, lane } = open({ isPaused: true })
+  const { turns, kindQueue } = open({ isPaused: true })
   for (let row = 0; row < 5_000; row++) {
-    turns.push(lane, `key ${row}`, row)
-    turns.remove(lane, `key ${row}`, row)
+    turns.push(kindQueue, `key ${row}`, row)
+    turns.remove(kindQueue, `key ${row}`, row)
   }
-  expect(lane.lines).toEqual([])
-  expect(lane.gate.groups.size).toBe(0)
+  expect(kindQueue.keyQueues).toEqual([])
+  expect(kindQueue.gate.groups.size).toBe(0)
 })
 
 test('turns - start a task exactly when a plain count of all limits allows it, and then forget its key', () => {
@@ -54,8 +56,8 @@ test('turns - start a task exactly when a plain count of all limits allows it, a
       rateLimit: maybe({ max: between(random, 1, 6), durationMs: 50 }),
       keyRateLimit: maybe({ max: between(random, 1, 2), durationMs: 30 }),
     }
-    const { turns, lanes, lane: first } = open(limits)
-    const tasks: { lane: typeof first; key?: string | undefined; state: string; atMs: number }[] = []
+    const { turns, kindQueues, kindQueue: first } = open(limits)
+    const tasks: { kindQueue: typeof first; key?: string | undefined; state: string; atMs: number }[] = []
     let nowMs = 1_000
     const hasRoom = (some: typeof tasks, concurrency = Infinity, rate = { max: Infinity, durationMs: 0 }) =>
       some.filter(({ state }) => state === 'running').length < concurrency &&
@@ -73,19 +75,22 @@ test('turns - start a task exactly when a plain count of all limits allows it, a
       const row = tasks.findIndex(({ state }) => state !== 'over' && random() < 0.3)
       const task = tasks[row]
       if (step < 60 && random() < 0.6) {
-        const [lane, key] = [choose(random, lanes), choose(random, ['x', 'y', undefined])]
-        turns.push(lane, key, tasks.push({ lane, key, state: 'ready', atMs: -Infinity }) - 1)
+        const [kindQueue, key] = [choose(random, kindQueues), choose(random, ['x', 'y', undefined])]
+        turns.push(kindQueue, key, tasks.push({ kindQueue, key, state: 'ready', atMs: -Infinity }) - 1)
       } else if (task !== undefined) {
-        if (task.state === 'running') turns.stop(task.lane, task.key)
-        else turns.remove(task.lane, task.key, row)
+        if (task.state === 'running') turns.stop(task.kindQueue, task.key)
+        else turns.remove(task.kindQueue, task.key, row)
         task.state = 'over'
       }
       turns.advance((nowMs += between(random, 0, 10)))
-      // Like the dispatcher, this visits only the lanes that have changed.
-      for (const lane of turns.changed) {
-        for (let next; turns.roomOf(lane, nowMs) > 0 && (next = turns.next(lane, nowMs)) !== NONE;) {
+      // Like the dispatcher, this visits only the kind queues that have changed.
+      for (const kindQueue of turns.changed) {
+        for (
+          let next;
+          turns.roomOf(kindQueue, nowMs) > 0 && (next = turns.next(kindQueue, nowMs)) !== NONE;
+        ) {
           expect(mayStart(tasks[next]!)).toBe(true)
-          turns.start(lane, tasks[next]!.key, next, nowMs)
+          turns.start(kindQueue, tasks[next]!.key, next, nowMs)
           Object.assign(tasks[next]!, { state: 'running', atMs: nowMs })
         }
       }

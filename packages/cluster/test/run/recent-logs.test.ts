@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { EventsAnswer, EventsQuestion, TaskEvent } from '../../src/tasks/task-event.ts'
-import { TaskJournal } from '../../src/run/recent-logs.ts'
+import { RecentLogs } from '../../src/run/recent-logs.ts'
 
 const event = (index: number): TaskEvent => ({
   type: 'log',
@@ -12,7 +12,7 @@ const event = (index: number): TaskEvent => ({
 })
 
 /** An observer of job `j`, and the answers that it has got. */
-function observe(journal: TaskJournal): {
+function observe(journal: RecentLogs): {
   answers: EventsAnswer[]
   ask: (question?: Partial<EventsQuestion>) => void
 } {
@@ -28,7 +28,7 @@ function observe(journal: TaskJournal): {
 }
 
 test('journal - an observer gets each event once, at once or when it happens', () => {
-  const journal = new TaskJournal('w', 'process 1')
+  const journal = new RecentLogs('w', 'process 1')
   journal.add('j', [event(0), event(1)])
   const { answers, ask } = observe(journal)
   ask()
@@ -41,7 +41,7 @@ test('journal - an observer gets each event once, at once or when it happens', (
 })
 
 test('journal - says how many events a slow observer has missed', () => {
-  const journal = new TaskJournal('w', 'process 1')
+  const journal = new RecentLogs('w', 'process 1')
   const { answers, ask } = observe(journal)
   for (let i = 0; i < 1_500; i++) journal.add('j', [event(i)])
   for (let i = 0; i < 5; i++) ask()
@@ -51,7 +51,7 @@ test('journal - says how many events a slow observer has missed', () => {
 })
 
 test('journal - a new process begins from the start', () => {
-  const journal = new TaskJournal('w', 'process 2')
+  const journal = new RecentLogs('w', 'process 2')
   journal.add('j', [event(0)])
   const { answers, ask } = observe(journal)
   ask({ journal: 'process 1', after: 1_000 })
@@ -59,7 +59,7 @@ test('journal - a new process begins from the start', () => {
 })
 
 test('task journal - queued tasks have a bounded room of their own', () => {
-  const journal = new TaskJournal('w', 'id')
+  const journal = new RecentLogs('w', 'id')
   journal.add('j', [event(0)])
   for (let task = 0; task <= 100; task++)
     for (let index = 0; index < 150; index++) journal.add(`task/${task}`, [event(index)])

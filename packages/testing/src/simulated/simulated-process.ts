@@ -21,7 +21,7 @@ const ROUNDING_MS = 1e-6
 export type SurroundingPlatform = Pick<Platform, 'clock' | 'network' | 'random'>
 
 /** The faults of one direction. */
-interface Lane {
+interface OneWay {
   isHeld: boolean
   delayMs: number
 }
@@ -35,7 +35,7 @@ export class SimulatedProcess {
   readonly platform: SurroundingPlatform
   readonly #baseClock: Clock
   readonly #connections = new Set<ProcessConnection>()
-  readonly #lanes: Readonly<Record<LinkDirection, Lane>> = {
+  readonly #ways: Readonly<Record<LinkDirection, OneWay>> = {
     in: { isHeld: false, delayMs: 0 },
     out: { isHeld: false, delayMs: 0 },
   }
@@ -102,19 +102,19 @@ export class SimulatedProcess {
   /** Delays everything by this many milliseconds, including bytes that are in flight. */
   delay(delayMs: number, ...directions: readonly LinkDirection[]): void {
     for (const direction of directions.length === 0 ? BOTH : directions) {
-      this.#lanes[direction].delayMs = delayMs
+      this.#ways[direction].delayMs = delayMs
     }
     this.#update()
   }
 
   /** Simulates a partition: nothing passes until `heal`, and nobody is notified. */
   hold(...directions: readonly LinkDirection[]): void {
-    for (const direction of directions.length === 0 ? BOTH : directions) this.#lanes[direction].isHeld = true
+    for (const direction of directions.length === 0 ? BOTH : directions) this.#ways[direction].isHeld = true
   }
 
   /** Ends all delays and partitions. Everything that was held is delivered. */
   heal(): void {
-    for (const direction of BOTH) Object.assign(this.#lanes[direction], { isHeld: false, delayMs: 0 })
+    for (const direction of BOTH) Object.assign(this.#ways[direction], { isHeld: false, delayMs: 0 })
     this.#update()
   }
 
@@ -158,9 +158,9 @@ export class SimulatedProcess {
   #wrap(inner: Connection): Connection {
     const rules: LinkRules = {
       clock: this.#baseClock,
-      delayMs: direction => this.#lanes[direction].delayMs,
+      delayMs: direction => this.#ways[direction].delayMs,
       // The system still sends what a frozen process has written.
-      isHeld: direction => this.#lanes[direction].isHeld || (direction === 'in' && this.#isFrozen),
+      isHeld: direction => this.#ways[direction].isHeld || (direction === 'in' && this.#isFrozen),
       onGone: connection => this.#connections.delete(connection),
     }
     const connection = new ProcessConnection(inner, rules)

@@ -145,7 +145,7 @@ function act(state: QueueState, row: Row, { action, by }: ApplyRequest, delayMs:
     case 'retry':
       return revive(state, row, { by, delayMs })
     case 'runNow': {
-      const leftMs = Math.max(0, Math.floor(state.scheduler.dueAtMsOf(row) - state.ports.now()))
+      const leftMs = Math.max(0, Math.floor(state.ready.dueAtMsOf(row) - state.ports.now()))
       state.log.beginGroup()
       noteAction(state, row, { action: 'change', by, detail: 'run now' })
       shortenBackoffs(state, row, delayMs)

@@ -44,9 +44,9 @@ export function answerChange(state: QueueState, request: ChangeRequest): ChangeA
 
 /** Whether the task waits for its own time, or for the backoff of a step. It may also wait behind another task of its order key. */
 export function isDelayed(state: QueueState, row: Row): boolean {
-  const { tasks, scheduler, ports } = state
-  if (tasks.details[row]?.state !== undefined || scheduler.phaseOf(row) === Phase.running) return false
-  return scheduler.dueAtMsOf(row) > ports.now() || stepsInBackoff(state, row).length > 0
+  const { tasks, ready, ports } = state
+  if (tasks.details[row]?.state !== undefined || ready.phaseOf(row) === Phase.running) return false
+  return ready.dueAtMsOf(row) > ports.now() || stepsInBackoff(state, row).length > 0
 }
 
 /** Logs the changes of a task that no worker has. `kind` has the new priority. */
@@ -56,7 +56,7 @@ export function applyChanges(
   { delayMs, atMs, priority, input }: Changes,
   { kind, token }: { readonly kind?: KindEntry | undefined; readonly token?: string } = {},
 ): void {
-  const { tasks, scheduler, log, ports } = state
+  const { tasks, ready, log, ports } = state
   const change: TaskChange = {
     dueAtMs: delayMs === undefined ? atMs && Math.ceil(atMs) : Math.floor(ports.now()) + delayMs,
     hasFixedStart: atMs === undefined ? undefined : true,
@@ -66,8 +66,8 @@ export function applyChanges(
     token,
   }
   // A new input must not cost a task its turn. `inputsOf` waits until the input is durable.
-  const keepsTurn = scheduler.phaseOf(row) === Phase.ready && (change.dueAtMs ?? kind) === undefined
-  if (!keepsTurn) scheduler.withdraw(row)
+  const keepsTurn = ready.phaseOf(row) === Phase.ready && (change.dueAtMs ?? kind) === undefined
+  if (!keepsTurn) ready.withdraw(row)
   log.write(['change', tasks.ids[row]!, change], input)
   // A worker that is cut off may still run the task.
   log.open.needsZxid = true
@@ -81,7 +81,7 @@ function refusalOf(state: QueueState, row: Row, request: ChangeRequest): ChangeA
   const details = state.tasks.details[row]
   const isDead = details?.state === 'dead'
   const fits = {
-    change: state.scheduler.phaseOf(row) !== Phase.running,
+    change: state.ready.phaseOf(row) !== Phase.running,
     runNow: isDelayed(state, row),
     retry: isDead,
   }[verb]
@@ -133,13 +133,13 @@ function kindWith(state: QueueState, row: Row, priority: number): KindEntry | st
   })
 }
 
-/** Otherwise the task would wait for the whole backlog of its line. */
+/** Otherwise the task would wait for the whole backlog of its key queue. */
 function putFirstWhenDurable(state: QueueState, row: Row): void {
-  const { tasks, scheduler } = state
+  const { tasks, ready } = state
   const ticket = tasks.tickets[row]!
   const resolve = (): void => {
-    if (tasks.rowOfTicket(ticket) !== row || scheduler.phaseOf(row) !== Phase.ready) return
-    scheduler.turns.putFirst(scheduler.tracks.get(tasks.kinds[row]!)!.lane, scheduler.keyOf(row), row)
+    if (tasks.rowOfTicket(ticket) !== row || ready.phaseOf(row) !== Phase.ready) return
+    ready.turns.putFirst(ready.tracks.get(tasks.kinds[row]!)!.kindQueue, ready.keyOf(row), row)
   }
   state.whenDurable({ type: 'durable', resolve })
 }

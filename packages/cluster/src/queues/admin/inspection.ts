@@ -40,7 +40,7 @@ export class Inspection {
     const byTotals = new Map<Totals, KindEntry[]>()
     for (const kind of kinds.values()) byTotals.set(kind.totals, [...(byTotals.get(kind.totals) ?? []), kind])
     const roomless = new Map<QueueEntry, number>()
-    for (const [{ queue }, { phases }] of this.#state.scheduler.tracks)
+    for (const [{ queue }, { phases }] of this.#state.ready.tracks)
       roomless.set(queue, (roomless.get(queue) ?? 0) + phases[Phase.roomless]!)
     return (name === undefined ? [...queues.keys()].sort() : [name]).map(each => {
       const queue: QueueEntry | undefined = queues.get(each)
@@ -112,7 +112,7 @@ export class Inspection {
 
   /** See `QueuePorts.leadMs`. */
   get leadMs(): number {
-    return this.#state.scheduler.leadMs()
+    return this.#state.ready.leadMs()
   }
 
   get outcomePages(): readonly OutcomePage[] {
@@ -139,7 +139,7 @@ export class Inspection {
   }
 
   #shown(view: TaskView): TaskView {
-    return inServerTime(view, this.#state.scheduler.leadMs())
+    return inServerTime(view, this.#state.ready.leadMs())
   }
 
   #nameStats(
@@ -154,7 +154,7 @@ export class Inspection {
     let stalled: string | undefined
     for (const kind of kinds) {
       const waitingBefore = counts.waiting
-      for (const [phase, count] of this.#state.scheduler.tracks.get(kind)!.phases.entries()) {
+      for (const [phase, count] of this.#state.ready.tracks.get(kind)!.phases.entries()) {
         const state = STATES[phase as Phase]
         if (state !== undefined) counts[state] += count
       }
@@ -172,18 +172,18 @@ export class Inspection {
   }
 
   #oldestDueAtMs(): ReadonlyMap<KindEntry, number> {
-    const { tasks, scheduler, ports } = this.#state
+    const { tasks, ready, ports } = this.#state
     const atMs = ports.now()
     if (atMs - this.#ages.atMs < (tasks.kinds.length < MANY_ROWS ? 1 : AGES_MS)) return this.#ages.dueAtMs
     const dueAtMs = new Map<KindEntry, number>()
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
-      const phase = scheduler.phaseOf(row)
+      const phase = ready.phaseOf(row)
       if (STATES[phase] !== 'waiting' || phase === Phase.unwritten) continue
       const resumedAtMs = tasks.details[row]?.journal?.entries.reduce(
         (last, { end }) => Math.max(last, end?.atMs ?? 0),
         0,
       )
-      const ownAtMs = Math.max(tasks.addedAtMs[row]!, scheduler.dueAtMsOf(row), resumedAtMs ?? 0)
+      const ownAtMs = Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row), resumedAtMs ?? 0)
       if (ownAtMs < (dueAtMs.get(tasks.kinds[row]!) ?? Infinity)) dueAtMs.set(tasks.kinds[row]!, ownAtMs)
     }
     this.#ages = { atMs, dueAtMs }

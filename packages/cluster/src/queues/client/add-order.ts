@@ -3,7 +3,7 @@ import { isLarge } from '../../values/value-reference.ts'
 import type { LargeInputs } from './large-inputs.ts'
 import type { Entry } from './outbox.ts'
 
-/** The place of one call among the calls of its lane. Later calls wait until `end`. */
+/** The place of one call among the calls of its destination. Later calls wait until `end`. */
 export interface Turn {
   push(entry: Entry): void
   /** The call has pushed all its entries. Ending twice is a no-op. */
@@ -11,7 +11,7 @@ export interface Turn {
 }
 
 /** The queue of adds, or the task of events. */
-type Lane = string | number
+type Destination = string | number
 
 /**
  * Keeps the adds to a queue, and the events of a task, in the order of their calls. A call may have to wait for a schema, for
@@ -21,8 +21,8 @@ export class AddOrder {
   readonly #producer: Pick<Turn, 'push'>
   readonly #inputs: Pick<LargeInputs, 'forward'>
   readonly #signal: AbortSignal
-  /** Resolves when the producer has the entries of the last call, for each lane in which a call waits. */
-  readonly #tails = new Map<Lane, Promise<void>>()
+  /** Resolves when the producer has the entries of the last call, for each destination in which a call waits. */
+  readonly #tails = new Map<Destination, Promise<void>>()
 
   /** `signal` aborts when the connection closes. */
   constructor(producer: Pick<Turn, 'push'>, inputs: Pick<LargeInputs, 'forward'>, signal: AbortSignal) {
@@ -32,19 +32,19 @@ export class AddOrder {
   }
 
   push(entry: Entry): void {
-    const lane = this.#tails.size === 0 && !isLarge(entry.line) ? undefined : laneOf(entry)
-    if (lane === undefined) return this.#producer.push(entry)
-    const turn = this.takeTurn(lane)
+    const destination = this.#tails.size === 0 && !isLarge(entry.line) ? undefined : destinationOf(entry)
+    if (destination === undefined) return this.#producer.push(entry)
+    const turn = this.takeTurn(destination)
     turn.push(entry)
     turn.end()
   }
 
-  takeTurn(lane: Lane): Turn {
-    let before = this.#tails.get(lane)
+  takeTurn(destination: Destination): Turn {
+    let before = this.#tails.get(destination)
     const { promise: tail, resolve } = deferred<void>()
-    this.#tails.set(lane, tail)
+    this.#tails.set(destination, tail)
     const finish = (): void => {
-      if (this.#tails.get(lane) === tail) this.#tails.delete(lane)
+      if (this.#tails.get(destination) === tail) this.#tails.delete(destination)
       resolve()
     }
     return {
@@ -62,7 +62,7 @@ export class AddOrder {
   }
 }
 
-function laneOf({ what }: Entry): Lane | undefined {
+function destinationOf({ what }: Entry): Destination | undefined {
   if ('kind' in what) return what.kind.queue
   return what.type === 'send' ? what.id : undefined
 }

@@ -3,7 +3,7 @@ import { isUnfinished, type Question, type Unfinished } from '../model/questions
 import type { QueueConnection } from './queue-connection.ts'
 
 /** Repeats a question until the leader has read all that the answer needs of the store. `timeoutMs` limits each request. */
-export async function askSurvey<Answer>(
+export async function askAggregate<Answer>(
   connection: QueueConnection,
   question: Question,
   wait: WaitOptions,

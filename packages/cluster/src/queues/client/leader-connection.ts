@@ -15,8 +15,8 @@ import type { ClusterLayout } from '../../znodes/layout.ts'
 import { onDataLost } from '../../znodes/lost-data.ts'
 import type { StoredValues } from '../../values/stored-values.ts'
 import type { ValueStore } from '../../values/value-store.ts'
-import { decodeKeeperAddress, type KeeperAddress } from '../model/leader-address.ts'
-import type { KeeperMessage, ProducerMessage } from '../model/messages.ts'
+import { decodeLeaderAddress, type LeaderAddress } from '../model/leader-address.ts'
+import type { QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 2_000 }
 /** How long adds wait for a leader that may be about to begin, before they go to the inbox. */
@@ -33,21 +33,21 @@ export interface QueueSource {
   readonly storedValues?: StoredValues | undefined
 }
 
-export interface KeeperLineHandler {
+export interface LeaderConnectionHandler {
   /** A new link is open. The leader knows nothing of earlier links. */
   onOpen(): void
-  onMessage(message: KeeperMessage, lines: readonly string[]): void
+  onMessage(message: QueueLeaderMessage, lines: readonly string[]): void
   onClose(): void
   /** The servers have lost the queues. Unless they are gone, the servers have other queues by now. */
   onLost(isGone: boolean): void
 }
 
 /** A link to the node that serves the queues, whichever node that is. */
-export class KeeperLine {
+export class LeaderConnection {
   /** The last address that no link could be opened to. Absent since that node has answered. */
-  failure: (KeeperAddress & { readonly reason: string }) | undefined
+  failure: (LeaderAddress & { readonly reason: string }) | undefined
   readonly #source: QueueSource
-  readonly #handler: KeeperLineHandler
+  readonly #handler: LeaderConnectionHandler
   readonly #address: NodeCache
   readonly #backoff: Backoff
   #network: Network | undefined
@@ -59,7 +59,7 @@ export class KeeperLine {
   #reconnect: Timer | undefined
   #isClosed = false
 
-  constructor(source: QueueSource, handler: KeeperLineHandler) {
+  constructor(source: QueueSource, handler: LeaderConnectionHandler) {
     this.#source = source
     this.#handler = handler
     this.#address = new NodeCache(source.zk, source.layout.queues.keeper)
@@ -135,7 +135,7 @@ export class KeeperLine {
 
   #connect(): void {
     const { platform, logger } = this.#source
-    const address = decodeKeeperAddress(this.#address.current)
+    const address = decodeLeaderAddress(this.#address.current)
     if (this.#network === undefined || this.#isClosed || address === undefined) return
     this.#disconnect()
     if (this.failure?.nodeId !== address.nodeId) this.failure = { ...address, reason: 'it does not answer' }
@@ -152,8 +152,8 @@ export class KeeperLine {
         },
         onMessage: (message, lines) => {
           if (this.#link !== link) return
-          if ((message as KeeperMessage).type === 'deposed') this.reset()
-          else this.#handler.onMessage(message as KeeperMessage, lines)
+          if ((message as QueueLeaderMessage).type === 'deposed') this.reset()
+          else this.#handler.onMessage(message as QueueLeaderMessage, lines)
         },
         onClose: error => {
           if (this.#link !== link) return

@@ -13,7 +13,7 @@ import {
   type TaskFilter,
 } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
-import { askSurvey } from './ask-aggregate.ts'
+import { askAggregate } from './ask-aggregate.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, ListTasksOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
@@ -50,7 +50,7 @@ export async function countTasks(
   options: TaskFilter & WaitOptions,
 ): Promise<number> {
   checkOptions('count', options, FILTER_OPTIONS)
-  return askSurvey(connection, { type: 'count', queue, filter: encodeFilter(options) }, waitOf(options))
+  return askAggregate(connection, { type: 'count', queue, filter: encodeFilter(options) }, waitOf(options))
 }
 
 export async function groupFailures(
@@ -60,7 +60,7 @@ export async function groupFailures(
 ): Promise<FailureGroup[]> {
   checkOptions('failureGroups', options, FILTER_OPTIONS)
   const filter = encodeFilter({ ...options, state: options.state ?? 'dead' })
-  return askSurvey(connection, { type: 'failureGroups', queue, filter }, waitOf(options))
+  return askAggregate(connection, { type: 'failureGroups', queue, filter }, waitOf(options))
 }
 
 export async function rankKeys(
@@ -69,7 +69,11 @@ export async function rankKeys(
   options: LimitOptions,
 ): Promise<KeyBacklog[]> {
   checkOptions('backlogByKey', options, { limit: true })
-  return askSurvey(connection, { type: 'backlogByKey', queue, limit: limitOf(options, 10) }, waitOf(options))
+  return askAggregate(
+    connection,
+    { type: 'backlogByKey', queue, limit: limitOf(options, 10) },
+    waitOf(options),
+  )
 }
 
 export async function findByKey(

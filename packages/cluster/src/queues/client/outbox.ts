@@ -37,7 +37,7 @@ export interface Batch {
   readonly entries: readonly Entry[]
 }
 
-interface Lane {
+interface SendBuffer {
   readonly entries: Fifo<Entry>
   movedAtMs: number
   /** No entry is late before this time. */
@@ -46,22 +46,22 @@ interface Lane {
   full: { readonly reason: string; readonly delayMs: number; readonly retryAtMs: number } | undefined
 }
 
-/** Commands have their own lane, so that they pass a full queue. No queue has this name. */
+/** Commands have their own buffer, so that they pass a full queue. No queue has this name. */
 const COMMANDS = ''
 
 /** What a producer still has to send. The adds to each queue keep their order, and a full queue holds up no other queue. */
 export class Outbox {
-  readonly #lanes = new Map<string, Lane>()
+  readonly #buffers = new Map<string, SendBuffer>()
   #inFlight: Batch | undefined
 
   get isEmpty(): boolean {
-    return this.#lanes.size === 0
+    return this.#buffers.size === 0
   }
 
   /** When `cut` will have a frame. */
   get readyAtMs(): number {
     let atMs = Infinity
-    for (const { entries, full } of this.#lanes.values())
+    for (const { entries, full } of this.#buffers.values())
       if (entries.length > 0) atMs = Math.min(atMs, full?.retryAtMs ?? 0)
     return atMs
   }
@@ -71,14 +71,14 @@ export class Outbox {
   }
 
   push(entry: Entry): void {
-    const name = laneOf(entry)
-    let lane = this.#lanes.get(name)
-    if (lane === undefined) {
-      lane = { entries: new Fifo(), movedAtMs: entry.atMs, expiresAtMs: Infinity, full: undefined }
-      this.#lanes.set(name, lane)
+    const name = bufferOf(entry)
+    let buffer = this.#buffers.get(name)
+    if (buffer === undefined) {
+      buffer = { entries: new Fifo(), movedAtMs: entry.atMs, expiresAtMs: Infinity, full: undefined }
+      this.#buffers.set(name, buffer)
     }
-    lane.entries.push(entry)
-    lane.expiresAtMs = Math.min(lane.expiresAtMs, entry.atMs + entry.waitMs)
+    buffer.entries.push(entry)
+    buffer.expiresAtMs = Math.min(buffer.expiresAtMs, entry.atMs + entry.waitMs)
   }
 
   /**
@@ -93,12 +93,14 @@ export class Outbox {
     const kinds = new Map<TaskKind, number>()
     const [items, lines, entries]: [FrameItem[], string[], Entry[]] = [[], [], []]
     let bytes = 0
-    const lanes = [...this.#lanes].filter(([, { full }]) => (full?.retryAtMs ?? 0) <= nowMs)
-    for (const [name, lane] of lanes.sort(([a], [b]) => Number(b === COMMANDS) - Number(a === COMMANDS))) {
+    const buffers = [...this.#buffers].filter(([, { full }]) => (full?.retryAtMs ?? 0) <= nowMs)
+    for (const [name, buffer] of buffers.sort(
+      ([a], [b]) => Number(b === COMMANDS) - Number(a === COMMANDS),
+    )) {
       // While the queue takes nothing, one task is enough to ask.
-      const end = (lane.full?.delayMs ?? 0) > FIRST_RETRY_MS ? items.length + 1 : MAX_FRAME_ITEMS
-      while (lane.entries.length > 0 && items.length < Math.min(end, MAX_FRAME_ITEMS)) {
-        const entry = lane.entries.first!
+      const end = (buffer.full?.delayMs ?? 0) > FIRST_RETRY_MS ? items.length + 1 : MAX_FRAME_ITEMS
+      while (buffer.entries.length > 0 && items.length < Math.min(end, MAX_FRAME_ITEMS)) {
+        const entry = buffer.entries.first!
         if (!entry.isOver) {
           bytes += bytesOf(entry, kinds)
           if (items.length > 0 && bytes > BATCH_BYTES) break
@@ -110,20 +112,20 @@ export class Outbox {
           } else if (typeof reason !== 'string') reject(entry, () => reason)
           else if (name === COMMANDS) reject(entry, () => refusalOf(entry.what as Command, reason))
           else {
-            markFull(lane, reason, nowMs)
+            markFull(buffer, reason, nowMs)
             break
           }
         }
-        lane.entries.shift()
+        buffer.entries.shift()
       }
       if (bytes <= BATCH_BYTES && items.length < MAX_FRAME_ITEMS) continue
       // The other queues come first in the next frame.
-      this.#lanes.delete(name)
-      this.#lanes.set(name, lane)
+      this.#buffers.delete(name)
+      this.#buffers.set(name, buffer)
       break
     }
     if (items.length === 0) {
-      this.#dropEmptyLanes()
+      this.#dropEmptyBuffers()
       return undefined
     }
     const { producer, number, firstId } = head
@@ -138,37 +140,37 @@ export class Outbox {
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
     const noOwnIds = notes.find(status => status[1] === 'full' && status[3] === 'ownIds')?.[2]
-    const again = new Map<Lane, { readonly reason: string; readonly entries: Entry[] }>()
+    const again = new Map<SendBuffer, { readonly reason: string; readonly entries: Entry[] }>()
     for (const [index, entry] of entries.entries()) {
-      const lane = this.#lanes.get(laneOf(entry))!
+      const buffer = this.#buffers.get(bufferOf(entry))!
       const reason = refused.get(index)
       if (reason === undefined) {
-        lane.movedAtMs = nowMs
+        buffer.movedAtMs = nowMs
         // The inbox may have refused the entries behind this frame.
-        if ((lane.full?.retryAtMs ?? 0) <= nowMs) lane.full = undefined
+        if ((buffer.full?.retryAtMs ?? 0) <= nowMs) buffer.full = undefined
         if (!entry.isOver) entry.resolve(taskIdAt(frame.firstId, index), byIndex.get(index))
         entry.isOver = true
         continue
       }
       if (reason === noOwnIds && hasOwnId(entry)) reject(entry, () => new UsageError(reason))
-      if (!again.has(lane)) again.set(lane, { reason, entries: [] })
-      again.get(lane)!.entries.push(entry)
+      if (!again.has(buffer)) again.set(buffer, { reason, entries: [] })
+      again.get(buffer)!.entries.push(entry)
     }
-    for (const [lane, { reason, entries: own }] of again) {
-      if (reason !== noOwnIds) markFull(lane, reason, nowMs)
-      requeue(lane, own)
+    for (const [buffer, { reason, entries: own }] of again) {
+      if (reason !== noOwnIds) markFull(buffer, reason, nowMs)
+      requeue(buffer, own)
     }
-    this.#dropEmptyLanes()
+    this.#dropEmptyBuffers()
   }
 
   /** The frame in flight has certainly not been applied, so its entries wait for the next frame. */
   putBack(): void {
     const { entries } = this.#inFlight!
     this.#inFlight = undefined
-    for (const [name, lane] of this.#lanes)
+    for (const [name, buffer] of this.#buffers)
       requeue(
-        lane,
-        entries.filter(entry => laneOf(entry) === name),
+        buffer,
+        entries.filter(entry => bufferOf(entry) === name),
       )
   }
 
@@ -176,51 +178,51 @@ export class Outbox {
   failed(errorOf: (entry: Entry) => unknown): void {
     for (const entry of this.#inFlight?.entries ?? []) reject(entry, errorOf)
     this.#inFlight = undefined
-    this.#dropEmptyLanes()
+    this.#dropEmptyBuffers()
   }
 
   /** Gives up everything. */
   clear(errorOf: (entry: Entry) => unknown): void {
-    for (const { entries } of this.#lanes.values())
+    for (const { entries } of this.#buffers.values())
       while (entries.length > 0) reject(entries.shift()!, errorOf)
     this.failed(errorOf)
   }
 
   /** Rejects the entries that have waited for too long. */
   expire(nowMs: number): void {
-    const isLate = (entry: Entry): boolean => nowMs >= deadlineOf(entry, this.#lanes.get(laneOf(entry))!)
+    const isLate = (entry: Entry): boolean => nowMs >= deadlineOf(entry, this.#buffers.get(bufferOf(entry))!)
     const errorOf = (entry: Entry): Error => {
-      const name = laneOf(entry)
-      const { full } = this.#lanes.get(name)!
+      const name = bufferOf(entry)
+      const { full } = this.#buffers.get(name)!
       if (full !== undefined && !entry.isSent) return new QueueFullError(name, full.reason)
       const what = name === COMMANDS ? 'the change of a queue' : `adding to the queue '${name}'`
       return new TimeoutError(what, entry.waitMs, entry.isSent ? 'unknown' : 'not-applied')
     }
     // The answer of a full queue comes soon, and is clearer than a timeout.
     for (const entry of this.#inFlight?.entries ?? []) {
-      const askedAtMs = this.#lanes.get(laneOf(entry))!.full?.retryAtMs ?? -Infinity
+      const askedAtMs = this.#buffers.get(bufferOf(entry))!.full?.retryAtMs ?? -Infinity
       if (isLate(entry) && nowMs >= askedAtMs + 20 * MAX_RETRY_MS) reject(entry, errorOf)
     }
-    for (const [name, lane] of this.#lanes) {
-      if (nowMs < lane.expiresAtMs) continue
+    for (const [name, buffer] of this.#buffers) {
+      if (nowMs < buffer.expiresAtMs) continue
       // The entries of one `addMany` have the same `waitMs`, and must end in order.
-      const asking = this.#inFlight?.entries.filter(entry => !entry.isOver && laneOf(entry) === name)
+      const asking = this.#inFlight?.entries.filter(entry => !entry.isOver && bufferOf(entry) === name)
       const spared = new Set(asking?.map(({ waitMs }) => waitMs))
-      lane.expiresAtMs = Infinity
-      for (let left = lane.entries.length; left > 0; left--) {
-        const entry = lane.entries.shift()!
-        const atMs = deadlineOf(entry, lane)
+      buffer.expiresAtMs = Infinity
+      for (let left = buffer.entries.length; left > 0; left--) {
+        const entry = buffer.entries.shift()!
+        const atMs = deadlineOf(entry, buffer)
         if (nowMs >= atMs && !spared.has(entry.waitMs)) reject(entry, errorOf)
         if (entry.isOver) continue
-        lane.entries.push(entry)
-        lane.expiresAtMs = Math.min(lane.expiresAtMs, atMs)
+        buffer.entries.push(entry)
+        buffer.expiresAtMs = Math.min(buffer.expiresAtMs, atMs)
       }
     }
-    if (this.#inFlight === undefined) this.#dropEmptyLanes()
+    if (this.#inFlight === undefined) this.#dropEmptyBuffers()
   }
 
-  #dropEmptyLanes(): void {
-    for (const [name, { entries }] of this.#lanes) if (entries.length === 0) this.#lanes.delete(name)
+  #dropEmptyBuffers(): void {
+    for (const [name, { entries }] of this.#buffers) if (entries.length === 0) this.#buffers.delete(name)
   }
 }
 
@@ -236,24 +238,24 @@ export function refusalOf({ type }: Command, reason: string): Error {
   return new UsageError(`the ${type === 'send' ? 'event' : 'change'} was refused: ${reason}`)
 }
 
-function markFull(lane: Lane, reason: string, nowMs: number): void {
-  const delayMs = Math.min(MAX_RETRY_MS, lane.full === undefined ? FIRST_RETRY_MS : 2 * lane.full.delayMs)
-  lane.full = { reason, delayMs, retryAtMs: nowMs + delayMs }
+function markFull(buffer: SendBuffer, reason: string, nowMs: number): void {
+  const delayMs = Math.min(MAX_RETRY_MS, buffer.full === undefined ? FIRST_RETRY_MS : 2 * buffer.full.delayMs)
+  buffer.full = { reason, delayMs, retryAtMs: nowMs + delayMs }
 }
 
-function requeue(lane: Lane, entries: Entry[]): void {
-  lane.entries.unshift(entries)
+function requeue(buffer: SendBuffer, entries: Entry[]): void {
+  buffer.entries.unshift(entries)
   for (const entry of entries) {
     entry.isSent = false
-    lane.expiresAtMs = Math.min(lane.expiresAtMs, deadlineOf(entry, lane))
+    buffer.expiresAtMs = Math.min(buffer.expiresAtMs, deadlineOf(entry, buffer))
   }
 }
 
-function deadlineOf({ atMs, waitMs }: Entry, { movedAtMs }: Lane): number {
+function deadlineOf({ atMs, waitMs }: Entry, { movedAtMs }: SendBuffer): number {
   return Math.max(atMs, movedAtMs) + waitMs
 }
 
-function laneOf({ what }: Entry): string {
+function bufferOf({ what }: Entry): string {
   return 'kind' in what ? what.kind.queue : COMMANDS
 }
 

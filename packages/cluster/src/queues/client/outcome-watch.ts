@@ -3,7 +3,7 @@ import { batchesOf } from '../../link/link.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { TaskCancelledError, TaskFailedError, TaskNotFoundError } from '../model/errors.ts'
-import type { Frame, KeeperMessage, ProducerMessage } from '../model/messages.ts'
+import type { Frame, QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
 
 /** Somebody who waits for the encoded result of a task. */
 export interface Waiter extends Deferred<string> {
@@ -65,7 +65,7 @@ export class OutcomeWatch {
   }
 
   onOutcomes(
-    { ids, statuses }: Extract<KeeperMessage, { type: 'outcomes' }>,
+    { ids, statuses }: Extract<QueueLeaderMessage, { type: 'outcomes' }>,
     lines: readonly string[],
   ): void {
     for (const [at, id] of ids.entries()) {

@@ -8,13 +8,13 @@ import {
   type Deferred,
   type Timer,
 } from '@conclave/core'
-import { CandidateLine } from '../../members/candidates.ts'
+import { Candidates } from '../../members/candidates.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { AddUnknownError } from '../model/errors.ts'
-import type { Frame, KeeperMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
+import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
 import { FORMAT_2_RELEASE, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
-import type { KeeperLine, QueueSource } from './leader-connection.ts'
+import type { LeaderConnection, QueueSource } from './leader-connection.ts'
 import { hasOwnId, Outbox, type Entry, type Batch } from './outbox.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 import { Registration } from './registration.ts'
@@ -42,7 +42,7 @@ export class Producer {
   afterInbox: true | undefined
   uploads: Uploads | undefined
   readonly #source: QueueSource
-  readonly #line: () => Promise<KeeperLine>
+  readonly #leader: () => Promise<LeaderConnection>
   readonly #outcomes: OutcomeWatch
   readonly #outbox = new Outbox()
   readonly #inbox: InboxWriter
@@ -50,7 +50,7 @@ export class Producer {
   readonly #closing = new AbortController()
   #registration: Registration | undefined
   /** Only once this producer has used an own id. */
-  #candidates: CandidateLine | undefined
+  #candidates: Candidates | undefined
   #isRunning = false
   #checking: Timer | undefined
   /** The frame that waits for the leader's answer. `undefined` resolves it when the link ends. */
@@ -58,23 +58,23 @@ export class Producer {
     | {
         readonly frame: Frame
         readonly sentAtMs: number
-        readonly line: KeeperLine
+        readonly leader: LeaderConnection
         readonly answer: Deferred<Answer | undefined>
       }
     | undefined
   #idle: Deferred<void> | undefined
 
-  /** `line` resolves to the started line. */
-  constructor(source: QueueSource, line: () => Promise<KeeperLine>, outcomes: OutcomeWatch) {
+  /** `leader` resolves to the started connection. */
+  constructor(source: QueueSource, leader: () => Promise<LeaderConnection>, outcomes: OutcomeWatch) {
     this.#outcomes = outcomes
     this.#source = source
-    this.#line = line
+    this.#leader = leader
     this.#inbox = new InboxWriter(source, this.#closing.signal)
     this.#conflicts = new Backoff(source.platform.random, CONFLICT_BACKOFF)
   }
 
   push(entry: Entry): void {
-    if (hasOwnId(entry)) this.#candidates ??= new CandidateLine(this.#source.zk, this.#source.layout)
+    if (hasOwnId(entry)) this.#candidates ??= new Candidates(this.#source.zk, this.#source.layout)
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
     if (this.#isRunning) return
@@ -82,7 +82,7 @@ export class Producer {
     void this.#run()
   }
 
-  onAnswer(message: Extract<KeeperMessage, { type: 'added' | 'forgotten' }>): void {
+  onAnswer(message: Extract<QueueLeaderMessage, { type: 'added' | 'forgotten' }>): void {
     if (this.#exchange?.frame.number !== message.number) return
     if (message.type === 'added') this.#outcomes.onAdded(this.#exchange.frame, message.isWatched === true)
     this.#exchange.answer.resolve(message.type === 'added' ? message.notes : 'forgotten')
@@ -125,12 +125,12 @@ export class Producer {
     const { clock } = this.#source.platform
     const { signal } = this.#closing
     try {
-      const line = await this.#line()
+      const leader = await this.#leader()
       for (await nextTurn(); !this.#outbox.isEmpty; await nextTurn()) {
         const waitMs = this.#outbox.readyAtMs - clock.nowMs()
         // New adds to other queues must not wait for a full queue.
         if (waitMs > 0) await sleep(clock, Math.min(10, waitMs), signal)
-        else await this.#sendNext(line)
+        else await this.#sendNext(leader)
       }
     } catch (error) {
       this.#outbox.clear(() => error)
@@ -148,38 +148,38 @@ export class Producer {
   }
 
   /** Nothing may wait between the cut and the send. A caller that gives up meanwhile would be told that nothing was added. */
-  async #sendNext(line: KeeperLine): Promise<void> {
+  async #sendNext(leader: LeaderConnection): Promise<void> {
     const { clock } = this.#source.platform
     const { signal } = this.#closing
     // The link opens meanwhile.
     if (this.#registration === undefined) await this.#register()
-    if (!line.isOpen) await line.awaitBriefly()
+    if (!leader.isOpen) await leader.awaitBriefly()
     const candidates = this.#candidates
     const oldNode =
-      line.isOpen || candidates === undefined
+      leader.isOpen || candidates === undefined
         ? undefined
         : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_2_RELEASE), signal)
     signal.throwIfAborted()
     // An outdated leader leaves frames of version 2 in the inbox. After a later number, they would count as repeats.
     const isStranded =
-      (line.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
+      (leader.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
     if (this.#registration?.isUsable !== true || isStranded) await this.#register()
-    const measure = line.isOpen ? undefined : await this.#inbox.measure()
+    const measure = leader.isOpen ? undefined : await this.#inbox.measure()
     const registration = this.#registration!
-    if (!registration.isUsable || (line.isOpen && measure !== undefined)) return
+    if (!registration.isUsable || (leader.isOpen && measure !== undefined)) return
     if (candidates !== this.#candidates) return
-    if (line.isOutdated && registration.inboxFormat !== undefined) return
+    if (leader.isOutdated && registration.inboxFormat !== undefined) return
     // The inbox takes a frame only while the producer's znode exists, so that check covers the uploads of the same session.
     const renewing = this.uploads?.renew(registration.sessionId)
     if (renewing !== undefined) return renewing
-    const refusal = line.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
+    const refusal = leader.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
     const take = (entry: Entry): Error | string | undefined =>
       refusal !== undefined && hasOwnId(entry) ? new UsageError(refusal) : measure?.room.take(entry)
     const batch = this.#outbox.cut(registration.nextFrame, clock.nowMs(), take)
     if (batch === undefined) return
     registration.use(batch.frame)
     for (const entry of batch.entries) entry.isSent = true
-    let answer = await (measure === undefined ? this.#toLeader(line, batch) : this.#toInbox(batch, measure))
+    let answer = await (measure === undefined ? this.#toLeader(leader, batch) : this.#toInbox(batch, measure))
     if (answer === 'forgotten' && measure === undefined) {
       // No leader has seen this frame before, so none has applied it.
       this.uploads?.discard(batch.entries)
@@ -187,7 +187,7 @@ export class Producer {
       this.#registration = undefined
       answer = 'outdated'
     }
-    while (answer === undefined) answer = await this.#repeat(line, batch)
+    while (answer === undefined) answer = await this.#repeat(leader, batch)
     signal.throwIfAborted()
     if (answer === 'outdated') {
       this.#outbox.putBack()
@@ -199,24 +199,24 @@ export class Producer {
   }
 
   /** A leader may have applied the frame, so only a leader or the inbox can end the doubt. */
-  async #repeat(line: KeeperLine, batch: Batch): Promise<Answer | undefined> {
+  async #repeat(leader: LeaderConnection, batch: Batch): Promise<Answer | undefined> {
     const { signal } = this.#closing
-    if (!line.isOpen) await line.awaitBriefly()
+    if (!leader.isOpen) await leader.awaitBriefly()
     signal.throwIfAborted()
     const needsFormat = this.#registration!.inboxFormat !== undefined || batch.entries.some(hasOwnId)
-    const isServed = (): boolean => line.isOpen && !(line.isOutdated && needsFormat)
+    const isServed = (): boolean => leader.isOpen && !(leader.isOutdated && needsFormat)
     const hasRoom = isServed() || (await this.#inbox.measure()).room.takesAnyFrame
     if (this.#registration!.isLost) return 'forgotten'
-    if (isServed()) return this.#toLeader(line, batch)
+    if (isServed()) return this.#toLeader(leader, batch)
     if (hasRoom) return this.#toInbox(batch)
     await sleep(this.#source.platform.clock, CHECK_MS, signal)
     return undefined
   }
 
-  async #toLeader(line: KeeperLine, { frame, lines }: Batch): Promise<Answer | undefined> {
+  async #toLeader(leader: LeaderConnection, { frame, lines }: Batch): Promise<Answer | undefined> {
     const answer = deferred<Answer | undefined>()
-    this.#exchange = { frame, sentAtMs: this.#source.platform.clock.nowMs(), line, answer }
-    line.send(
+    this.#exchange = { frame, sentAtMs: this.#source.platform.clock.nowMs(), leader, answer }
+    leader.send(
       {
         type: 'frame',
         frame,
@@ -244,7 +244,7 @@ export class Producer {
     const nowMs = clock.nowMs()
     this.#outbox.expire(nowMs)
     if (this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= SILENCE_MS)
-      this.#exchange.line.reset()
+      this.#exchange.leader.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }
 }

@@ -13,10 +13,10 @@ import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
-import type { KeeperMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
+import type { QueueLeaderMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
 import type { QueueFailure } from '../model/views.ts'
 import { AddOrder, type Turn } from './add-order.ts'
-import { KeeperLine, type QueueSource } from './leader-connection.ts'
+import { LeaderConnection, type QueueSource } from './leader-connection.ts'
 import { LargeInputs } from './large-inputs.ts'
 import type { Entry } from './outbox.ts'
 import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
@@ -55,8 +55,8 @@ export class QueueConnection {
   readonly #requests = new Map<number, OpenRequest>()
   /** The queue of each follower. `undefined`: all queues. */
   readonly #followers = new Map<AsyncQueue<QueueFailure>, string | undefined>()
-  #line: KeeperLine | undefined
-  #starting: Promise<KeeperLine> | undefined
+  #leader: LeaderConnection | undefined
+  #starting: Promise<LeaderConnection> | undefined
   #lastRequest = 0
 
   constructor(source: QueueSource) {
@@ -134,7 +134,7 @@ export class QueueConnection {
 
   /** Returns why this process has no link for queues although a node leads. */
   whyUnserved(): Promise<string | undefined> {
-    return whyUnserved(this.source, this.#line)
+    return whyUnserved(this.source, this.#leader)
   }
 
   /** Resolves when the workers obey the changes of this process, as far as a leader can tell in time. */
@@ -142,7 +142,7 @@ export class QueueConnection {
     const { clock } = this.source.platform
     const limits = { signal, timeoutMs: AWAIT_WORKERS_MS }
     const obeyed =
-      this.#line?.isOpen === true
+      this.#leader?.isOpen === true
         ? this.ask({ type: 'awaitWorkers' }, limits)
         : limited(clock, 'the change', limits, own => orAborted(this.#producer.untilRead(own), own))
     // The change is durable, so its caller must not get an error.
@@ -161,7 +161,9 @@ export class QueueConnection {
 
   /** Whether any process has used a queue of this cluster. Asking that creates nothing. */
   async hasQueues(): Promise<boolean> {
-    return this.#line !== undefined || (await this.source.zk.exists(this.source.layout.queues.root)) !== null
+    return (
+      this.#leader !== undefined || (await this.source.zk.exists(this.source.layout.queues.root)) !== null
+    )
   }
 
   follow(queue: string | undefined, signal: AbortSignal | undefined): AsyncIterableIterator<QueueFailure> {
@@ -200,11 +202,11 @@ export class QueueConnection {
       this.#outcomes.failAll(() => error)
       for (const { answer } of this.#requests.values()) answer.reject(error)
       for (const failures of this.#followers.keys()) failures.end()
-      await this.#line?.close()
+      await this.#leader?.close()
     })
   }
 
-  #start(): Promise<KeeperLine> {
+  #start(): Promise<LeaderConnection> {
     this.#starting ??= untilAnswered(this.source.zk, () => this.#connect(), this.#closing.signal).catch(
       (error: unknown) => {
         this.#starting = undefined
@@ -215,11 +217,11 @@ export class QueueConnection {
     return this.#starting
   }
 
-  async #connect(): Promise<KeeperLine> {
+  async #connect(): Promise<LeaderConnection> {
     await ensureQueues(this.source)
     this.#closing.signal.throwIfAborted()
-    if (this.#line !== undefined) return this.#line
-    const line = new KeeperLine(this.source, {
+    if (this.#leader !== undefined) return this.#leader
+    const leader = new LeaderConnection(this.source, {
       onOpen: () => {
         this.#outcomes.onLinked()
         if (this.#followers.size > 0) this.#sendFollowed()
@@ -229,15 +231,15 @@ export class QueueConnection {
       onClose: () => this.#producer.onUnlinked(),
       onLost: isGone => this.#onLost(isGone),
     })
-    this.#line = line
+    this.#leader = leader
     try {
-      await line.start()
+      await leader.start()
     } catch (error) {
-      this.#line = undefined
-      await line.close()
+      this.#leader = undefined
+      await leader.close()
       throw error
     }
-    return line
+    return leader
   }
 
   /** The next use creates the znodes of the queues again. An idle process must not bring back a cluster that was removed. */
@@ -255,7 +257,7 @@ export class QueueConnection {
     if (this.#requests.size > 0) this.#start().catch(() => {})
   }
 
-  #onMessage(message: KeeperMessage, lines: readonly string[]): void {
+  #onMessage(message: QueueLeaderMessage, lines: readonly string[]): void {
     switch (message.type) {
       case 'added':
       case 'forgotten':
@@ -286,7 +288,7 @@ export class QueueConnection {
   }
 
   #sendRequest(number: number, open: OpenRequest): void {
-    open.isSent ||= this.#line!.isOpen
+    open.isSent ||= this.#leader!.isOpen
     this.#send({ type: 'request', number, request: open.request, afterInbox: this.#producer.afterInbox })
   }
 
@@ -296,6 +298,6 @@ export class QueueConnection {
   }
 
   #send(message: ProducerMessage): void {
-    this.#line?.send(message)
+    this.#leader?.send(message)
   }
 }

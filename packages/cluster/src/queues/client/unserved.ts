@@ -6,7 +6,7 @@ import { isBefore, releaseOf } from '../../members/releases.ts'
 import { decodeDamage } from '../../znodes/damage.ts'
 import { stopsAllQueues } from '../model/lost.ts'
 import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
-import type { KeeperLine, QueueSource } from './leader-connection.ts'
+import type { LeaderConnection, QueueSource } from './leader-connection.ts'
 
 /** The caller's time is over already, and the servers may be unreachable, too. */
 const READ_MS = 1_000
@@ -14,7 +14,7 @@ const READ_MS = 1_000
 /** Returns why this process has no link for queues although a node leads. Never rejects. */
 export async function whyUnserved(
   { zk, layout, platform }: QueueSource,
-  line: KeeperLine | undefined,
+  connection: LeaderConnection | undefined,
 ): Promise<string | undefined> {
   const read = (signal: AbortSignal): Promise<[CandidateData | undefined, Buffer | null]> =>
     orAborted(
@@ -27,7 +27,7 @@ export async function whyUnserved(
       ]),
       signal,
     )
-  if (line?.isOpen !== false) return undefined
+  if (connection?.isOpen !== false) return undefined
   const [leader, damage = null] = await limited(
     platform.clock,
     'the leader',
@@ -37,7 +37,7 @@ export async function whyUnserved(
   const cause = decodeDamage(damage).find(stopsAllQueues)
   if (cause !== undefined)
     return `the queues wait for 'conclave repair', because ${cause.path} ${cause.problem}`
-  const failure = line.failure
+  const failure = connection.failure
   if (leader === undefined) return undefined
   if (failure?.nodeId === leader.nodeId)
     return cannotReach(`the leader ${failure.nodeId}`, failure.endpoint, failure.reason)

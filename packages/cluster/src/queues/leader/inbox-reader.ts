@@ -9,7 +9,7 @@ import { decodeFrame, parseInboxName, type InboxFrame } from '../model/inbox-fra
 import { decodeUsage, NO_TALLY } from '../model/inbox-usage.ts'
 import type { Frame } from '../model/messages.ts'
 import { LOST } from '../model/lost.ts'
-import type { QueueStore } from './records/ledger-writer.ts'
+import type { LedgerWriter } from './records/ledger-writer.ts'
 import type { UsagePublisher } from './usage-publisher.ts'
 
 /** How often the leader looks whether the servers have caught up, or the queues have room again. */
@@ -19,7 +19,7 @@ const SWEEP_MS = 30_000
 
 export interface InboxReaderOptions {
   readonly term: Term
-  readonly store: QueueStore
+  readonly store: LedgerWriter
   readonly machine: QueueMachine
   readonly usage: UsagePublisher
   /** Converts a time of the servers into a time of the queues. */

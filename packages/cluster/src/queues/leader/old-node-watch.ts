@@ -1,10 +1,10 @@
 import { NoAuthError, NoNodeError, type TransactionOp, type Watcher } from '@conclave/client'
 import { codeOf, deferred, isRecord, orAborted, parseJson } from '@conclave/core'
-import { CandidateLine } from '../../members/candidates.ts'
+import { Candidates } from '../../members/candidates.ts'
 import { applyFenced } from '../../znodes/apply-fenced.ts'
 import type { Term } from '../../znodes/duty.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
-import { decodeKeeperAddress } from '../model/leader-address.ts'
+import { decodeLeaderAddress } from '../model/leader-address.ts'
 import { DOWNGRADING, FORMAT_2_RELEASE, whileRuns, type OldNodes } from '../model/old-nodes.ts'
 import type { Znode } from './records/record-reader.ts'
 
@@ -17,7 +17,7 @@ export class OldNodeWatch {
   readonly #term: Term
   readonly #signal: AbortSignal
   readonly #onChange: () => void
-  readonly #line: CandidateLine
+  readonly #candidates: Candidates
   readonly #watch: Watcher = () => this.#change.resolve()
   #change = deferred()
   #starting: Promise<void> | undefined
@@ -27,14 +27,14 @@ export class OldNodeWatch {
     this.#term = term
     this.#signal = signal
     this.#onChange = onChange
-    this.#line = new CandidateLine(term.zk, term.layout)
+    this.#candidates = new Candidates(term.zk, term.layout)
     signal.addEventListener('abort', () => {
       for (const path of [term.layout.election, term.layout.oldNodes])
         term.zk.forgetWatcher(path, this.#watch)
     })
   }
 
-  /** Resolves when `current` holds. Call this before the term publishes its `KeeperAddress`. */
+  /** Resolves when `current` holds. Call this before the term publishes its `LeaderAddress`. */
   start(): Promise<void> {
     return (this.#starting ??= this.#look().then(() => void this.#follow()))
   }
@@ -61,14 +61,14 @@ export class OldNodeWatch {
         Promise.all([
           zk.getChildren(layout.election, { watch }).catch(unlessUnreadable),
           zk.exists(layout.oldNodes, { watch }).catch(unlessUnreadable),
-          this.#line.oldestBefore(FORMAT_2_RELEASE),
+          this.#candidates.oldestBefore(FORMAT_2_RELEASE),
           zk.getData(layout.oldNodes).catch(unlessUnreadable),
           zk.getData(layout.queues.keeper).catch(unlessUnreadable),
         ]),
       this.#signal,
     )
     const isPresent = node !== undefined
-    const address = decodeKeeperAddress(keeper)
+    const address = decodeLeaderAddress(keeper)
     const hasLed =
       address !== undefined &&
       address.queueFormat === undefined &&

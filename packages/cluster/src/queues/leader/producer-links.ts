@@ -11,7 +11,7 @@ import type { ChangeAnswer } from '../model/control.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import {
   isCommand,
-  type KeeperMessage,
+  type QueueLeaderMessage,
   type ProducerMessage,
   type Request,
   type TaskView,
@@ -20,7 +20,7 @@ import type { Filter } from '../model/task-filter.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
-import type { QuestionDesk } from './admin/responder.ts'
+import type { Responder } from './admin/responder.ts'
 import type { ValueOwners } from './unused-owners.ts'
 
 type FrameMessage = Extract<ProducerMessage, { type: 'frame' }>
@@ -35,7 +35,7 @@ export interface ProducerLinksOptions {
   readonly machine: QueueMachine
   readonly inbox: InboxReader
   readonly archive: OutcomeArchive
-  readonly desk: QuestionDesk
+  readonly responder: Responder
   readonly cold: ColdTasks
   /** Why no node can run the tasks of each backlog. */
   readonly stalls: () => ReadonlyMap<string, string | undefined>
@@ -84,7 +84,7 @@ export class ProducerLinks {
     }
   }
 
-  send(link: number, message: KeeperMessage, lines?: readonly string[]): void {
+  send(link: number, message: QueueLeaderMessage, lines?: readonly string[]): void {
     this.#senders.get(link)?.(message, lines)
   }
 
@@ -234,13 +234,13 @@ export class ProducerLinks {
   }
 
   #answerOf(link: number, request: Request): unknown {
-    const { machine, desk, stalls, obeyed, owners } = this.#options
+    const { machine, responder, stalls, obeyed, owners } = this.#options
     switch (request.type) {
       case 'inspect':
-        return desk.inspect(request.id)
+        return responder.inspect(request.id)
       case 'list':
       case 'listEnded':
-        return desk.search({ ...request, filter: { state: request.state as Filter['state'] } })
+        return responder.search({ ...request, filter: { state: request.state as Filter['state'] } })
       case 'unusedOwners':
         return owners.unused(request.owners)
       case 'stats': {
@@ -260,12 +260,12 @@ export class ProducerLinks {
       case 'removeQueue':
         return machine.control(request)
       case 'apply':
-        return desk.apply(request)
+        return responder.apply(request)
       case 'retry':
       case 'discard':
-        return desk.sweep(request)
+        return responder.sweep(request)
       default:
-        return desk.answer(request)
+        return responder.answer(request)
     }
   }
 

@@ -12,7 +12,7 @@ import { untilAnswered } from '../../znodes/until-answered.ts'
 import { parseTaskId, type Ticket } from '../../tasks/task-id.ts'
 import type { FoldLimits } from '../machine/queue-machine.ts'
 import { foldLedger } from '../ledger/fold.ts'
-import type { KeeperAddress } from '../model/leader-address.ts'
+import type { LeaderAddress } from '../model/leader-address.ts'
 import { CAPACITY } from '../model/limits.ts'
 import { NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredQueues } from './records/ledger-loader.ts'
@@ -23,10 +23,10 @@ import { ObjectCensus } from './repair/object-census.ts'
 import { pauseAll } from './pause-all.ts'
 import { QueueRepair } from './repair/queue-repair.ts'
 import { QueueService, type QueueDispatch } from './queue-service.ts'
-import { QueueStore } from './records/ledger-writer.ts'
+import { LedgerWriter } from './records/ledger-writer.ts'
 import { RecordReader } from './records/record-reader.ts'
 
-export interface QueueKeeperOptions extends TermStoreOptions {
+export interface QueueLeaderOptions extends TermStoreOptions {
   readonly dispatch: QueueDispatch
   /** Where producers reach this node. */
   readonly advertised: Endpoint
@@ -36,8 +36,8 @@ export interface QueueKeeperOptions extends TermStoreOptions {
 }
 
 /** The leader's duty to queues. It loads them once the first producer has created their znodes, and then serves them. */
-export class QueueKeeper implements Duty {
-  readonly #options: QueueKeeperOptions
+export class QueueLeader implements Duty {
+  readonly #options: QueueLeaderOptions
   readonly #closing = new AbortController()
   readonly #onCreated: Watcher = () => void this.start().catch(this.#options.onFailure)
   readonly #repair: QueueRepair
@@ -50,7 +50,7 @@ export class QueueKeeper implements Duty {
   /** The parents of the jobs that were found before the queues were loaded, by the id of the job. */
   readonly #parents = new Map<string, string>()
 
-  constructor(options: QueueKeeperOptions) {
+  constructor(options: QueueLeaderOptions) {
     this.#options = options
     // Each part of the service listens, and so does each read for a new producer.
     setMaxListeners(0, this.#closing.signal)
@@ -124,7 +124,7 @@ export class QueueKeeper implements Duty {
       if (codeOf(error) !== 'NO_NODE') throw error
     })
     const writtenAtMs = platform.clock.nowMs()
-    const store = new QueueStore(this.#options)
+    const store = new LedgerWriter(this.#options)
     const [written, mustPause, loaded, inbox, hasOldDamage] = await Promise.all([
       store.read(log),
       store.read(layout.queues.pauseAll),
@@ -189,7 +189,7 @@ export class QueueKeeper implements Duty {
       endpoint: advertised,
       publishesUsage: true,
       queueFormat: NEWEST_QUEUE_FORMAT,
-    } satisfies KeeperAddress)
+    } satisfies LeaderAddress)
     applyFenced(zk, lease.check, [{ op: 'setData', path: keeper, data }]).catch(this.#options.onFailure)
     return { ...loaded, damage }
   }
@@ -241,13 +241,13 @@ export class QueueKeeper implements Duty {
       const pages = paths.filter(path => parentPath(path) === layout.queues.pages)
       return this.#service.rewrite(new Set(pages.map(path => Number(baseName(path)))))
     }
-    const store = new QueueStore(this.#options)
+    const store = new LedgerWriter(this.#options)
     await this.#foldSalvaged(store, await store.load({ firstTicket: this.#options.firstTicket }))
     await this.#serve()
   }
 
   /** Makes a loss final, and pauses the queues that it has changed. No commit may come first, because it would rest on a gap. */
-  async #foldSalvaged(store: QueueStore, { ledger, position, damage }: StoredQueues): Promise<void> {
+  async #foldSalvaged(store: LedgerWriter, { ledger, position, damage }: StoredQueues): Promise<void> {
     for (const name of damage.flatMap(({ stops }) => (stops === 'all' ? [] : stops))) {
       const queue = ledger.catalogue.queue(name)
       queue.configure({ ...queue.stored, isPaused: true })

@@ -23,9 +23,9 @@ import { InboxReader } from './inbox-reader.ts'
 import { releasePages } from './records/losses.ts'
 import { OutcomeArchive } from './outcomes/outcome-archive.ts'
 import { ProducerLinks } from './producer-links.ts'
-import { QuestionDesk } from './admin/responder.ts'
+import { Responder } from './admin/responder.ts'
 import { QueueClock } from './records/queue-clock.ts'
-import type { QueueStore } from './records/ledger-writer.ts'
+import type { LedgerWriter } from './records/ledger-writer.ts'
 import { ShelfCache } from './cold/shelf-cache.ts'
 import { ShelfMover } from './cold/shelf-mover.ts'
 import { ShelfReader } from './admin/shelf-reader.ts'
@@ -50,7 +50,7 @@ export interface QueueDispatch {
 
 export interface QueueServiceOptions {
   readonly term: Term
-  readonly store: QueueStore
+  readonly store: LedgerWriter
   readonly objects: TermObjects
   readonly dispatch: QueueDispatch
   readonly ledger: Ledger
@@ -156,7 +156,7 @@ export class QueueService {
       machine,
       inbox: this.#inbox,
       archive: this.#archive,
-      desk: new QuestionDesk(machine, this.#archive, shelves, clock, signal),
+      responder: new Responder(machine, this.#archive, shelves, clock, signal),
       cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
       stalls,
       obeyed,
@@ -312,7 +312,7 @@ export class QueueService {
         return void beginRemoval(term, effect.jobId).catch(term.onFailure)
       case 'audit':
         return logAudit(term.logger, effect.entry)
-      case 'errandRefused':
+      case 'deferredRefused':
         return term.logger.log('warn', 'an event for a task in the store is refused', {
           reason: effect.reason,
         })

@@ -42,6 +42,6 @@ export interface Bounds {
   /** Whether a task has an error or a history. */
   readonly hasErrors?: true | undefined
   readonly hasOrderKeys?: true | undefined
-  /** The keys and order keys that the label lacks. See `encodeKeyFilter`. */
+  /** The keys and order keys that the header lacks. See `encodeKeyFilter`. */
   readonly keyFilter?: string | undefined
 }

@@ -15,26 +15,26 @@ export type NameType = 'ownId' | 'dedupKey'
 
 export type Names = { readonly [Type in NameType]?: string | undefined }
 
-export function orderPrint(queue: QueueEntry, orderKey: string): Fingerprint {
+export function orderFingerprint(queue: QueueEntry, orderKey: string): Fingerprint {
   return hash(queue.name, orderKey, 1)
 }
 
-/** A line has the tasks of one kind with one `key`, or without any, that have no order key. No user's key is empty. */
-export function linePrint(kind: KindEntry, key = ''): Fingerprint {
+/** A key queue has the tasks of one kind with one `key`, or without any, that have no order key. No user's key is empty. */
+export function keyFingerprint(kind: KindEntry, key = ''): Fingerprint {
   return hash('', key, 4 + kind.number)
 }
 
-export function namePrint(queue: QueueEntry, type: NameType, name: string): Fingerprint {
+export function nameFingerprint(queue: QueueEntry, type: NameType, name: string): Fingerprint {
   return hash(queue.name, name, type === 'ownId' ? 2 : 3)
 }
 
-export function namePrintsOf(queue: QueueEntry, names: Names): Fingerprint[] {
+export function nameFingerprintsOf(queue: QueueEntry, names: Names): Fingerprint[] {
   return (['ownId', 'dedupKey'] as const).flatMap(type =>
-    names[type] === undefined ? [] : namePrint(queue, type, names[type]),
+    names[type] === undefined ? [] : nameFingerprint(queue, type, names[type]),
   )
 }
 
-export function rangePrint(id: TaskId): Fingerprint {
+export function rangeFingerprint(id: TaskId): Fingerprint {
   return Math.floor(id / IDS_PER_RANGE) as Fingerprint
 }
 

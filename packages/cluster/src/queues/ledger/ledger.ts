@@ -214,7 +214,7 @@ export class Ledger {
     this.indexKeys(row)
   }
 
-  #shelve([, id, number, dueAtMs, shelf]: RecordOf<'shelve'>, label: string): void {
+  #shelve([, id, number, dueAtMs, shelf]: RecordOf<'shelve'>, header: string): void {
     const { tasks } = this
     const details: Details = { state: 'shelved', shelf }
     const times = { addedAtMs: this.atMs, dueAtMs }
@@ -227,7 +227,7 @@ export class Ledger {
       details,
     }
     this.usesStore = true
-    for (const each of this.shelves.add(tasks.add(task, label)).ids()) {
+    for (const each of this.shelves.add(tasks.add(task, header)).ids()) {
       // Only a damaged record can have lost the row.
       const row = tasks.rowOf(each)
       if (row !== NONE) this.#remove(row)
@@ -260,7 +260,7 @@ export class Ledger {
       this.family.onSucceeded(row, value)
     kind.totals[status === 'moved' ? 'cancelled' : status]++
     this.#remove(row)
-    // The names of an errand may belong to another task.
+    // The names of a deferred command may belong to another task.
     if (errand !== undefined) return void kind.totals.added++
     if (dedupUntilMs <= this.atMs && ownId === undefined) return
     const details: Details = { state: 'remembered' }

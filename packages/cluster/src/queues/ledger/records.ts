@@ -54,10 +54,10 @@ export type LogRecord =
   | readonly [type: 'note', id: TaskId, note: Note]
   /** A cancelled attempt may still run, so no leader starts a task of its order key until `pass`. See `OrderKeys.nameOf`. */
   | readonly [type: 'keep' | 'pass', key: string]
-  /** These five need format version 2. The text of `shelve` is the label. The tasks that it names leave the ledger. */
+  /** These five need format version 2. The text of `shelve` is the header. The tasks that it names leave the ledger. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
-  /** The add of an errand is no duplicate. */
+  /** The add of a deferred command is no duplicate. */
   | readonly [type: 'confirm', id: TaskId]
   /** The tasks of a shelf are back, except `goneRows`. The text has their columns. Their inputs stay in the object. */
   | readonly [type: 'return', object: string, kind: number, goneRows: string]

@@ -5,7 +5,7 @@ import type { Ticket } from '../../tasks/task-id.ts'
 import { errorPatternOf } from '../model/error-pattern.ts'
 import { canFail } from '../model/notes.ts'
 import type { Bounds, Digest, DigestGroup, DigestGroups } from './digest-fields.ts'
-import { orderPrint } from './fingerprints.ts'
+import { orderFingerprint } from './fingerprints.ts'
 import { encodeKeyFilter } from './key-filter.ts'
 import type { TaskFields } from './task-table.ts'
 
@@ -41,12 +41,12 @@ export function digestOf(tasks: readonly TaskFields[]): Digest {
   }
 }
 
-/** `hasLines`: the label has the `key` of each task without an order key. */
-export function boundsOf(tasks: readonly TaskFields[], hasLines: boolean): Bounds {
+/** `listsKeys`: the header has the `key` of each task without an order key. */
+export function boundsOf(tasks: readonly TaskFields[], listsKeys: boolean): Bounds {
   let [firstTicket, lastTicket, lastDueAtMs, firstEndedAtMs, lastEndedAtMs] = [Infinity, 0, 0, Infinity, 0]
   let hasErrors: true | undefined
   let hasOrderKeys: true | undefined
-  const unlabelled = new Set<string>()
+  const unlisted = new Set<string>()
   for (const { ticket, dueAtMs, orderKey, details } of tasks) {
     firstTicket = Math.min(firstTicket, ticket)
     lastTicket = Math.max(lastTicket, ticket)
@@ -57,10 +57,10 @@ export function boundsOf(tasks: readonly TaskFields[], hasLines: boolean): Bound
     firstEndedAtMs = Math.min(firstEndedAtMs, endedAtMs ?? Infinity)
     lastEndedAtMs = Math.max(lastEndedAtMs, endedAtMs ?? 0)
     if ((error ?? history) !== undefined) hasErrors = true
-    if (key !== undefined && (!hasLines || orderKey !== undefined)) unlabelled.add(key)
-    if (orderKey !== undefined && state !== undefined) unlabelled.add(orderKey)
+    if (key !== undefined && (!listsKeys || orderKey !== undefined)) unlisted.add(key)
+    if (orderKey !== undefined && state !== undefined) unlisted.add(orderKey)
   }
-  const prints = Array.from(unlabelled, key => orderPrint(tasks[0]!.kind.queue, key))
+  const fingerprints = Array.from(unlisted, key => orderFingerprint(tasks[0]!.kind.queue, key))
   return {
     firstTicket: firstTicket as Ticket,
     lastTicket: lastTicket as Ticket,
@@ -68,7 +68,7 @@ export function boundsOf(tasks: readonly TaskFields[], hasLines: boolean): Bound
     ...(firstEndedAtMs < Infinity && { firstEndedAtMs, lastEndedAtMs }),
     ...(hasErrors && { hasErrors }),
     ...(hasOrderKeys && { hasOrderKeys }),
-    ...(prints.length > 0 && { keyFilter: encodeKeyFilter(prints) }),
+    ...(fingerprints.length > 0 && { keyFilter: encodeKeyFilter(fingerprints) }),
   }
 }
 

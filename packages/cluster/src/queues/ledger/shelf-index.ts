@@ -8,7 +8,7 @@ const LINKS_PER_STEP = 512
 
 /** See `KeyReader`. */
 export interface KeyCursor {
-  readonly print: Fingerprint
+  readonly fingerprint: Fingerprint
   readonly place: number
   next(): boolean
 }
@@ -19,13 +19,13 @@ export interface KeyCursor {
  */
 export class ShelfIndex {
   /** Only that of the first entry of a ring counts. */
-  #prints: Float64Array = new Float64Array(FIRST_CAPACITY)
+  #fingerprints: Float64Array = new Float64Array(FIRST_CAPACITY)
   #places: Float64Array = new Float64Array(FIRST_CAPACITY)
   /** `NONE` in a free entry. */
   #shelves: RowColumn = rowColumn(FIRST_CAPACITY)
   #next: RowColumn = rowColumn(FIRST_CAPACITY)
   #previous: RowColumn = rowColumn(FIRST_CAPACITY)
-  #firsts = new RowIndex(this.#prints)
+  #firsts = new RowIndex(this.#fingerprints)
   readonly #priorityOf: (shelf: Row) => number
   #free: Row = NONE
   #unused = 0
@@ -35,9 +35,9 @@ export class ShelfIndex {
     this.#priorityOf = priorityOf
   }
 
-  add(print: Fingerprint, shelf: Row, place: number): void {
+  add(fingerprint: Fingerprint, shelf: Row, place: number): void {
     const entry = this.#take()
-    this.#prints[entry] = print
+    this.#fingerprints[entry] = fingerprint
     this.#places[entry] = place
     this.#shelves[entry] = shelf
     this.#link(entry)
@@ -52,15 +52,15 @@ export class ShelfIndex {
     const ends = this.size === 0 ? new RingEnds() : undefined
     const others: Row[] = []
     for (const [shelf, keys] of shelves) yield this.#append(shelf, keys, ends, others)
-    yield* ends?.visiting((print, first, last) => this.#closeRing(print, first, last)) ?? []
+    yield* ends?.visiting((fingerprint, first, last) => this.#closeRing(fingerprint, first, last)) ?? []
     for (const [at, entry] of others.entries()) {
       this.#link(entry)
       if (at % LINKS_PER_STEP === 0) yield
     }
   }
 
-  remove(print: Fingerprint, shelf: Row): void {
-    const first = this.#firsts.find(print)
+  remove(fingerprint: Fingerprint, shelf: Row): void {
+    const first = this.#firsts.find(fingerprint)
     if (first === NONE) return
     let entry = first
     while (this.#shelves[entry] !== shelf) if ((entry = this.#next[entry]!) === first) return
@@ -69,7 +69,7 @@ export class ShelfIndex {
     this.#previous[after] = before
     if (entry === first) this.#firsts.remove(entry)
     if (entry === first && after !== entry) {
-      this.#prints[after] = print
+      this.#fingerprints[after] = fingerprint
       this.#firsts.add(after)
     }
     this.#shelves[entry] = NONE
@@ -79,44 +79,44 @@ export class ShelfIndex {
   }
 
   /** Returns `NONE` if no shelf has this fingerprint. */
-  first(print: Fingerprint): Row {
-    const entry = this.#firsts.find(print)
+  first(fingerprint: Fingerprint): Row {
+    const entry = this.#firsts.find(fingerprint)
     return entry === NONE ? NONE : this.#shelves[entry]!
   }
 
-  *all(print: Fingerprint): Generator<Row> {
-    const first = this.#firsts.find(print)
+  *all(fingerprint: Fingerprint): Generator<Row> {
+    const first = this.#firsts.find(fingerprint)
     for (let entry = first; entry !== NONE; entry = this.#next[entry] === first ? NONE : this.#next[entry]!)
       yield this.#shelves[entry]!
   }
 
   /** Returns a shelf that comes before a task, or `NONE`. It prefers the last, so that most tasks need only one look. */
-  before(print: Fingerprint, priority: number, place: number): Row {
-    const first = this.#firsts.find(print)
+  before(fingerprint: Fingerprint, priority: number, place: number): Row {
+    const first = this.#firsts.find(fingerprint)
     if (first === NONE || !this.#precedes(first, priority, place)) return NONE
     const last = this.#previous[first]!
     return this.#shelves[this.#precedes(last, priority, place) ? last : first]!
   }
 
   /** Visits each fingerprint with its first shelf. */
-  visitFirsts(visit: (print: Fingerprint, shelf: Row) => void): void {
-    this.#firsts.forEach(entry => visit(this.#prints[entry] as Fingerprint, this.#shelves[entry]!))
+  visitFirsts(visit: (fingerprint: Fingerprint, shelf: Row) => void): void {
+    this.#firsts.forEach(entry => visit(this.#fingerprints[entry] as Fingerprint, this.#shelves[entry]!))
   }
 
   /** Makes room for this many further entries at once. */
   reserve(count: number): void {
-    if (this.size + count > this.#prints.length) this.#resize(Math.ceil(1.25 * (this.size + count)))
+    if (this.size + count > this.#fingerprints.length) this.#resize(Math.ceil(1.25 * (this.size + count)))
   }
 
-  #closeRing(print: number, first: Row, last: Row): void {
-    this.#prints[first] = print
+  #closeRing(fingerprint: number, first: Row, last: Row): void {
+    this.#fingerprints[first] = fingerprint
     this.#next[last] = first
     this.#previous[first] = last
     this.#firsts.add(first)
   }
 
   #link(entry: Row): void {
-    const first = this.#firsts.find(this.#prints[entry]!)
+    const first = this.#firsts.find(this.#fingerprints[entry]!)
     if (first === NONE) {
       this.#next[entry] = this.#previous[entry] = entry
       return this.#firsts.add(entry)
@@ -142,7 +142,7 @@ export class ShelfIndex {
       this.#shelves[entry] = shelf
       const last = ends === undefined ? NONE : ends.extend(keys, entry)
       if (last === NONE) {
-        this.#prints[entry] = keys.print
+        this.#fingerprints[entry] = keys.fingerprint
         others.push(entry)
       } else {
         this.#next[last] = entry
@@ -157,7 +157,7 @@ export class ShelfIndex {
   }
 
   #take(): Row {
-    if (this.size === this.#prints.length) this.reserve(1)
+    if (this.size === this.#fingerprints.length) this.reserve(1)
     this.size++
     const entry = this.#free
     if (entry === NONE) return this.#unused++ as Row
@@ -168,12 +168,12 @@ export class ShelfIndex {
   #resize(capacity: number): void {
     if (this.size === 0) [this.#free, this.#unused] = [NONE, 0]
     const used = this.#unused
-    this.#prints = grown(this.#prints.subarray(0, used), capacity)
+    this.#fingerprints = grown(this.#fingerprints.subarray(0, used), capacity)
     this.#places = grown(this.#places.subarray(0, used), capacity)
     this.#shelves = grown(this.#shelves.subarray(0, used) as RowColumn, capacity)
     this.#next = grown(this.#next.subarray(0, used) as RowColumn, capacity)
     this.#previous = grown(this.#previous.subarray(0, used) as RowColumn, capacity)
-    if (this.size === 0) this.#firsts = new RowIndex(this.#prints)
-    else this.#firsts.keys = this.#prints
+    if (this.size === 0) this.#firsts = new RowIndex(this.#fingerprints)
+    else this.#firsts.keys = this.#fingerprints
   }
 }

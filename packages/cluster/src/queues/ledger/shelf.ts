@@ -22,36 +22,36 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly dueAtMs: number
   /** The highest priority. */
   readonly priority: number
-  /** How many lines have tasks here. */
+  /** How many key queues have tasks here. */
   readonly lines: number
   /** How many entries the indexes of the leader need. */
   readonly entries: number
 }
 
 /** A key, and the place of its first task on the shelf. */
-export type KeyEntry = readonly [print: Fingerprint, place: Ticket]
+export type KeyEntry = readonly [fingerprint: Fingerprint, place: Ticket]
 
-export const KEY_TYPES = ['orders', 'lines', 'names'] as const
+export const KEY_TYPES = ['orders', 'keys', 'names'] as const
 export type KeyType = (typeof KEY_TYPES)[number]
 
-/** The tasks of one kind that are in one object of the store. A row of the ledger stands for them, and its input is their label. */
+/** The tasks of one kind that are in one object of the store. A row of the ledger stands for them, and its input is their header. */
 export class Shelf {
   readonly row: Row
   readonly kind: KindEntry
   readonly summary: ShelfSummary
   /** An upper limit for the entries of each type. */
   readonly mostKeys: Readonly<Record<KeyType, number>>
-  /** The first part of the label. */
+  /** The first part of the header. */
   readonly #ids: Uint8Array
 
-  constructor(row: Row, kind: KindEntry, summary: ShelfSummary, label: string) {
+  constructor(row: Row, kind: KindEntry, summary: ShelfSummary, header: string) {
     this.row = row
     this.kind = kind
     this.summary = summary
-    this.#ids = new Uint8Array(Buffer.from(label.slice(0, label.indexOf(' ')), 'base64'))
+    this.#ids = new Uint8Array(Buffer.from(header.slice(0, header.indexOf(' ')), 'base64'))
     const mostOf = (type: KeyType): number =>
-      Math.floor((0.75 * partOf(label, type).length) / (FINGERPRINT_BYTES + 1))
-    this.mostKeys = { orders: mostOf('orders'), lines: mostOf('lines'), names: mostOf('names') }
+      Math.floor((0.75 * partOf(header, type).length) / (FINGERPRINT_BYTES + 1))
+    this.mostKeys = { orders: mostOf('orders'), keys: mostOf('keys'), names: mostOf('names') }
   }
 
   /** Whether its tasks have not ended. */
@@ -73,8 +73,8 @@ export class Shelf {
     return isFound
   }
 
-  /** Visits the `rangePrint` of the ids, each once. */
-  visitRanges(visit: (print: Fingerprint) => void): void {
+  /** Visits the `rangeFingerprint` of the ids, each once. */
+  visitRanges(visit: (fingerprint: Fingerprint) => void): void {
     let next = -Infinity
     this.#visitRuns((first, last) => {
       for (next = Math.max(next, Math.floor(first / IDS_PER_RANGE)); next * IDS_PER_RANGE <= last; next++)
@@ -94,10 +94,10 @@ export class Shelf {
 }
 
 /**
- * A label has four parts in base64: the runs of consecutive ids, and the entries of each `KeyType`. Numbers are differences to
+ * A header has four parts in base64: the runs of consecutive ids, and the entries of each `KeyType`. Numbers are differences to
  * their predecessor, with seven bits in each byte. The ids must be sorted, and the entries in the order of their places.
  */
-export function encodeLabel(
+export function encodeShelfHeader(
   ids: readonly TaskId[],
   keys: Readonly<Record<KeyType, readonly KeyEntry[]>>,
   firstPlace: Ticket,
@@ -111,8 +111,8 @@ export function encodeLabel(
   const parts = KEY_TYPES.map(type => {
     const bytes: number[] = []
     let last = firstPlace
-    for (const [print, place] of keys[type]) {
-      for (let at = 0; at < FINGERPRINT_BYTES; at++) bytes.push(Math.floor(print / 256 ** at) % 256)
+    for (const [fingerprint, place] of keys[type]) {
+      for (let at = 0; at < FINGERPRINT_BYTES; at++) bytes.push(Math.floor(fingerprint / 256 ** at) % 256)
       writeNumber(bytes, place - last)
       last = place
     }
@@ -121,31 +121,31 @@ export function encodeLabel(
   return [runs, ...parts].map(bytes => Buffer.from(bytes).toString('base64')).join(' ')
 }
 
-/** Reads the entries of one type from a label. A takeover reads millions, so it creates no object for an entry. */
+/** Reads the entries of one type from a header. A takeover reads millions, so it creates no object for an entry. */
 export class KeyReader {
-  print = 0 as Fingerprint
+  fingerprint = 0 as Fingerprint
   place: number
   readonly #numbers: NumberReader
 
-  constructor(label: string, type: KeyType, firstPlace: Ticket) {
-    this.#numbers = new NumberReader(Buffer.from(partOf(label, type), 'base64'))
+  constructor(header: string, type: KeyType, firstPlace: Ticket) {
+    this.#numbers = new NumberReader(Buffer.from(partOf(header, type), 'base64'))
     this.place = firstPlace
   }
 
   /** Moves to the next entry. Returns `false` at the end. */
   next(): boolean {
     if (!this.#numbers.hasMore) return false
-    this.print = this.#numbers.nextPrint()
+    this.fingerprint = this.#numbers.nextFingerprint()
     this.place += this.#numbers.next()
     return true
   }
 }
 
-function partOf(label: string, type: KeyType): string {
+function partOf(header: string, type: KeyType): string {
   let start = 0
-  for (let left = KEY_TYPES.indexOf(type); left >= 0; left--) start = label.indexOf(' ', start) + 1
-  const end = label.indexOf(' ', start)
-  return label.slice(start, end < 0 ? undefined : end)
+  for (let left = KEY_TYPES.indexOf(type); left >= 0; left--) start = header.indexOf(' ', start) + 1
+  const end = header.indexOf(' ', start)
+  return header.slice(start, end < 0 ? undefined : end)
 }
 
 function writeNumber(bytes: number[], number: number): void {
@@ -174,7 +174,7 @@ class NumberReader {
     }
   }
 
-  nextPrint(): Fingerprint {
+  nextFingerprint(): Fingerprint {
     const [bytes, at] = [this.#bytes, this.#at]
     this.#at += FINGERPRINT_BYTES
     const low = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16)

@@ -3,12 +3,18 @@ import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { isReference } from '../../values/value-reference.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import type { Row } from './columns.ts'
-import { linePrint, namePrint, orderPrint, rangePrint, type Fingerprint } from './fingerprints.ts'
+import {
+  keyFingerprint,
+  nameFingerprint,
+  orderFingerprint,
+  rangeFingerprint,
+  type Fingerprint,
+} from './fingerprints.ts'
 import type { Journal } from './journal.ts'
 import { encodeGone } from './page.ts'
 import { boundsOf, digestOf } from './shelf-digest.ts'
 import type { ShelfObject } from './shelf-object.ts'
-import { encodeLabel, type KeyEntry, type Shelf, type ShelfState, type ShelfSummary } from './shelf.ts'
+import { encodeShelfHeader, type KeyEntry, type Shelf, type ShelfState, type ShelfSummary } from './shelf.ts'
 import type { Details, TaskTable } from './task-table.ts'
 
 /** The object of a shelf, and those of its tasks that have stayed in the ledger. */
@@ -42,9 +48,9 @@ export function describeShelved(
   tasks: TaskTable,
   rows: readonly Row[],
   { object, state }: { readonly object: string; readonly state: ShelfState },
-): { readonly summary: ShelfSummary; readonly label: string } {
+): { readonly summary: ShelfSummary; readonly header: string } {
   const kind = tasks.kinds[rows[0]!]!
-  const [orders, lines] = [new Map<string, Ticket>(), new Map<string | undefined, Ticket>()]
+  const [orders, keyPlaces] = [new Map<string, Ticket>(), new Map<string | undefined, Ticket>()]
   const names = new Map<Fingerprint, Ticket>()
   const sums = {
     bytes: 0,
@@ -62,12 +68,12 @@ export function describeShelved(
     ]
     const { key, ownId, dedupKey, dedupUntilMs = 0, endedAtMs = 0 } = tasks.details[row] ?? {}
     if (orderKey === undefined) {
-      if (state === 'waiting' && !lines.has(key)) lines.set(key, place)
+      if (state === 'waiting' && !keyPlaces.has(key)) keyPlaces.set(key, place)
     } else if (isLive && !orders.has(orderKey)) orders.set(orderKey, place)
-    if (ownId !== undefined) names.set(namePrint(kind.queue, 'ownId', ownId), place)
+    if (ownId !== undefined) names.set(nameFingerprint(kind.queue, 'ownId', ownId), place)
     // Many dead letters may have the same key. Each add with that key would read all their shelves.
     if (dedupKey !== undefined && (isLive || dedupUntilMs > endedAtMs))
-      names.set(namePrint(kind.queue, 'dedupKey', dedupKey), place)
+      names.set(nameFingerprint(kind.queue, 'dedupKey', dedupKey), place)
     sums.bytes += tasks.sizeOf(row)
     sums.firstAddedAtMs = Math.min(sums.firstAddedAtMs, addedAtMs)
     sums.lastAddedAtMs = Math.max(sums.lastAddedAtMs, addedAtMs)
@@ -81,15 +87,15 @@ export function describeShelved(
   const digest = { ...digestOf(fields), ...boundsOf(fields, state === 'waiting') }
   const { firstPlace } = digest
   const keys = {
-    orders: Array.from(orders, ([key, place]): KeyEntry => [orderPrint(kind.queue, key), place]),
-    lines: Array.from(lines, ([key, place]): KeyEntry => [linePrint(kind, key), place]),
-    names: Array.from(names.keys(), (print): KeyEntry => [print, firstPlace]),
+    orders: Array.from(orders, ([key, place]): KeyEntry => [orderFingerprint(kind.queue, key), place]),
+    keys: Array.from(keyPlaces, ([key, place]): KeyEntry => [keyFingerprint(kind, key), place]),
+    names: Array.from(names.keys(), (fingerprint): KeyEntry => [fingerprint, firstPlace]),
   }
-  const entries = orders.size + lines.size + names.size + new Set(ids.map(rangePrint)).size
-  const counts = { lines: lines.size, entries }
+  const entries = orders.size + keyPlaces.size + names.size + new Set(ids.map(rangeFingerprint)).size
+  const counts = { lines: keyPlaces.size, entries }
   return {
     summary: { object, state, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
-    label: encodeLabel(ids, keys, firstPlace),
+    header: encodeShelfHeader(ids, keys, firstPlace),
   }
 }
 

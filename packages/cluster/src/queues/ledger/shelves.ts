@@ -1,7 +1,7 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
-import { namePrint, rangePrint, type NameType } from './fingerprints.ts'
+import { nameFingerprint, rangeFingerprint, type NameType } from './fingerprints.ts'
 import { ShelfIndex } from './shelf-index.ts'
 import { KeyReader, Shelf, type KeyType, type ShelfState } from './shelf.ts'
 import type { TaskTable } from './task-table.ts'
@@ -12,7 +12,7 @@ export interface KindShelves {
   readonly counts: Record<ShelfState, number>
 }
 
-export type ShelfIndexes = Readonly<Record<'lines' | 'names' | 'ranges', ShelfIndex>>
+export type ShelfIndexes = Readonly<Record<'keys' | 'names' | 'ranges', ShelfIndex>>
 
 /** The shelves of a ledger. It finds those that have an id or a key, and needs no store for that. */
 export class Shelves {
@@ -32,7 +32,7 @@ export class Shelves {
   constructor(tasks: TaskTable) {
     this.#tasks = tasks
     this.#indexes = {
-      lines: new ShelfIndex(row => tasks.details[row]!.shelf!.priority),
+      keys: new ShelfIndex(row => tasks.details[row]!.shelf!.priority),
       names: new ShelfIndex(),
       ranges: new ShelfIndex(),
     }
@@ -84,14 +84,15 @@ export class Shelves {
   /** The answer is exact. */
   withId(id: TaskId): Shelf | undefined {
     if (this.size === 0) return undefined
-    for (const row of this.indexes.ranges.all(rangePrint(id))) if (this.at(row)!.has(id)) return this.at(row)
+    for (const row of this.indexes.ranges.all(rangeFingerprint(id)))
+      if (this.at(row)!.has(id)) return this.at(row)
     return undefined
   }
 
   /** Returns all shelves that have this name, and very rarely one that has not. */
   withName(queue: QueueEntry, type: NameType, name: string): Shelf[] {
     if (queue.shelvedBytes === 0) return []
-    return Array.from(this.indexes.names.all(namePrint(queue, type, name)), row => this.at(row)!)
+    return Array.from(this.indexes.names.all(nameFingerprint(queue, type, name)), row => this.at(row)!)
   }
 
   /** Call this for the row of a shelf that was added or loaded. */
@@ -113,9 +114,9 @@ export class Shelves {
     const { row, kind } = shelf
     if (!this.#unordered.delete(shelf)) this.#removeKeys(shelf, 'orders')
     if (!this.#unindexed.delete(shelf)) {
-      this.#removeKeys(shelf, 'lines')
+      this.#removeKeys(shelf, 'keys')
       this.#removeKeys(shelf, 'names')
-      shelf.visitRanges(print => this.#indexes.ranges.remove(print, row))
+      shelf.visitRanges(fingerprint => this.#indexes.ranges.remove(fingerprint, row))
     }
     this.#count(shelf, -1)
     this.#byRow.delete(row)
@@ -123,17 +124,17 @@ export class Shelves {
     if (all.delete(shelf) && all.size === 0) this.#byKind.delete(kind)
   }
 
-  /** The lines of this shelf go on without it, until the next load. */
-  leaveLines(shelf: Shelf): void {
+  /** The key queues of this shelf go on without it, until the next load. */
+  leaveKeyQueues(shelf: Shelf): void {
     this.#catchUp()
-    this.#removeKeys(shelf, 'lines')
+    this.#removeKeys(shelf, 'keys')
   }
 
   #removeKeys({ row, summary, mostKeys }: Shelf, type: KeyType): void {
     if (mostKeys[type] === 0) return
     const index = type === 'orders' ? this.orders : this.#indexes[type]
     for (const keys = new KeyReader(this.#tasks.inputOf(row), type, summary.firstPlace); keys.next();)
-      index.remove(keys.print, row)
+      index.remove(keys.fingerprint, row)
   }
 
   #count({ row, kind, summary }: Shelf, sign: 1 | -1): void {
@@ -143,14 +144,14 @@ export class Shelves {
   }
 
   #catchUp(): void {
-    const { lines, names, ranges } = this.#indexes
+    const { keys, names, ranges } = this.#indexes
     const shelves = takeInOrder(this.#unindexed)
-    for (const [row, keys] of this.#keysOf(shelves, 'lines'))
-      while (keys.next()) lines.add(keys.print, row, keys.place)
+    for (const [row, reader] of this.#keysOf(shelves, 'keys'))
+      while (reader.next()) keys.add(reader.fingerprint, row, reader.place)
     // The order of names and of ranges does not matter, and an equal place is the cheapest.
     for (const [row, keys] of this.#keysOf(shelves, 'names'))
-      while (keys.next()) names.add(keys.print, row, 0)
-    for (const shelf of shelves) shelf.visitRanges(print => ranges.add(print, shelf.row, 0))
+      while (keys.next()) names.add(keys.fingerprint, row, 0)
+    for (const shelf of shelves) shelf.visitRanges(fingerprint => ranges.add(fingerprint, shelf.row, 0))
   }
 
   /** Also makes room for the keys in their index. */

@@ -17,7 +17,7 @@ const FIRST_CAPACITY = 1_024
 /** What an object of details needs besides its texts. */
 const DETAILS_BYTES = 96
 const OPTIONS_BYTES = 96
-/** What the summary of a shelf needs, and what each of its keys needs besides its part of the label. */
+/** What the summary of a shelf needs, and what each of its keys needs besides its part of the header. */
 const SHELF_BYTES = 256
 const SHELVED_KEY_BYTES = 24
 

@@ -69,31 +69,31 @@ export class KindBacklog implements Backlog {
   }
 
   get isPaced(): boolean {
-    const { rateLimit, keyRateLimit } = this.#track.lane.kind.queue.settings
+    const { rateLimit, keyRateLimit } = this.#track.kindQueue.kind.queue.settings
     return (rateLimit ?? keyRateLimit) !== undefined
   }
 
   get state(): BacklogState {
-    return this.#track.lane.kind.queue.settings.isPaused ? 'paused' : 'open'
+    return this.#track.kindQueue.kind.queue.settings.isPaused ? 'paused' : 'open'
   }
 
   get priority(): number {
-    const { lane } = this.#track
-    if (!lane.isMixed) return lane.kind.kind.priority ?? 0
-    return this.#state.scheduler.turns.firstLine(lane, this.#state.ports.now())?.priority ?? 0
+    const { kindQueue } = this.#track
+    if (!kindQueue.isMixed) return kindQueue.kind.kind.priority ?? 0
+    return this.#state.ready.turns.firstKeyQueue(kindQueue, this.#state.ports.now())?.priority ?? 0
   }
 
   get turn(): number {
-    return this.#state.scheduler.turns.turnOf(this.#track.lane, this.#state.ports.now())
+    return this.#state.ready.turns.turnOf(this.#track.kindQueue, this.#state.ports.now())
   }
 
   get sharesLimits(): boolean {
-    return this.#state.scheduler.turns.sharesLimits(this.#track.lane)
+    return this.#state.ready.turns.sharesLimits(this.#track.kindQueue)
   }
 
-  /** The dispatcher learns of all lanes that compete for a free place at once. Otherwise the lane that has freed it would win. */
+  /** The dispatcher learns of all kind queues that compete for a free place at once. Otherwise the kind queue that has freed it would win. */
   get awaitsRivals(): boolean {
-    return this.sharesLimits && this.#state.scheduler.turns.changed.has(this.#track.lane)
+    return this.sharesLimits && this.#state.ready.turns.changed.has(this.#track.kindQueue)
   }
 
   get fencingToken(): bigint | undefined {
@@ -102,32 +102,32 @@ export class KindBacklog implements Backlog {
 
   get suspect(): Supply['suspect'] {
     if (this.#track.suspects.size === 0 || this.#room() === 0) return undefined
-    const { scheduler, tasks, ports } = this.#state
+    const { ready, tasks, ports } = this.#state
     for (const row of this.#track.suspects)
-      if (scheduler.turns.canStart(this.#track.lane, scheduler.keyOf(row), ports.now()))
+      if (ready.turns.canStart(this.#track.kindQueue, ready.keyOf(row), ports.now()))
         return { index: tasks.tickets[row]!, doubts: tasks.details[row]!.doubts! }
     return undefined
   }
 
   readyCount(): number {
-    const ready = this.#track.lane.ready + (this.suspect === undefined ? 0 : 1)
-    return ready === 0 ? 0 : Math.min(ready, this.#room())
+    const count = this.#track.kindQueue.ready + (this.suspect === undefined ? 0 : 1)
+    return count === 0 ? 0 : Math.min(count, this.#room())
   }
 
   next(): number | undefined {
-    const { scheduler, tasks, flows, ports } = this.#state
+    const { ready, tasks, flows, ports } = this.#state
     for (;;) {
-      const row = scheduler.turns.next(this.#track.lane, ports.now())
+      const row = ready.turns.next(this.#track.kindQueue, ports.now())
       if (row === NONE) return undefined
       if (!replaceIfOutdated(this.#state, row) && flows.admits(row)) return tasks.tickets[row]
     }
   }
 
   optionsOf(ticket: Ticket): AttemptOptions {
-    const { lane } = this.#track
+    const { kindQueue } = this.#track
     const { tasks } = this.#state
-    const row = lane.isMixed ? tasks.rowOfTicket(ticket) : NONE
-    return row === NONE ? lane.kind.kind : tasks.optionsOf(row)
+    const row = kindQueue.isMixed ? tasks.rowOfTicket(ticket) : NONE
+    return row === NONE ? kindQueue.kind.kind : tasks.optionsOf(row)
   }
 
   isAwaited(ticket: Ticket): boolean {
@@ -135,14 +135,14 @@ export class KindBacklog implements Backlog {
   }
 
   start(ticket: Ticket): number {
-    const { scheduler, tasks, ports } = this.#state
+    const { ready, tasks, ports } = this.#state
     const row = tasks.rowOfTicket(ticket)
     const details = tasks.details[row]
     const nowMs = ports.now()
     if (details?.journal?.seen === undefined)
-      this.waitMs.add(Math.max(0, nowMs - Math.max(tasks.addedAtMs[row]!, scheduler.dueAtMsOf(row))))
+      this.waitMs.add(Math.max(0, nowMs - Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row))))
     this.#refusedAtMs = undefined
-    scheduler.start(row, nowMs)
+    ready.start(row, nowMs)
     this.#state.feeds.onStarted(row)
     return (details?.attempts ?? 0) + 1
   }
@@ -160,14 +160,14 @@ export class KindBacklog implements Backlog {
 
   isAssigned(ticket: number): boolean {
     const row = this.#rowOf(ticket)
-    return row !== NONE && this.#state.scheduler.phaseOf(row) === Phase.running
+    return row !== NONE && this.#state.ready.phaseOf(row) === Phase.running
   }
 
   adopt([ticket]: Item): boolean {
-    const { scheduler, ports } = this.#state
+    const { ready, ports } = this.#state
     const row = this.#rowOf(ticket)
     if (row === NONE) return false
-    if (scheduler.phaseOf(row) !== Phase.running) scheduler.start(row, ports.now())
+    if (ready.phaseOf(row) !== Phase.running) ready.start(row, ports.now())
     return true
   }
 
@@ -181,15 +181,15 @@ export class KindBacklog implements Backlog {
     if (end === 'returned') {
       if (!isInFlight(ticket)) this.takeBack([ticket, 0])
       // Otherwise a pause would move the oldest tasks behind the whole backlog.
-      if (state.scheduler.phaseOf(row) === Phase.ready)
-        state.scheduler.turns.putFirst(this.#track.lane, state.scheduler.keyOf(row), row)
+      if (state.ready.phaseOf(row) === Phase.ready)
+        state.ready.turns.putFirst(this.#track.kindQueue, state.ready.keyOf(row), row)
       return 'release'
     }
     this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
     this.runMs.add(runMs)
     const postponement = postponementOf({ end, json })
     state.log.beginGroup()
-    const isDetailed = this.#track.lane.kind.queue.settings.keepDetails === true
+    const isDetailed = this.#track.kindQueue.kind.queue.settings.keepDetails === true
     if (end === 'succeeded') {
       if (isDetailed || state.tasks.details[row]?.history !== undefined)
         noteAttempt(state, row, end, { workerId, codeVersion, runMs, log })
@@ -209,11 +209,11 @@ export class KindBacklog implements Backlog {
 
   takeBack([ticket]: Item): void {
     if (!this.isAssigned(ticket)) return
-    const { scheduler, listeners, ports } = this.#state
+    const { ready, listeners, ports } = this.#state
     const row = this.#rowOf(ticket)
     listeners.delete(ticket as Ticket)
-    scheduler.withdraw(row)
-    scheduler.place(row, ports.now())
+    ready.withdraw(row)
+    ready.place(row, ports.now())
   }
 
   lose([ticket]: Item, workerId: string, cause: Loss, codeVersion?: string): void {
@@ -226,7 +226,7 @@ export class KindBacklog implements Backlog {
 
   /** Fails the tasks that are ready now, except for flows that have begun. Later tasks may find other nodes. */
   refuse(error: TaskError): void {
-    const { tasks, scheduler, ports } = this.#state
+    const { tasks, ready, ports } = this.#state
     const nowMs = ports.now()
     const isPatient = nowMs - (this.#refusedAtMs ??= nowMs) < ROLLOUT_MS
     for (let left = MAX_REFUSED; left > 0; left--) {
@@ -235,7 +235,7 @@ export class KindBacklog implements Backlog {
       const row = this.#rowOf(ticket)
       const { journal, parentId } = tasks.details[row] ?? {}
       if (isPatient && (parentId !== undefined || (journal?.entries.length ?? 0) > 0)) {
-        scheduler.delay(row, nowMs + ROLLOUT_CHECK_MS)
+        ready.delay(row, nowMs + ROLLOUT_CHECK_MS)
         continue
       }
       this.#state.log.beginGroup()
@@ -245,33 +245,33 @@ export class KindBacklog implements Backlog {
         cause: 'final',
       })
     }
-    this.#state.scheduler.turns.changed.add(this.#track.lane)
+    this.#state.ready.turns.changed.add(this.#track.kindQueue)
   }
 
   progress(): { readonly pending: number; readonly recorded: number; readonly failed: number } {
-    const { succeeded, failed } = this.#track.lane.kind.totals
+    const { succeeded, failed } = this.#track.kindQueue.kind.totals
     return { pending: this.readyCount(), recorded: succeeded + failed, failed }
   }
 
   validate(isInFlight: (ticket: Ticket) => boolean): void {
-    const { tasks, scheduler } = this.#state
-    const { kind } = this.#track.lane
+    const { tasks, ready } = this.#state
+    const { kind } = this.#track.kindQueue
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++)
-      if (tasks.kinds[row] === kind && scheduler.phaseOf(row) === Phase.running)
+      if (tasks.kinds[row] === kind && ready.phaseOf(row) === Phase.running)
         assert(isInFlight(tasks.tickets[row]!), `each running task of ${kind.id} is with a worker`)
   }
 
   #room(): number {
-    const { scheduler, isOnHold, ports } = this.#state
-    const awaitsInputs = this.#track.awaitsInputs && !scheduler.shelfWaits.isStoreDown
-    return isOnHold || awaitsInputs ? 0 : scheduler.turns.roomOf(this.#track.lane, ports.now())
+    const { ready, isOnHold, ports } = this.#state
+    const awaitsInputs = this.#track.awaitsInputs && !ready.shelfWaits.isStoreDown
+    return isOnHold || awaitsInputs ? 0 : ready.turns.roomOf(this.#track.kindQueue, ports.now())
   }
 
   /** Returns `NONE` unless a worker may have this ticket. */
   #rowOf(ticket: number): Row {
-    const { tasks, scheduler } = this.#state
+    const { tasks, ready } = this.#state
     const row = tasks.rowOfTicket(ticket as Ticket)
-    if (row === NONE || tasks.kinds[row] !== this.#track.lane.kind) return NONE
-    return tasks.details[row]?.state !== undefined || scheduler.order.firstBefore(row) !== row ? NONE : row
+    if (row === NONE || tasks.kinds[row] !== this.#track.kindQueue.kind) return NONE
+    return tasks.details[row]?.state !== undefined || ready.order.firstBefore(row) !== row ? NONE : row
   }
 }

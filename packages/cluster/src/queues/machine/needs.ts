@@ -10,7 +10,7 @@ const OUTSIDE: Need = { type: 'outside' }
 
 /** Yields what must happen next so that a task can end: it must run, or its children must, or the task before it. */
 export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Generator<Need> {
-  const { ledger, scheduler, tasks, pins } = state
+  const { ledger, ready, tasks, pins } = state
   const hasShelves = ledger.shelves.size > 0
   if (hasShelves) pins.add(id)
   fetch(state, shelving, ledger.shelves.withId(id))
@@ -18,14 +18,14 @@ export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Gen
   for (const row of rows) {
     if (hasShelves && row !== NONE) {
       pins.add(tasks.ids[row]!)
-      scheduler.passShelves(row)
+      ready.passShelves(row)
     }
-    const phase = row === NONE ? Phase.none : scheduler.phaseOf(row)
+    const phase = row === NONE ? Phase.none : ready.phaseOf(row)
     if (phase === Phase.roomless) state.flows.urge(row)
-    if (phase === Phase.behind && scheduler.order.firstBefore(row) === row) {
-      fetch(state, shelving, scheduler.shelfWaits.firstOfOrder(row))
+    if (phase === Phase.behind && ready.order.firstBefore(row) === row) {
+      fetch(state, shelving, ready.shelfWaits.firstOfOrder(row))
       yield OUTSIDE
-    } else if (phase === Phase.behind) rows.add(scheduler.order.firstBefore(row))
+    } else if (phase === Phase.behind) rows.add(ready.order.firstBefore(row))
     else if (phase === Phase.ready || phase === Phase.suspect) yield needOfReady(state, row)
     else if (phase === Phase.running)
       yield { type: 'running', backlogId: tasks.kinds[row]!.id, index: tasks.tickets[row]! }
@@ -41,30 +41,30 @@ export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Gen
 }
 
 /** Waiting attempts may hold all slots, so that the backlog never reaches this shelf. */
-function fetch({ scheduler, ports }: QueueState, shelving: Shelving, shelf: Shelf | undefined): void {
+function fetch({ ready, ports }: QueueState, shelving: Shelving, shelf: Shelf | undefined): void {
   if (shelf?.summary.state !== 'waiting' || shelving.problemOf(shelf) !== undefined) return
   if (shelving.isAsked(shelf)) return
   // The dispatcher then asks again.
-  shelving.bring(shelf, () => scheduler.turns.changed.add(scheduler.tracks.get(shelf.kind)!.lane))
+  shelving.bring(shelf, () => ready.turns.changed.add(ready.tracks.get(shelf.kind)!.kindQueue))
   ports.onChange()
 }
 
-function needOfReady({ scheduler, tasks, ports }: QueueState, row: Row): Need {
+function needOfReady({ ready, tasks, ports }: QueueState, row: Row): Need {
   const kind = tasks.kinds[row]!
   const { name, settings } = kind.queue
-  const { lane } = scheduler.tracks.get(kind)!
-  const key = scheduler.keyOf(row)
+  const { kindQueue } = ready.tracks.get(kind)!
+  const key = ready.keyOf(row)
   const isOfQueue = ({ spec }: Wait): boolean => spec.queue === name
-  if (scheduler.turns.roomOf(lane, ports.now()) === 0) {
+  if (ready.turns.roomOf(kindQueue, ports.now()) === 0) {
     const count = settings.concurrency ?? Infinity
     return { type: 'limit', name: `the concurrency of the queue '${name}'`, count, isHeldBy: isOfQueue }
   }
-  if (scheduler.turns.canStart(lane, key, ports.now()))
+  if (ready.turns.canStart(kindQueue, key, ports.now()))
     return { type: 'ready', backlogId: kind.id, index: tasks.tickets[row]! }
   return {
     type: 'limit',
     name: `the keyConcurrency of the queue '${name}'`,
     count: settings.keyConcurrency ?? Infinity,
-    isHeldBy: wait => isOfQueue(wait) && scheduler.keyOf(tasks.rowOfTicket(wait.index as Ticket)) === key,
+    isHeldBy: wait => isOfQueue(wait) && ready.keyOf(tasks.rowOfTicket(wait.index as Ticket)) === key,
   }
 }

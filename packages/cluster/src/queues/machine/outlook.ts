@@ -24,8 +24,8 @@ export function outlookOf(
   backlogs: ReadonlyMap<KindEntry, KindBacklog>,
   stalls: ReadonlyMap<string, string | undefined>,
 ): QueueOutlook {
-  const { scheduler, log, ports } = state
-  const { tracks, timers, turns } = scheduler
+  const { ready, log, ports } = state
+  const { tracks, timers, turns } = ready
   const nowMs = ports.now()
   let activity: string | undefined
   let stall: string | undefined
@@ -48,7 +48,7 @@ export function outlookOf(
   const isBusy = activity !== undefined || log.last !== undefined || isDue
   const goesOn = (row: Row): boolean => {
     const shelf = state.ledger.shelves.at(row)
-    if (shelf === undefined) return scheduler.phaseOf(row) < Phase.dead
+    if (shelf === undefined) return ready.phaseOf(row) < Phase.dead
     return shelf.summary.state === 'delayed' && shelving.problemOf(shelf) === undefined
   }
   const dueAtMs = timers.nextAtMsOf(goesOn)

@@ -14,7 +14,14 @@ import type { Outcome } from '../ledger/outcome.ts'
 import type { ControlRequest } from '../model/control.ts'
 import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
 import type { Usage } from '../model/inbox-usage.ts'
-import type { Frame, ItemStatus, KeeperMessage, Request, StalledWaits, Swept } from '../model/messages.ts'
+import type {
+  Frame,
+  ItemStatus,
+  QueueLeaderMessage,
+  Request,
+  StalledWaits,
+  Swept,
+} from '../model/messages.ts'
 import type { OldNodes } from '../model/old-nodes.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
@@ -41,7 +48,7 @@ import { needsOf } from './needs.ts'
 import { QueueState, type KindRegistry, type QueuePorts } from '../state/queue-state.ts'
 import { Reach } from '../rules/cold/reach.ts'
 import { askParents } from '../rules/flows/renames.ts'
-import { restoreErrands } from '../rules/cold/run-deferred.ts'
+import { restoreDeferred } from '../rules/cold/run-deferred.ts'
 import { Searches } from '../admin/search/searches.ts'
 import { StalledChildren } from '../rules/flows/stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
@@ -70,7 +77,7 @@ const MAX_DUE = 20_000
 const STAMP_MS = 10_000
 
 /**
- * Decides everything about the queues of one term. It has no I/O: the dispatcher calls its backlogs, the keeper calls its
+ * Decides everything about the queues of one term. It has no I/O: the dispatcher calls its backlogs, the queue leader calls its
  * methods, and `takeEffects` returns what must happen.
  */
 export class QueueMachine {
@@ -98,13 +105,13 @@ export class QueueMachine {
     this.#stalledChildren = new StalledChildren(this.#state)
     this.#foldedAtMs = ports.now()
     this.inspection = new Inspection(this.#state, this.#backlogs)
-    const { scheduler } = this.#state
-    if (ledger.nextTicket > 1) scheduler.turns.inheritedAtMs = ports.now()
+    const { ready } = this.#state
+    if (ledger.nextTicket > 1) ready.turns.inheritedAtMs = ports.now()
     for (const kind of ledger.catalogue.kinds.values()) this.#openKind(kind)
-    scheduler.restore(ports.now())
+    ready.restore(ports.now())
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     this.reach = new Reach(this.#state)
-    restoreErrands(this.#state)
+    restoreDeferred(this.#state)
     this.searches = new Searches(this.#state, this.shelving)
     this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
@@ -131,12 +138,12 @@ export class QueueMachine {
 
   /** When the next time of a task ends, such as a delay, a sleep or a timeout. */
   get taskDueAtMs(): number {
-    return this.#state.scheduler.timers.nextAtMs
+    return this.#state.ready.timers.nextAtMs
   }
 
   /** When a delay, a backoff, a sleep, or a limit ends next. */
   get nextDueAtMs(): number {
-    const { timers, turns } = this.#state.scheduler
+    const { timers, turns } = this.#state.ready
     return Math.min(timers.nextAtMs, turns.nextAtMs)
   }
 
@@ -148,7 +155,7 @@ export class QueueMachine {
       this.#returnAtMs,
       this.#stampAtMs,
       this.#state.log.dueAtMs,
-      this.#state.scheduler.order.passAtMs,
+      this.#state.ready.order.passAtMs,
       this.#stalledChildren.checkAtMs,
       this.shelving.wakeAtMs,
     )
@@ -224,7 +231,7 @@ export class QueueMachine {
   }
 
   /** Sends the message when everything that it may reveal is durable. */
-  tell(link: number, message: KeeperMessage, lines?: readonly string[]): void {
+  tell(link: number, message: QueueLeaderMessage, lines?: readonly string[]): void {
     this.#state.whenDurable({ type: 'tell', link, message, lines })
   }
 
@@ -254,7 +261,7 @@ export class QueueMachine {
   inputsOf(tickets: readonly Ticket[]): { readonly lines: string[]; readonly isDurable: boolean } {
     const { tasks } = this.#state
     let isDurable = true
-    const leadMs = this.#state.scheduler.leadMs()
+    const leadMs = this.#state.ready.leadMs()
     let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
     const lines = tickets.map(ticket => {
       const row = tasks.rowOfTicket(ticket)
@@ -299,9 +306,9 @@ export class QueueMachine {
 
   /** A running attempt has begun steps. The leader ignores an attempt that it has replaced. */
   recordSteps(workerId: string, ticket: Ticket, requests: StepRequests): void {
-    const { tasks, scheduler } = this.#state
+    const { tasks, ready } = this.#state
     const row = tasks.rowOfTicket(ticket)
-    if (row !== NONE && scheduler.phaseOf(row) === Phase.running)
+    if (row !== NONE && ready.phaseOf(row) === Phase.running)
       recordSteps(this.#state, row, requests, workerId)
   }
 
@@ -331,17 +338,17 @@ export class QueueMachine {
   /** Lets time pass. The times of tasks end only up to `untilMs`. `stalls` tells why no node can run the tasks of each backlog. */
   advance(stalls: () => ReadonlyMap<string, string | undefined>, untilMs = Infinity): void {
     const state = this.#state
-    const { timers, turns } = state.scheduler
+    const { timers, turns } = state.ready
     const nowMs = state.ports.now()
     if (nowMs >= this.#stampAtMs) state.log.stamp()
-    if (state.scheduler.shelfWaits.isIndexing) state.scheduler.indexShelves(nowMs)
+    if (state.ready.shelfWaits.isIndexing) state.ready.indexShelves(nowMs)
     turns.advance(nowMs)
     state.passKeys(nowMs)
     if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())
     const dueMs = Math.min(nowMs, untilMs)
     for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= dueMs && !state.isFoldFull; left--) {
       const row = timers.first
-      const phase = state.scheduler.phaseOf(row)
+      const phase = state.ready.phaseOf(row)
       timers.clear(row)
       state.log.beginGroup()
       if (phase === Phase.dead || phase === Phase.remembered) expireTask(state, row)
@@ -349,8 +356,8 @@ export class QueueMachine {
       else if (phase !== Phase.delayed && state.tasks.details[row]?.journal === undefined) {
         if (phase === Phase.ready) replaceIfOutdated(state, row)
       } else if (phase !== Phase.delayed && settleDue(state, row, dueMs)) continue
-      else if (phase === Phase.running) state.scheduler.watchJournal(row)
-      else state.scheduler.place(row, nowMs)
+      else if (phase === Phase.running) state.ready.watchJournal(row)
+      else state.ready.place(row, nowMs)
     }
   }
 
@@ -369,7 +376,7 @@ export class QueueMachine {
 
   /** `QueuePorts.leadMs` has changed. */
   moveFixedStarts(): void {
-    this.#state.scheduler.moveFixedStarts(this.#state.ports.now())
+    this.#state.ready.moveFixedStarts(this.#state.ports.now())
   }
 
   foldSoon(): void {
@@ -407,13 +414,13 @@ export class QueueMachine {
   }
 
   validate(): void {
-    this.#state.scheduler.validate()
+    this.#state.ready.validate()
   }
 
   /** While the servers' clock is behind, the next leader continues from the last record. So waits need recent records. */
   get #stampAtMs(): number {
-    const { scheduler, ledger } = this.#state
-    return scheduler.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
+    const { ready, ledger } = this.#state
+    return ready.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
   }
 
   get #returnAtMs(): number {
@@ -452,9 +459,10 @@ export class QueueMachine {
   }
 
   #newsForDispatcher(): QueueEffect | undefined {
-    const { scheduler, isOnHold } = this.#state
-    const { changed } = scheduler.turns
-    if (isOnHold !== this.#wasOnHold) for (const { lane } of scheduler.tracks.values()) changed.add(lane)
+    const { ready, isOnHold } = this.#state
+    const { changed } = ready.turns
+    if (isOnHold !== this.#wasOnHold)
+      for (const { kindQueue } of ready.tracks.values()) changed.add(kindQueue)
     this.#wasOnHold = isOnHold
     if (changed.size === 0 && this.#released.length === 0) return undefined
     const confirmed = []
@@ -471,7 +479,7 @@ export class QueueMachine {
   }
 
   #openKind(kind: KindEntry): void {
-    const backlog = new KindBacklog(this.#state, kind, this.#state.scheduler.open(kind))
+    const backlog = new KindBacklog(this.#state, kind, this.#state.ready.open(kind))
     this.#backlogs.set(kind, backlog)
     this.#state.effects.push({
       type: 'dispatch',
@@ -481,7 +489,7 @@ export class QueueMachine {
 
   #closeKind(kind: KindEntry): void {
     this.#backlogs.delete(kind)
-    this.#state.scheduler.close(kind)
+    this.#state.ready.close(kind)
     this.#state.effects.push({ type: 'dispatch', event: { type: 'backlogRemoved', backlogId: kind.id } })
   }
 

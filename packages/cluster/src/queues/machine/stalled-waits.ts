@@ -11,7 +11,7 @@ const MAX_IDS = 10_000
 
 /** Returns the tasks that a link waits for, and that no node can run. A task behind such a task counts too. */
 export function stalledWaits(
-  { ledger, tasks, scheduler, subscribers, errands }: QueueState,
+  { ledger, tasks, ready, subscribers, deferred }: QueueState,
   shelving: Shelving,
   link: number,
   stalls: ReadonlyMap<string, string | undefined>,
@@ -24,12 +24,12 @@ export function stalledWaits(
     return shelf?.summary.state === 'waiting' ? stalls.get(shelf.kind.id) : undefined
   }
   const reasonOfRow = (row: Row): string | undefined => {
-    const phase = scheduler.phaseOf(row)
+    const phase = ready.phaseOf(row)
     if (phase !== Phase.ready && phase !== Phase.behind) return undefined
     const loan = tasks.loans.of(row)
     const problem = loan && shelving.loans.problemOf(loan)
     if (problem !== undefined) return `the store's object ${loan!.object} ${problem}`
-    const shelf = errands.shelfOfId(tasks.ids[row]!) ?? scheduler.shelfWaits.firstOfOrder(row)
+    const shelf = deferred.shelfOfId(tasks.ids[row]!) ?? ready.shelfWaits.firstOfOrder(row)
     return shelf === undefined ? stalls.get(tasks.kinds[row]!.id) : reasonOfShelf(shelf)
   }
   const byReason = new Map<string, TaskId[]>()
@@ -37,7 +37,7 @@ export function stalledWaits(
   for (const id of subscribers.watchedBy(link)) {
     const row = ledger.findLive(id)
     const reason =
-      row === NONE ? reasonOfShelf(ledger.shelves.withId(id)) : reasonOfRow(scheduler.order.firstBefore(row))
+      row === NONE ? reasonOfShelf(ledger.shelves.withId(id)) : reasonOfRow(ready.order.firstBefore(row))
     if (reason === undefined) continue
     if (!byReason.has(reason)) byReason.set(reason, [])
     byReason.get(reason)!.push(id)

@@ -2,7 +2,7 @@ import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import type { CachedZnode } from '@conclave/recipes'
 
 /** The node that serves the queues: the leader, or its stand-in. It writes this when it has loaded them. */
-export interface KeeperAddress {
+export interface LeaderAddress {
   readonly nodeId: string
   readonly endpoint: Endpoint
   /** Absent in release 0.3.0. See `checkInbox`. */
@@ -15,9 +15,9 @@ export interface KeeperAddress {
  * Returns `undefined` if no leader has served the queues yet. A znode that was never changed comes from an import, and names the
  * leader of the original cluster.
  */
-export function decodeKeeperAddress(
+export function decodeLeaderAddress(
   znode: Pick<CachedZnode, 'data' | 'stat'> | undefined,
-): KeeperAddress | undefined {
+): LeaderAddress | undefined {
   const value = znode === undefined || znode.stat.version === 0 ? undefined : parseJson(znode.data)
   if (!isRecord(value) || typeof value['nodeId'] !== 'string' || !isRecord(value['endpoint']))
     return undefined

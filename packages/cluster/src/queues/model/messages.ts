@@ -170,7 +170,7 @@ export interface FailureView {
   readonly retryAtMs?: number | undefined
 }
 
-export type KeeperMessage =
+export type QueueLeaderMessage =
   /** `isWatched`: the outcome of each item will follow. */
   | {
       readonly type: 'added'

@@ -6,36 +6,36 @@ import { RowLists, type RowList } from './row-lists.ts'
 const OUT = -1
 
 /** The ready tasks of one key and one kind: by priority, then the oldest first. */
-export interface Line<Owner> extends RowList, RowHeap {
-  readonly rota: Rota<Owner>
+export interface KeyQueue<Owner> extends RowList, RowHeap {
+  readonly roundRobin: RoundRobin<Owner>
   readonly owner: Owner
   length: number
-  /** That of `head`. It stays 0 unless the rota is mixed. */
+  /** That of `head`. It stays 0 unless the round robin is mixed. */
   priority: number
-  /** Among lines of equal priority, the lowest number goes first. Numbers of different rotas can be compared. */
+  /** Among key queues of equal priority, the lowest number goes first. Numbers of different round robins can be compared. */
   turn: number
-  /** Its place in the heap of its rota, or `OUT`. */
+  /** Its place in the heap of its round robin, or `OUT`. */
   index: number
 }
 
-/** The lines of one kind that wait for their turn. A line whose key is at a limit drops out. */
-export interface Rota<Owner> {
+/** The key queues of one kind that wait for their turn. A key queue whose key is at a limit drops out. */
+export interface RoundRobin<Owner> {
   /** Whether its tasks differ in their priority. */
   readonly isMixed: boolean
   /** A heap. */
-  readonly lines: Line<Owner>[]
-  /** The tasks in these lines. */
+  readonly keyQueues: KeyQueue<Owner>[]
+  /** The tasks in these key queues. */
   ready: number
 }
 
-const LINE_ORDER: HeapOrder<Line<unknown>> = {
+const TURN_ORDER: HeapOrder<KeyQueue<unknown>> = {
   precedes: (a, b) => (a.priority === b.priority ? a.turn < b.turn : a.priority > b.priority),
-  indexOf: line => line.index,
-  setIndex: (line, index) => void (line.index = index),
+  indexOf: keyQueue => keyQueue.index,
+  setIndex: (keyQueue, index) => void (keyQueue.index = index),
 }
 
-/** Keeps the tasks of each line in order, and the lines of each rota. It knows nothing about limits. */
-export class Lines<Owner> {
+/** Keeps the tasks of each key queue in order, and the key queues of each round robin. It knows nothing about limits. */
+export class KeyQueues<Owner> {
   readonly #lists = new RowLists()
   readonly #heaps: RowHeaps
   #lastTurn = 0
@@ -52,64 +52,74 @@ export class Lines<Owner> {
     return ++this.#lastTurn
   }
 
-  /** Returns an empty line, whose turn comes after all others. */
-  open(rota: Rota<Owner>, owner: Owner): Line<Owner> {
+  /** Returns an empty key queue, whose turn comes after all others. */
+  open(roundRobin: RoundRobin<Owner>, owner: Owner): KeyQueue<Owner> {
     const turn = this.newTurn()
-    return { rota, owner, head: NONE, tail: NONE, rows: undefined, length: 0, priority: 0, turn, index: OUT }
+    return {
+      roundRobin,
+      owner,
+      head: NONE,
+      tail: NONE,
+      rows: undefined,
+      length: 0,
+      priority: 0,
+      turn,
+      index: OUT,
+    }
   }
 
-  push(line: Line<Owner>, row: Row): void {
-    this.#rowsOf(line).push(line, row)
-    this.#count(line, 1)
+  push(keyQueue: KeyQueue<Owner>, row: Row): void {
+    this.#rowsOf(keyQueue).push(keyQueue, row)
+    this.#count(keyQueue, 1)
   }
 
-  /** An empty line drops out. */
-  remove(line: Line<Owner>, row: Row): void {
-    this.#rowsOf(line).remove(line, row)
-    this.#count(line, -1)
+  /** An empty key queue drops out. */
+  remove(keyQueue: KeyQueue<Owner>, row: Row): void {
+    this.#rowsOf(keyQueue).remove(keyQueue, row)
+    this.#count(keyQueue, -1)
   }
 
   /** Moves a task before the others of its priority. */
-  putFirst(line: Line<Owner>, row: Row): void {
-    this.#rowsOf(line).remove(line, row)
-    this.#rowsOf(line).unshift(line, row)
+  putFirst(keyQueue: KeyQueue<Owner>, row: Row): void {
+    this.#rowsOf(keyQueue).remove(keyQueue, row)
+    this.#rowsOf(keyQueue).unshift(keyQueue, row)
   }
 
-  isOut(line: Line<Owner>): boolean {
-    return line.index === OUT
+  isOut(keyQueue: KeyQueue<Owner>): boolean {
+    return keyQueue.index === OUT
   }
 
-  /** Lets a line with tasks wait for its turn. Returns `false` if it waits already. */
-  enter(line: Line<Owner>): boolean {
-    if (line.index !== OUT) return false
-    heapPush(line.rota.lines, LINE_ORDER, line)
-    line.rota.ready += line.length
+  /** Lets a key queue with tasks wait for its turn. Returns `false` if it waits already. */
+  enter(keyQueue: KeyQueue<Owner>): boolean {
+    if (keyQueue.index !== OUT) return false
+    heapPush(keyQueue.roundRobin.keyQueues, TURN_ORDER, keyQueue)
+    keyQueue.roundRobin.ready += keyQueue.length
     return true
   }
 
-  dropOut(line: Line<Owner>): void {
-    heapRemove(line.rota.lines, LINE_ORDER, line)
-    line.index = OUT
-    line.rota.ready -= line.length
+  dropOut(keyQueue: KeyQueue<Owner>): void {
+    heapRemove(keyQueue.roundRobin.keyQueues, TURN_ORDER, keyQueue)
+    keyQueue.index = OUT
+    keyQueue.roundRobin.ready -= keyQueue.length
   }
 
-  /** The line's next turn comes after all others. */
-  passTurn(line: Line<Owner>): void {
-    line.turn = this.newTurn()
-    if (line.index !== OUT) heapUpdate(line.rota.lines, LINE_ORDER, line)
+  /** The key queue's next turn comes after all others. */
+  passTurn(keyQueue: KeyQueue<Owner>): void {
+    keyQueue.turn = this.newTurn()
+    if (keyQueue.index !== OUT) heapUpdate(keyQueue.roundRobin.keyQueues, TURN_ORDER, keyQueue)
   }
 
-  #rowsOf({ rota }: Line<Owner>): RowLists | RowHeaps {
-    return rota.isMixed ? this.#heaps : this.#lists
+  #rowsOf({ roundRobin }: KeyQueue<Owner>): RowLists | RowHeaps {
+    return roundRobin.isMixed ? this.#heaps : this.#lists
   }
 
-  #count(line: Line<Owner>, change: number): void {
-    const { rota, index } = line
-    line.length += change
-    if (rota.isMixed && line.length > 0) line.priority = this.#heaps.topPriority(line)
+  #count(keyQueue: KeyQueue<Owner>, change: number): void {
+    const { roundRobin, index } = keyQueue
+    keyQueue.length += change
+    if (roundRobin.isMixed && keyQueue.length > 0) keyQueue.priority = this.#heaps.topPriority(keyQueue)
     if (index === OUT) return
-    rota.ready += change
-    if (line.length === 0) this.dropOut(line)
-    else if (rota.isMixed) heapUpdate(rota.lines, LINE_ORDER, line)
+    roundRobin.ready += change
+    if (keyQueue.length === 0) this.dropOut(keyQueue)
+    else if (roundRobin.isMixed) heapUpdate(roundRobin.keyQueues, TURN_ORDER, keyQueue)
   }
 }

@@ -8,7 +8,7 @@ import type { TaskTable } from '../ledger/task-table.ts'
 import { OrderKeys } from './order-keys.ts'
 import { RowTimers } from './row-timers.ts'
 import { ShelfWaits } from './shelf-waits.ts'
-import { ALL_ORDER_KEYS, NEW_ORDER_KEYS, Turns, type Lane } from './turns.ts'
+import { ALL_ORDER_KEYS, NEW_ORDER_KEYS, Turns, type KindQueue } from './turns.ts'
 
 /** What a task waits for. */
 export const Phase = {
@@ -16,7 +16,7 @@ export const Phase = {
   none: 0,
   /** The commit with its last change. */
   unwritten: 1,
-  /** An earlier task with its order key, a shelf with an earlier task of its line, the shelf of its errand, or its lent input. */
+  /** An earlier task with its order key, a shelf with an earlier task of its key queue, the shelf of its deferred command, or its lent input. */
   behind: 2,
   delayed: 3,
   /** Its turn. */
@@ -34,9 +34,9 @@ export const Phase = {
 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]
 
-/** What the scheduler knows about the tasks of one kind. */
+/** What `ReadyTasks` knows about the tasks of one kind. */
 export interface Track {
-  readonly lane: Lane
+  readonly kindQueue: KindQueue
   /** How many tasks are in each phase. */
   readonly phases: Int32Array
   readonly suspects: Set<Row>
@@ -45,7 +45,7 @@ export interface Track {
 }
 
 /** Knows what each task of the ledger waits for. Nothing here is stored: a new leader derives it from the ledger. */
-export class Scheduler {
+export class ReadyTasks {
   readonly turns: Turns
   readonly order: OrderKeys
   readonly timers: RowTimers
@@ -56,10 +56,10 @@ export class Scheduler {
   readonly #tasks: TaskTable
   /** See `QueueState.reportedAtMs`. */
   readonly #reportedAtMs: number
-  /** Only in these queues does each order key have a line of its own. */
+  /** Only in these queues does each order key have a key queue of its own. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
-  /** 1 if the task belongs in the line `NEW_ORDER_KEYS`. */
+  /** 1 if the task belongs in the key queue `NEW_ORDER_KEYS`. */
   #beginsKey: Uint8Array = new Uint8Array(0)
   /** It grows only up to the rows that have run. */
   #startedAtMs: Float64Array = new Float64Array(0)
@@ -127,7 +127,7 @@ export class Scheduler {
         const [from, to] = [keys[at], this.keyOf(row)]
         if (from !== to)
           this.turns.move(
-            this.#trackOf(row).lane,
+            this.#trackOf(row).kindQueue,
             { from, to },
             this.phaseOf(row) === Phase.ready ? row : NONE,
           )
@@ -138,7 +138,7 @@ export class Scheduler {
 
   open(kind: KindEntry): Track {
     const track = {
-      lane: this.turns.openLane(kind),
+      kindQueue: this.turns.openKind(kind),
       phases: new Int32Array(Phase.shelved + 1),
       suspects: new Set<Row>(),
       awaitsInputs: false,
@@ -149,7 +149,7 @@ export class Scheduler {
   }
 
   close(kind: KindEntry): void {
-    this.turns.closeLane(this.tracks.get(kind)!.lane)
+    this.turns.closeKind(this.tracks.get(kind)!.kindQueue)
     this.tracks.delete(kind)
     this.#lastTrack = undefined
   }
@@ -199,19 +199,20 @@ export class Scheduler {
   /** No task of these kinds starts, unless the store is down. */
   awaitInputs(kinds: ReadonlySet<KindEntry>): void {
     for (const [kind, track] of this.tracks) {
-      if (track.awaitsInputs) this.turns.changed.add(track.lane)
+      if (track.awaitsInputs) this.turns.changed.add(track.kindQueue)
       track.awaitsInputs = kinds.has(kind)
     }
   }
 
-  /** The shelves that lines must wait for have changed. */
-  reviewLines(nowMs: number): void {
-    for (const { awaitsInputs, lane } of this.tracks.values()) if (awaitsInputs) this.turns.changed.add(lane)
+  /** The shelves that key queues must wait for have changed. */
+  reviewKeyQueues(nowMs: number): void {
+    for (const { awaitsInputs, kindQueue } of this.tracks.values())
+      if (awaitsInputs) this.turns.changed.add(kindQueue)
     const { orderKeys } = this.#tasks
     const isMoved = (row: Row): boolean =>
       orderKeys[row] === undefined &&
       (this.phaseOf(row) === Phase.behind ||
-        (this.phaseOf(row) === Phase.ready && this.shelfWaits.holdsForLine(row)))
+        (this.phaseOf(row) === Phase.ready && this.shelfWaits.holdsForKey(row)))
     for (const row of this.#rowsInOrder(isMoved)) {
       this.withdraw(row)
       this.place(row, nowMs)
@@ -222,18 +223,18 @@ export class Scheduler {
   withdraw(row: Row): void {
     this.timers.clear(row)
     const phase = this.phaseOf(row)
-    const { lane, suspects } = this.#trackOf(row)
-    if (phase === Phase.running) this.turns.stop(lane, this.keyOf(row))
-    else if (phase === Phase.ready) this.turns.remove(lane, this.keyOf(row), row)
+    const { kindQueue, suspects } = this.#trackOf(row)
+    if (phase === Phase.running) this.turns.stop(kindQueue, this.keyOf(row))
+    else if (phase === Phase.ready) this.turns.remove(kindQueue, this.keyOf(row), row)
     else if (phase === Phase.suspect) suspects.delete(row)
     this.#set(row, Phase.none)
   }
 
   /** Keeps a place within the limits of the task's queue and key, until the returned function is called. */
   occupy(row: Row): () => void {
-    const [{ lane }, key] = [this.#trackOf(row), this.keyOf(row)]
-    this.turns.occupy(lane, key)
-    return () => this.turns.stop(lane, key)
+    const [{ kindQueue }, key] = [this.#trackOf(row), this.keyOf(row)]
+    this.turns.occupy(kindQueue, key)
+    return () => this.turns.stop(kindQueue, key)
   }
 
   /** The task must wait until its change is durable. */
@@ -269,31 +270,31 @@ export class Scheduler {
     const startsAtMs = Math.max(dueAtMs, this.order.keptUntilMs(row))
     if (startsAtMs > nowMs) return this.#wait(row, Phase.delayed, startsAtMs)
     if (tasks.loans.isUnread(row)) return this.#wait(row, Phase.behind, Infinity)
-    const { lane, suspects } = this.#trackOf(row)
+    const { kindQueue, suspects } = this.#trackOf(row)
     if (details !== undefined && isSuspect(tasks.optionsOf(row), details)) {
       this.#wait(row, Phase.suspect, Infinity)
       suspects.add(row)
-      return void this.turns.changed.add(lane)
+      return void this.turns.changed.add(kindQueue)
     }
-    if (this.shelfWaits.holdsForLine(row)) return this.#wait(row, Phase.behind, Infinity)
+    if (this.shelfWaits.holdsForKey(row)) return this.#wait(row, Phase.behind, Infinity)
     this.#wait(row, Phase.ready, this.#isOutdated(row) ? this.#reportedAtMs : Infinity)
-    this.turns.push(lane, this.keyOf(row), row)
+    this.turns.push(kindQueue, this.keyOf(row), row)
   }
 
-  /** Lets a task pass the shelves of its line, because others cannot go on without it. */
+  /** Lets a task pass the shelves of its key queue, because others cannot go on without it. */
   passShelves(row: Row): void {
     const { orderKeys, details, loans } = this.#tasks
     if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return
     if (loans.isUnread(row)) return
     this.#set(row, Phase.ready)
-    this.turns.push(this.#trackOf(row).lane, this.keyOf(row), row)
+    this.turns.push(this.#trackOf(row).kindQueue, this.keyOf(row), row)
   }
 
   /** A worker has the task. */
   start(row: Row, nowMs: number): void {
     const isReady = this.phaseOf(row) === Phase.ready
     if (!isReady) this.withdraw(row)
-    this.turns.start(this.#trackOf(row).lane, this.keyOf(row), isReady ? row : NONE, nowMs)
+    this.turns.start(this.#trackOf(row).kindQueue, this.keyOf(row), isReady ? row : NONE, nowMs)
     this.#set(row, Phase.running)
     if (row >= this.#startedAtMs.length) this.#startedAtMs = grown(this.#startedAtMs, 2 * row + 1)
     this.#startedAtMs[row] = nowMs
@@ -331,8 +332,8 @@ export class Scheduler {
   }
 
   #waitsForOthers(row: Row): boolean {
-    const isErrand = this.#tasks.details[row]?.errand !== undefined
-    return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isErrand
+    const isDeferred = this.#tasks.details[row]?.errand !== undefined
+    return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isDeferred
   }
 
   /** Whether a later task has the same debounce key. It replaces this one, unless a worker reports that it has this one. */
@@ -383,7 +384,7 @@ export class Scheduler {
 
   #trackOf(row: Row): Track {
     const kind = this.#tasks.kinds[row]!
-    if (this.#lastTrack?.lane.kind !== kind) this.#lastTrack = this.tracks.get(kind)!
+    if (this.#lastTrack?.kindQueue.kind !== kind) this.#lastTrack = this.tracks.get(kind)!
     return this.#lastTrack
   }
 }

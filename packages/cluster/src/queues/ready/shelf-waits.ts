@@ -1,6 +1,6 @@
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { grown, NONE, type Row } from '../ledger/columns.ts'
-import { linePrint, orderPrint } from '../ledger/fingerprints.ts'
+import { keyFingerprint, orderFingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
@@ -13,7 +13,7 @@ const INDEX_STEPS = 32
 export class ShelfWaits {
   /** The shelves in which a key has its next task. */
   readonly wanted = new Map<KindEntry, Set<Shelf>>()
-  /** The keys whose lines may have become short, and whether one of their tasks has started. Their owner clears this. */
+  /** The keys whose key queues may have become short, and whether one of their tasks has started. Their owner clears this. */
   readonly touched = new Map<KindEntry, Map<string | undefined, boolean>>()
   /** While the store does not answer, only order keys wait for it. */
   isStoreDown = false
@@ -25,7 +25,7 @@ export class ShelfWaits {
   /** The first place on the inherited shelves with order keys, until these keys are indexed. Any later task may be behind one. */
   #unknownFrom: number | undefined
 
-  /** `keyOf` returns the key of a task's line. */
+  /** `keyOf` returns the key of a task's key queue. */
   constructor(tasks: TaskTable, shelves: Shelves, keyOf: (row: Row) => string | undefined) {
     this.#keyOf = keyOf
     this.#tasks = tasks
@@ -56,9 +56,9 @@ export class ShelfWaits {
     if (key === undefined || queue.shelvedBytes === 0) return false
     if (this.isIndexing) return this.isUndecided(row)
     const { orders } = this.#shelves
-    const print = orderPrint(queue, key.text)
-    if (!this.#hold(row, orders.before(print, 0, this.#tasks.placeOf(row)))) return false
-    this.want(orders.first(print))
+    const fingerprint = orderFingerprint(queue, key.text)
+    if (!this.#hold(row, orders.before(fingerprint, 0, this.#tasks.placeOf(row)))) return false
+    this.want(orders.first(fingerprint))
     return true
   }
 
@@ -66,23 +66,26 @@ export class ShelfWaits {
   overtakes(row: Row): boolean {
     const [{ queue }, key] = [this.#tasks.kinds[row]!, this.#tasks.orderKeys[row]]
     if (key === undefined || queue.shelvedBytes === 0 || this.isIndexing) return false
-    return this.#shelves.orders.first(orderPrint(queue, key.text)) === NONE
+    return this.#shelves.orders.first(orderFingerprint(queue, key.text)) === NONE
   }
 
   /** Returns the shelf with the first task of this task's order key. */
   firstOfOrder(row: Row): Shelf | undefined {
     if (!this.holdsForOrder(row)) return undefined
-    const print = orderPrint(this.#tasks.kinds[row]!.queue, this.#tasks.orderKeys[row]!.text)
-    return this.#shelves.at(this.#shelves.orders.first(print))
+    const fingerprint = orderFingerprint(this.#tasks.kinds[row]!.queue, this.#tasks.orderKeys[row]!.text)
+    return this.#shelves.at(this.#shelves.orders.first(fingerprint))
   }
 
-  /** Whether a task that is due must wait, so that it overtakes no task of its line. */
-  holdsForLine(row: Row): boolean {
+  /** Whether a task that is due must wait, so that it overtakes no task of its key queue. */
+  holdsForKey(row: Row): boolean {
     const tasks = this.#tasks
     const kind = tasks.kinds[row]!
     if (kind.queue.shelvedBytes === 0 || tasks.orderKeys[row] !== undefined || this.isStoreDown) return false
-    const [print, priority] = [linePrint(kind, tasks.details[row]?.key), tasks.optionsOf(row).priority ?? 0]
-    return this.#hold(row, this.#shelves.indexes.lines.before(print, priority, tasks.placeOf(row)))
+    const [fingerprint, priority] = [
+      keyFingerprint(kind, tasks.details[row]?.key),
+      tasks.optionsOf(row).priority ?? 0,
+    ]
+    return this.#hold(row, this.#shelves.indexes.keys.before(fingerprint, priority, tasks.placeOf(row)))
   }
 
   /** The phase of this task changes. */
@@ -90,7 +93,7 @@ export class ShelfWaits {
     const tasks = this.#tasks
     const kind = tasks.kinds[row]!
     const key = this.#keyOf(row)
-    // A task with an order key may share its line with other tasks, unless that line is only for order keys.
+    // A task with an order key may share its key queue with other tasks, unless that key queue is only for order keys.
     if (tasks.details[row]?.state !== undefined || key === ALL_ORDER_KEYS || key === NEW_ORDER_KEYS) return
     if (!this.touched.has(kind)) this.touched.set(kind, new Map())
     const keys = this.touched.get(kind)!
@@ -100,7 +103,7 @@ export class ShelfWaits {
   /** The ledger has no further live task with this order key. */
   onKeyEmpty({ queue }: KindEntry, orderKey: string): void {
     if (queue.shelvedBytes > 0 && !this.isIndexing)
-      this.want(this.#shelves.orders.first(orderPrint(queue, orderKey)))
+      this.want(this.#shelves.orders.first(orderFingerprint(queue, orderKey)))
   }
 
   /** Other shelves return at their time. */
@@ -124,12 +127,13 @@ export class ShelfWaits {
       const key = orderKeys[row]
       if (key === undefined) this.touch(row as Row)
       else if (key.head === row && !this.holdsForOrder(key.head))
-        present.add(orderPrint(kind.queue, key.text))
+        present.add(orderFingerprint(kind.queue, key.text))
     }
-    for (const [kind, keys] of this.touched) for (const key of keys.keys()) present.add(linePrint(kind, key))
-    const { lines } = this.#shelves.indexes
-    for (const index of this.isIndexing ? [lines] : [this.#shelves.orders, lines])
-      index.visitFirsts((print, row) => void (present.has(print) || this.want(row)))
+    for (const [kind, keys] of this.touched)
+      for (const key of keys.keys()) present.add(keyFingerprint(kind, key))
+    const { keys } = this.#shelves.indexes
+    for (const index of this.isIndexing ? [keys] : [this.#shelves.orders, keys])
+      index.visitFirsts((fingerprint, row) => void (present.has(fingerprint) || this.want(row)))
   }
 
   /** Forgets a shelf. Returns the rows that have waited for it. Some may have other tasks by now. */

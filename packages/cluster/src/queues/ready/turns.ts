@@ -4,14 +4,14 @@ import { MAX_KEY_CHARS } from '../../tasks/queue-options.ts'
 import type { RateLimit } from '../../tasks/task-options.ts'
 import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
-import { Lines, type Line, type Rota } from './key-queues.ts'
+import { KeyQueues, type KeyQueue, type RoundRobin } from './key-queues.ts'
 
 /**
- * Each order key has at most one ready task. So without limits per key, they can share one line, and still take turns. That
+ * Each order key has at most one ready task. So without limits per key, they can share one key queue, and still take turns. That
  * saves several objects for each key. No user's key is empty.
  */
 export const ALL_ORDER_KEYS = ''
-/** While a queue has shelves, new order keys share this line, so they wait for no round of the old keys. No user's key is this long. */
+/** While a queue has shelves, new order keys share this key queue, so they wait for no round of the old keys. No user's key is this long. */
 export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
 /** The tasks of one key in one queue, or all tasks without a key. */
@@ -19,19 +19,19 @@ interface Group {
   readonly gate: Gate
   readonly key: string | undefined
   /** One for each kind, in the order of their turns. */
-  lines: Line<Group>[]
+  keyQueues: KeyQueue<Group>[]
   running: number
   limiter: RateLimiter | undefined
   startedAtMs: number
   hasTimer: boolean
-  /** A task that is in no line waits for the limits of this key. */
+  /** A task that is in no key queue waits for the limits of this key. */
   hasOutsider: boolean
 }
 
 /** The limits of one queue. */
 interface Gate {
   readonly queue: QueueEntry
-  readonly lanes: Set<Lane>
+  readonly kindQueues: Set<KindQueue>
   readonly groups: Map<string | undefined, Group>
   running: number
   limiter: RateLimiter | undefined
@@ -39,7 +39,7 @@ interface Gate {
 }
 
 /** The ready tasks of one kind. */
-export interface Lane extends Rota<Group> {
+export interface KindQueue extends RoundRobin<Group> {
   readonly kind: KindEntry
   readonly gate: Gate
   /** The turn that its last start has used up. */
@@ -48,19 +48,19 @@ export interface Lane extends Rota<Group> {
 
 /**
  * Chooses among the tasks that are ready: keys take turns, within the limits of the queue and of each key. Within a key, the
- * kinds take turns. Only the dispatcher knows which kinds have a worker, so it compares the first lines of the lanes.
+ * kinds take turns. Only the dispatcher knows which kinds have a worker, so it compares the first key queues of the kind queues.
  */
 export class Turns {
-  /** The lanes that may have gained tasks to start. Their owner clears this. */
-  readonly changed = new Set<Lane>()
-  readonly #lines: Lines<Group>
+  /** The kind queues that may have gained tasks to start. Their owner clears this. */
+  readonly changed = new Set<KindQueue>()
+  readonly #keyQueues: KeyQueues<Group>
   readonly #gates = new WeakMap<QueueEntry, Gate>()
   readonly #timers = new TimeQueue<Group | Gate>()
   /** When this leader took over tasks from an earlier leader. */
   inheritedAtMs = -Infinity
 
   constructor(priorityOf: (row: Row) => number) {
-    this.#lines = new Lines(priorityOf)
+    this.#keyQueues = new KeyQueues(priorityOf)
   }
 
   get nextAtMs(): number {
@@ -68,94 +68,101 @@ export class Turns {
   }
 
   grow(capacity: number): void {
-    this.#lines.grow(capacity)
+    this.#keyQueues.grow(capacity)
   }
 
-  openLane(kind: KindEntry): Lane {
+  openKind(kind: KindEntry): KindQueue {
     const { queue } = kind
     if (!this.#gates.has(queue))
       this.#gates.set(queue, {
         queue,
-        lanes: new Set(),
+        kindQueues: new Set(),
         groups: new Map(),
         running: 0,
         limiter: undefined,
         hasTimer: false,
       })
     const isMixed = kind.kind.isMixed === true
-    const lane: Lane = { kind, gate: this.#gates.get(queue)!, isMixed, lines: [], ready: 0, lastTurn: 0 }
-    lane.gate.lanes.add(lane)
-    return lane
-  }
-
-  closeLane(lane: Lane): void {
-    lane.gate.lanes.delete(lane)
-    this.changed.delete(lane)
-  }
-
-  push(lane: Lane, key: string | undefined, row: Row): void {
-    const group = this.#groupOf(lane.gate, key)
-    let line = lineOf(group, lane)
-    if (line === undefined) {
-      line = this.#lines.open(lane, group)
-      // `push` would reserve room for 17 lines.
-      group.lines = group.lines.concat(line)
+    const kindQueue: KindQueue = {
+      kind,
+      gate: this.#gates.get(queue)!,
+      isMixed,
+      keyQueues: [],
+      ready: 0,
+      lastTurn: 0,
     }
-    this.#lines.push(line, row)
-    this.#lines.enter(line)
-    this.changed.add(lane)
+    kindQueue.gate.kindQueues.add(kindQueue)
+    return kindQueue
   }
 
-  remove(lane: Lane, key: string | undefined, row: Row): void {
-    this.#tidy(this.#take(lane, key, row))
+  closeKind(kindQueue: KindQueue): void {
+    kindQueue.gate.kindQueues.delete(kindQueue)
+    this.changed.delete(kindQueue)
   }
 
-  /** Moves a ready task to the front of its line. */
-  putFirst(lane: Lane, key: string | undefined, row: Row): void {
-    this.#lines.putFirst(lineOf(lane.gate.groups.get(key)!, lane)!, row)
+  push(kindQueue: KindQueue, key: string | undefined, row: Row): void {
+    const group = this.#groupOf(kindQueue.gate, key)
+    let keyQueue = keyQueueOf(group, kindQueue)
+    if (keyQueue === undefined) {
+      keyQueue = this.#keyQueues.open(kindQueue, group)
+      // `push` would reserve room for 17 key queues.
+      group.keyQueues = group.keyQueues.concat(keyQueue)
+    }
+    this.#keyQueues.push(keyQueue, row)
+    this.#keyQueues.enter(keyQueue)
+    this.changed.add(kindQueue)
   }
 
-  /** How many keys of the lane's queue have tasks that are ready or run. */
-  keysOf({ gate }: Lane): number {
+  remove(kindQueue: KindQueue, key: string | undefined, row: Row): void {
+    this.#tidy(this.#take(kindQueue, key, row))
+  }
+
+  /** Moves a ready task to the front of its key queue. */
+  putFirst(kindQueue: KindQueue, key: string | undefined, row: Row): void {
+    this.#keyQueues.putFirst(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!, row)
+  }
+
+  /** How many keys of the kind queue's queue have tasks that are ready or run. */
+  keysOf({ gate }: KindQueue): number {
     return gate.groups.size
   }
 
   /** How many tasks of a key are ready. */
-  lengthOf(lane: Lane, key: string | undefined): number {
-    const group = lane.gate.groups.get(key)
-    return (group && lineOf(group, lane)?.length) ?? 0
+  lengthOf(kindQueue: KindQueue, key: string | undefined): number {
+    const group = kindQueue.gate.groups.get(key)
+    return (group && keyQueueOf(group, kindQueue)?.length) ?? 0
   }
 
   /** Whether the ready tasks of a key have dropped out. */
-  isAtLimit(lane: Lane, key: string | undefined): boolean {
-    return this.#lines.isOut(lineOf(lane.gate.groups.get(key)!, lane)!)
+  isAtLimit(kindQueue: KindQueue, key: string | undefined): boolean {
+    return this.#keyQueues.isOut(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!)
   }
 
   /** Gives a task another key. `row` is `NONE` if the task runs. */
   move(
-    lane: Lane,
+    kindQueue: KindQueue,
     { from, to }: { readonly from: string | undefined; readonly to: string | undefined },
     row: Row,
   ): void {
     if (row === NONE) {
-      this.stop(lane, from)
-      this.occupy(lane, to)
+      this.stop(kindQueue, from)
+      this.occupy(kindQueue, to)
     } else {
-      this.remove(lane, from, row)
-      this.push(lane, to, row)
+      this.remove(kindQueue, from, row)
+      this.push(kindQueue, to, row)
     }
   }
 
   /** How many tasks of the queue may start now. */
-  roomOf({ gate }: Lane, nowMs: number): number {
+  roomOf({ gate }: KindQueue, nowMs: number): number {
     const { isPaused, concurrency = Infinity, rateLimit } = gate.queue.settings
     if (isPaused || this.#isHeld(gate, gate.queue.holds.get(WHOLE_QUEUE), nowMs)) return 0
     const byRate = this.#rateOf(gate, rateLimit, nowMs)
     return Math.max(0, Math.min(concurrency - gate.running, byRate))
   }
 
-  /** For a task that is in no line. If it cannot start, its lane is among `changed` when it can. */
-  canStart({ gate }: Lane, key: string | undefined, nowMs: number): boolean {
+  /** For a task that is in no key queue. If it cannot start, its kind queue is among `changed` when it can. */
+  canStart({ gate }: KindQueue, key: string | undefined, nowMs: number): boolean {
     const isNew = !gate.groups.has(key)
     const group = this.#groupOf(gate, key)
     const hasRoom = this.#hasRoom(group, nowMs)
@@ -164,55 +171,61 @@ export class Turns {
     return hasRoom
   }
 
-  /** Whether the lane competes with other lanes for the limits of its queue, or of its keys. */
-  sharesLimits({ gate }: Lane): boolean {
-    if (gate.lanes.size === 1) return false
+  /** Whether the kind queue competes with other kind queues for the limits of its queue, or of its keys. */
+  sharesLimits({ gate }: KindQueue): boolean {
+    if (gate.kindQueues.size === 1) return false
     const { concurrency, rateLimit, keyConcurrency, keyRateLimit } = gate.queue.settings
     return (concurrency ?? rateLimit ?? keyConcurrency ?? keyRateLimit) !== undefined
   }
 
-  /** Returns the line whose turn it is. The lines before it drop out, because their keys are at a limit. */
-  firstLine({ lines }: Lane, nowMs: number): Pick<Line<unknown>, 'head' | 'priority' | 'turn'> | undefined {
-    while (lines.length > 0 && !this.#hasRoom(lines[0]!.owner, nowMs)) this.#lines.dropOut(lines[0]!)
-    return lines[0]
+  /** Returns the key queue whose turn it is. The key queues before it drop out, because their keys are at a limit. */
+  firstKeyQueue(
+    { keyQueues }: KindQueue,
+    nowMs: number,
+  ): Pick<KeyQueue<unknown>, 'head' | 'priority' | 'turn'> | undefined {
+    while (keyQueues.length > 0 && !this.#hasRoom(keyQueues[0]!.owner, nowMs))
+      this.#keyQueues.dropOut(keyQueues[0]!)
+    return keyQueues[0]
   }
 
-  /** The lane with the lowest number comes first. Under shared limits that is the turn of a key, and otherwise that of the lane. */
-  turnOf(lane: Lane, nowMs: number): number {
-    return this.sharesLimits(lane) ? (this.firstLine(lane, nowMs)?.turn ?? 0) : lane.lastTurn
+  /** The kind queue with the lowest number comes first. Under shared limits that is the turn of a key, and otherwise that of the kind queue. */
+  turnOf(kindQueue: KindQueue, nowMs: number): number {
+    return this.sharesLimits(kindQueue)
+      ? (this.firstKeyQueue(kindQueue, nowMs)?.turn ?? 0)
+      : kindQueue.lastTurn
   }
 
   /** Returns the row whose turn it is, or `NONE`. */
-  next(lane: Lane, nowMs: number): Row {
-    return this.firstLine(lane, nowMs)?.head ?? NONE
+  next(kindQueue: KindQueue, nowMs: number): Row {
+    return this.firstKeyQueue(kindQueue, nowMs)?.head ?? NONE
   }
 
-  /** A worker gets the task, and the turn passes to the next key. `row` is `NONE` if the task is in no line. */
-  start(lane: Lane, key: string | undefined, row: Row, nowMs: number): void {
-    const group = row === NONE ? this.#groupOf(lane.gate, key) : this.#take(lane, key, row)
-    const { rateLimit, keyRateLimit } = lane.gate.queue.settings
+  /** A worker gets the task, and the turn passes to the next key. `row` is `NONE` if the task is in no key queue. */
+  start(kindQueue: KindQueue, key: string | undefined, row: Row, nowMs: number): void {
+    const group = row === NONE ? this.#groupOf(kindQueue.gate, key) : this.#take(kindQueue, key, row)
+    const { rateLimit, keyRateLimit } = kindQueue.gate.queue.settings
     group.running++
-    lane.gate.running++
-    this.#passTurn(group, lane)
-    if (rateLimit !== undefined) this.#limiterOf(lane.gate, rateLimit).start(nowMs)
+    kindQueue.gate.running++
+    this.#passTurn(group, kindQueue)
+    if (rateLimit !== undefined) this.#limiterOf(kindQueue.gate, rateLimit).start(nowMs)
     if (keyRateLimit === undefined || key === undefined) return
     this.#limiterOf(group, keyRateLimit).start(nowMs)
     group.startedAtMs = nowMs
   }
 
   /** Counts a task as running until `stop`. It is no start for the rate limits. */
-  occupy({ gate }: Lane, key: string | undefined): void {
+  occupy({ gate }: KindQueue, key: string | undefined): void {
     this.#groupOf(gate, key).running++
     gate.running++
   }
 
   /** The task no longer runs. */
-  stop(lane: Lane, key: string | undefined): void {
-    const { gate } = lane
+  stop(kindQueue: KindQueue, key: string | undefined): void {
+    const { gate } = kindQueue
     const group = gate.groups.get(key)!
     group.running--
     gate.running--
-    if (gate.queue.settings.concurrency !== undefined || this.sharesLimits(lane)) this.#changeAll(gate)
+    if (gate.queue.settings.concurrency !== undefined || this.sharesLimits(kindQueue)) this.#changeAll(gate)
     this.#resume(group)
     this.#tidy(group)
   }
@@ -224,7 +237,7 @@ export class Turns {
     gate.hasTimer = false
     for (const group of gate.groups.values()) {
       group.hasTimer = false
-      for (const line of group.lines) this.#giveTurn(line)
+      for (const keyQueue of group.keyQueues) this.#giveTurn(keyQueue)
     }
     this.#changeAll(gate)
   }
@@ -238,7 +251,7 @@ export class Turns {
     while (this.#timers.nextAtMs <= nowMs) {
       const owner = this.#timers.shift()
       owner.hasTimer = false
-      if ('lanes' in owner) this.#changeAll(owner)
+      if ('kindQueues' in owner) this.#changeAll(owner)
       else {
         this.#resume(owner)
         this.#tidy(owner, nowMs)
@@ -252,7 +265,7 @@ export class Turns {
       group = {
         gate,
         key,
-        lines: [],
+        keyQueues: [],
         running: 0,
         limiter: undefined,
         startedAtMs: 0,
@@ -264,32 +277,33 @@ export class Turns {
     return group
   }
 
-  #take(lane: Lane, key: string | undefined, row: Row): Group {
-    const group = lane.gate.groups.get(key)!
-    const line = lineOf(group, lane)!
-    this.#lines.remove(line, row)
-    if (line.length === 0) group.lines = group.lines.filter(each => each !== line)
+  #take(kindQueue: KindQueue, key: string | undefined, row: Row): Group {
+    const group = kindQueue.gate.groups.get(key)!
+    const keyQueue = keyQueueOf(group, kindQueue)!
+    this.#keyQueues.remove(keyQueue, row)
+    if (keyQueue.length === 0) group.keyQueues = group.keyQueues.filter(each => each !== keyQueue)
     return group
   }
 
   /** Under shared limits, a key with many task names must get no more turns than a key with one name. */
-  #passTurn(group: Group, lane: Lane): void {
-    const { lines } = group
-    const own = lineOf(group, lane)
-    lane.lastTurn = this.#lines.newTurn()
-    if (own !== undefined && own !== lines.at(-1)) lines.push(...lines.splice(lines.indexOf(own), 1))
-    if (this.sharesLimits(lane)) for (const line of lines) this.#lines.passTurn(line)
-    else if (own !== undefined) this.#lines.passTurn(own)
+  #passTurn(group: Group, kindQueue: KindQueue): void {
+    const { keyQueues } = group
+    const own = keyQueueOf(group, kindQueue)
+    kindQueue.lastTurn = this.#keyQueues.newTurn()
+    if (own !== undefined && own !== keyQueues.at(-1))
+      keyQueues.push(...keyQueues.splice(keyQueues.indexOf(own), 1))
+    if (this.sharesLimits(kindQueue)) for (const keyQueue of keyQueues) this.#keyQueues.passTurn(keyQueue)
+    else if (own !== undefined) this.#keyQueues.passTurn(own)
   }
 
   #resume(group: Group): void {
-    for (const line of group.lines) this.#giveTurn(line)
+    for (const keyQueue of group.keyQueues) this.#giveTurn(keyQueue)
     if (group.hasOutsider) this.#changeAll(group.gate)
     group.hasOutsider = false
   }
 
-  #giveTurn(line: Line<Group>): void {
-    if (this.#lines.enter(line)) this.changed.add(line.rota as Lane)
+  #giveTurn(keyQueue: KeyQueue<Group>): void {
+    if (this.#keyQueues.enter(keyQueue)) this.changed.add(keyQueue.roundRobin as KindQueue)
   }
 
   #hasRoom(group: Group, nowMs: number): boolean {
@@ -327,8 +341,8 @@ export class Turns {
 
   /** Forgets an idle key, once its last start has left the period of its rate limit. */
   #tidy(group: Group, nowMs = 0): void {
-    const { gate, key, lines, running, startedAtMs } = group
-    if (lines.length > 0 || running > 0 || gate.groups.get(key) !== group) return
+    const { gate, key, keyQueues, running, startedAtMs } = group
+    if (keyQueues.length > 0 || running > 0 || gate.groups.get(key) !== group) return
     const keptUntilMs =
       startedAtMs === 0 ? 0 : startedAtMs + (gate.queue.settings.keyRateLimit?.durationMs ?? 0)
     if (keptUntilMs <= nowMs) gate.groups.delete(key)
@@ -341,11 +355,11 @@ export class Turns {
   }
 
   #changeAll(gate: Gate): void {
-    for (const lane of gate.lanes) this.changed.add(lane)
+    for (const kindQueue of gate.kindQueues) this.changed.add(kindQueue)
   }
 }
 
-function lineOf({ lines }: Group, lane: Lane): Line<Group> | undefined {
-  for (const line of lines) if (line.rota === lane) return line
+function keyQueueOf({ keyQueues }: Group, kindQueue: KindQueue): KeyQueue<Group> | undefined {
+  for (const keyQueue of keyQueues) if (keyQueue.roundRobin === kindQueue) return keyQueue
   return undefined
 }

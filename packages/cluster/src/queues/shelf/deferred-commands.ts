@@ -2,24 +2,24 @@ import type { TaskId } from '../../tasks/task-id.ts'
 import type { Fingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 
-/** An add or a command that waits for a shelf. Its row has the rest: see `Details.errand`. */
-export interface Errand {
+/** An add or a command that waits for a shelf. Its row has the rest: see `Details.command`. */
+export interface DeferredCommand {
   readonly id: TaskId
-  /** Errands run in this order. */
+  /** Deferred commands run in this order. */
   readonly serial: number
   /** The own id and the dedup key that it names. */
-  readonly prints: readonly Fingerprint[]
-  /** For each of these names, the errand before this one. */
-  earlier: readonly Errand[]
+  readonly fingerprints: readonly Fingerprint[]
+  /** For each of these names, the deferred command before this one. */
+  earlier: readonly DeferredCommand[]
   /** What it waits for. Absent when it is done. */
   shelf: Shelf | undefined
 }
 
-/** Knows which errands wait for which shelf. A new leader derives that from the ledger. */
-export class Errands {
-  readonly #byId = new Map<TaskId, Errand>()
-  readonly #byShelf = new Map<Shelf, Errand[]>()
-  readonly #lastByPrint = new Map<Fingerprint, Errand>()
+/** Knows which deferred commands wait for which shelf. A new leader derives that from the ledger. */
+export class DeferredCommands {
+  readonly #byId = new Map<TaskId, DeferredCommand>()
+  readonly #byShelf = new Map<Shelf, DeferredCommand[]>()
+  readonly #lastByFingerprint = new Map<Fingerprint, DeferredCommand>()
   #serial = 0
 
   get size(): number {
@@ -35,43 +35,43 @@ export class Errands {
     return this.#byShelf.has(shelf)
   }
 
-  /** Returns the shelf that the errand with this id waits for. */
+  /** Returns the shelf that the deferred command with this id waits for. */
   shelfOfId(id: TaskId): Shelf | undefined {
     return this.#byId.get(id)?.shelf
   }
 
-  /** Returns the shelf that the last errand with this name waits for. */
-  shelfOfName(print: Fingerprint): Shelf | undefined {
-    return this.#lastByPrint.get(print)?.shelf
+  /** Returns the shelf that the last deferred command with this name waits for. */
+  shelfOfName(fingerprint: Fingerprint): Shelf | undefined {
+    return this.#lastByFingerprint.get(fingerprint)?.shelf
   }
 
   /** `wait` or `finish` must follow. */
-  add(id: TaskId, prints: readonly Fingerprint[]): Errand {
-    const earlier = prints.flatMap(print => this.#lastByPrint.get(print) ?? [])
-    const errand = { id, serial: this.#serial++, prints, earlier, shelf: undefined }
-    this.#byId.set(id, errand)
-    for (const print of prints) this.#lastByPrint.set(print, errand)
-    return errand
+  add(id: TaskId, fingerprints: readonly Fingerprint[]): DeferredCommand {
+    const earlier = fingerprints.flatMap(fingerprint => this.#lastByFingerprint.get(fingerprint) ?? [])
+    const command = { id, serial: this.#serial++, fingerprints, earlier, shelf: undefined }
+    this.#byId.set(id, command)
+    for (const fingerprint of fingerprints) this.#lastByFingerprint.set(fingerprint, command)
+    return command
   }
 
-  wait(errand: Errand, shelf: Shelf): void {
-    errand.shelf = shelf
+  wait(command: DeferredCommand, shelf: Shelf): void {
+    command.shelf = shelf
     if (!this.#byShelf.has(shelf)) this.#byShelf.set(shelf, [])
-    this.#byShelf.get(shelf)!.push(errand)
+    this.#byShelf.get(shelf)!.push(command)
   }
 
-  finish(errand: Errand): void {
-    errand.shelf = undefined
-    errand.earlier = []
-    this.#byId.delete(errand.id)
-    for (const print of errand.prints)
-      if (this.#lastByPrint.get(print) === errand) this.#lastByPrint.delete(print)
+  finish(command: DeferredCommand): void {
+    command.shelf = undefined
+    command.earlier = []
+    this.#byId.delete(command.id)
+    for (const fingerprint of command.fingerprints)
+      if (this.#lastByFingerprint.get(fingerprint) === command) this.#lastByFingerprint.delete(fingerprint)
   }
 
-  /** Returns the errands of a shelf that is gone, in order. `wait` or `finish` must follow for each. */
-  release(shelf: Shelf): Errand[] {
-    const errands = this.#byShelf.get(shelf) ?? []
+  /** Returns the deferred commands of a shelf that is gone, in order. `wait` or `finish` must follow for each. */
+  release(shelf: Shelf): DeferredCommand[] {
+    const deferred = this.#byShelf.get(shelf) ?? []
     this.#byShelf.delete(shelf)
-    return errands.sort((a, b) => a.serial - b.serial)
+    return deferred.sort((a, b) => a.serial - b.serial)
   }
 }

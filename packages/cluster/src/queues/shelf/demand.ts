@@ -1,15 +1,15 @@
 import type { KindEntry } from '../ledger/catalogue.ts'
-import { linePrint } from '../ledger/fingerprints.ts'
+import { keyFingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf, ShelfSummary } from '../ledger/shelf.ts'
 import type { Shelves } from '../ledger/shelves.ts'
-import type { Scheduler } from '../ready/ready-tasks.ts'
+import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
 
-/** A shelf with more lines has too little for each of them to return while its kind has other work. */
-const MAX_URGENT_LINES = 32
+/** A shelf with more key queues has too little for each of them to return while its kind has other work. */
+const MAX_URGENT_KEYS = 32
 /** New order keys wait for no shelf. So that they cannot starve the old ones, a shelf returns after this many times its tasks. */
 const MAX_OVERTAKING = 4
-/** How many shelves a line asks for at once. */
+/** How many shelves a key queue asks for at once. */
 const MAX_AHEAD = 4
 
 /** Decides which shelves must return, so that their kinds and keys do not run out of tasks. */
@@ -17,15 +17,15 @@ export class Demand {
   /** The shelves whose time has come, and those that a key needs to keep its turns. */
   readonly urgent = new Set<Shelf>()
   readonly #shelves: Shelves
-  readonly #scheduler: Scheduler
+  readonly #ready: ReadyTasks
   readonly #limits: ShelfLimits
   /** How many tasks of each kind had ended when its last shelf returned. */
   readonly #endedBefore = new WeakMap<KindEntry, number>()
   #frontBytes: number
 
-  constructor(shelves: Shelves, scheduler: Scheduler, limits: ShelfLimits) {
+  constructor(shelves: Shelves, ready: ReadyTasks, limits: ShelfLimits) {
     this.#shelves = shelves
-    this.#scheduler = scheduler
+    this.#ready = ready
     this.#limits = limits
     this.#frontBytes = this.shareFront(new Set())
   }
@@ -37,22 +37,22 @@ export class Demand {
     return (this.#frontBytes = Math.min(frontBytes, Math.max(frontBytes, ledgerBytes / 2) / kinds))
   }
 
-  /** Wants the next shelves of the lines that have become short. */
+  /** Wants the next shelves of the key queues that have become short. */
   update(): void {
-    const { shelfWaits, tracks, turns } = this.#scheduler
+    const { shelfWaits, tracks, turns } = this.#ready
     for (const [kind, keys] of shelfWaits.touched) {
       if (!this.#shelves.byKind.has(kind)) continue
-      const { lane } = tracks.get(kind)!
-      const stockBytes = this.#frontBytes / 2 / Math.max(1, turns.keysOf(lane))
+      const { kindQueue } = tracks.get(kind)!
+      const stockBytes = this.#frontBytes / 2 / Math.max(1, turns.keysOf(kindQueue))
       for (const [key, hasStarted] of keys) {
-        let [length, ahead] = [turns.lengthOf(lane, key), 0]
-        for (const row of this.#shelves.indexes.lines.all(linePrint(kind, key))) {
+        let [length, ahead] = [turns.lengthOf(kindQueue, key), 0]
+        for (const row of this.#shelves.indexes.keys.all(keyFingerprint(kind, key))) {
           const shelf = this.#shelves.at(row)!
           const { count, lines } = shelf.summary
           if (length * averageOf(shelf.summary) >= stockBytes || ahead++ === MAX_AHEAD) break
           shelfWaits.add(shelf)
           // Only progress makes a shelf urgent, and only if the front has room for each key. Otherwise it would leave again at once.
-          const fits = lines <= MAX_URGENT_LINES && averageOf(shelf.summary) <= stockBytes
+          const fits = lines <= MAX_URGENT_KEYS && averageOf(shelf.summary) <= stockBytes
           if (hasStarted && fits) this.urgent.add(shelf)
           length += count / lines
         }
@@ -63,7 +63,7 @@ export class Demand {
 
   /** Returns the first wanted shelf of a kind that runs short of tasks. `isBusy` shelves cannot be chosen. */
   next(returning: ReadonlySet<Shelf>, isBusy: (shelf: Shelf) => boolean): Shelf | undefined {
-    for (const [kind, wanted] of this.#scheduler.shelfWaits.wanted) {
+    for (const [kind, wanted] of this.#ready.shelfWaits.wanted) {
       const [sample] = wanted
       if (!this.#isShort(kind, sample!.summary, returning)) continue
       let first: Shelf | undefined
@@ -72,15 +72,15 @@ export class Demand {
       if (first === undefined) continue
       this.#endedBefore.set(kind, endedOf(kind))
       // The other kinds come first next time.
-      this.#scheduler.shelfWaits.wanted.delete(kind)
-      this.#scheduler.shelfWaits.wanted.set(kind, wanted)
+      this.#ready.shelfWaits.wanted.delete(kind)
+      this.#ready.shelfWaits.wanted.set(kind, wanted)
       return first
     }
     return undefined
   }
 
   #isShort(kind: KindEntry, sample: ShelfSummary, returning: ReadonlySet<Shelf>): boolean {
-    let bytes = this.#scheduler.tracks.get(kind)!.lane.ready * averageOf(sample)
+    let bytes = this.#ready.tracks.get(kind)!.kindQueue.ready * averageOf(sample)
     for (const shelf of returning) if (shelf.kind === kind) bytes += shelf.summary.bytes
     if (!this.#endedBefore.has(kind)) this.#endedBefore.set(kind, endedOf(kind))
     const isOvertaken = endedOf(kind) - this.#endedBefore.get(kind)! >= MAX_OVERTAKING * sample.count

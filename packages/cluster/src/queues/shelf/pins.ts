@@ -1,23 +1,23 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { Row } from '../ledger/columns.ts'
-import { namePrintsOf } from '../ledger/fingerprints.ts'
+import { nameFingerprintsOf } from '../ledger/fingerprints.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
-import type { Errands } from './deferred-commands.ts'
+import type { DeferredCommands } from './deferred-commands.ts'
 
 /** Longer than a request waits for the store. */
 const PIN_MS = 10_000
 
-/** Keeps the tasks off shelves that a request, a running attempt or an errand is about to need. */
+/** Keeps the tasks off shelves that a request, a running attempt or a deferred command is about to need. */
 export class Pins {
   readonly #tasks: TaskTable
-  readonly #errands: Errands
+  readonly #deferred: DeferredCommands
   readonly #now: () => number
   /** The earliest time is first. */
   readonly #untilMs = new Map<TaskId, number>()
 
-  constructor(tasks: TaskTable, errands: Errands, now: () => number) {
+  constructor(tasks: TaskTable, deferred: DeferredCommands, now: () => number) {
     this.#tasks = tasks
-    this.#errands = errands
+    this.#deferred = deferred
     this.#now = now
   }
 
@@ -33,10 +33,12 @@ export class Pins {
   has(row: Row, nowMs: number): boolean {
     const { ids, kinds, details } = this.#tasks
     if ((this.#untilMs.get(ids[row]!) ?? 0) > nowMs) return true
-    // An errand may need several shelves at once.
+    // A deferred command may need several shelves at once.
     return (
-      this.#errands.size > 0 &&
-      namePrintsOf(kinds[row]!.queue, details[row] ?? {}).some(print => this.#errands.shelfOfName(print))
+      this.#deferred.size > 0 &&
+      nameFingerprintsOf(kinds[row]!.queue, details[row] ?? {}).some(fingerprint =>
+        this.#deferred.shelfOfName(fingerprint),
+      )
     )
   }
 }

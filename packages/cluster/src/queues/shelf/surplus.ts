@@ -5,12 +5,12 @@ import { FIRST_ROW, type Row } from '../ledger/columns.ts'
 import type { ShelfState } from '../ledger/shelf.ts'
 import { canLeave } from '../ledger/shelved-tasks.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
-import { Phase, type Scheduler } from '../ready/ready-tasks.ts'
+import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { Pins } from './pins.ts'
 import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
 
 /** The tasks of smaller keys stay in the order of their adds, in which they will be needed. */
-const MAX_SORTED_LINES = 512
+const MAX_SORTED_KEYS = 512
 
 /** The rows for one shelf. They have one kind. */
 export interface Bundle {
@@ -18,9 +18,9 @@ export interface Bundle {
   readonly rows: readonly Row[]
 }
 
-export interface Survey {
+export interface LedgerView {
   readonly tasks: TaskTable
-  readonly scheduler: Scheduler
+  readonly ready: ReadyTasks
   readonly pins: Pins
   readonly limits: ShelfLimits
   readonly nowMs: number
@@ -28,11 +28,11 @@ export interface Survey {
 
 /** Returns the state of the shelf that could take this row. */
 export function shelfStateOf(
-  { tasks, scheduler, pins, limits, nowMs }: Survey,
+  { tasks, ready, pins, limits, nowMs }: LedgerView,
   row: Row,
 ): ShelfState | undefined {
   if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
-  const phase = scheduler.phaseOf(row)
+  const phase = ready.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
   if (tasks.dueAtMs[row]! <= nowMs + limits.soonMs) return undefined
   if (phase === Phase.delayed) return 'delayed'
@@ -44,14 +44,14 @@ export function shelfStateOf(
  * `fromPlace` stay.
  */
 export function findSurplus(
-  survey: Survey,
+  view: LedgerView,
   frontOf: (kinds: ReadonlySet<KindEntry>) => number,
   fromPlace: number,
 ): Bundle[] {
-  const { tasks, limits } = survey
+  const { tasks, limits } = view
   const byKind = new Map<KindEntry, Record<ShelfState, Row[]> & { bytes: number }>()
   for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
-    const state = shelfStateOf(survey, row)
+    const state = shelfStateOf(view, row)
     if (state === undefined) continue
     const kind = tasks.kinds[row]!
     if (!byKind.has(kind)) byKind.set(kind, { waiting: [], delayed: [], dead: [], remembered: [], bytes: 0 })
@@ -65,20 +65,20 @@ export function findSurplus(
     tasks.dueAtMs[a]! - tasks.dueAtMs[b]! || tasks.placeOf(a) - tasks.placeOf(b)
   const mayLeave = (row: Row): boolean => tasks.placeOf(row) >= fromPlace
   return [...byKind].flatMap(([kind, rows]) => [
-    ...bundle(survey, 'waiting', beyondFront(survey, kind, rows.waiting, frontBytes).filter(mayLeave)),
+    ...bundle(view, 'waiting', beyondFront(view, kind, rows.waiting, frontBytes).filter(mayLeave)),
     ...(['delayed', 'dead', 'remembered'] as const).flatMap(state =>
-      bundle(survey, state, rows[state].filter(mayLeave).sort(byTime)),
+      bundle(view, state, rows[state].filter(mayLeave).sort(byTime)),
     ),
   ])
 }
 
 /** Each key keeps an equal share of the front, and its first task unless the kind has enough other tasks to start. */
-function beyondFront({ tasks, scheduler }: Survey, kind: KindEntry, rows: Row[], frontBytes: number): Row[] {
-  const { lane } = scheduler.tracks.get(kind)!
+function beyondFront({ tasks, ready }: LedgerView, kind: KindEntry, rows: Row[], frontBytes: number): Row[] {
+  const { kindQueue } = ready.tracks.get(kind)!
   const byPlace = (a: Row, b: Row): number => tasks.placeOf(a) - tasks.placeOf(b)
   const byPriority = (a: Row, b: Row): number =>
-    lane.isMixed ? (tasks.optionsOf(b).priority ?? 0) - (tasks.optionsOf(a).priority ?? 0) : 0
-  const lineShare = frontBytes / Math.max(1, scheduler.turns.keysOf(lane))
+    kindQueue.isMixed ? (tasks.optionsOf(b).priority ?? 0) - (tasks.optionsOf(a).priority ?? 0) : 0
+  const keyShare = frontBytes / Math.max(1, ready.turns.keysOf(kindQueue))
   const orderShare = frontBytes / Math.max(1, kind.queue.orderKeys.size)
   const kept = new Map<OrderKey | string | undefined, number>()
   let firstBytes = 0
@@ -86,31 +86,31 @@ function beyondFront({ tasks, scheduler }: Survey, kind: KindEntry, rows: Row[],
     const [orderKey, size] = [tasks.orderKeys[row], tasks.sizeOf(row)]
     const owner = orderKey ?? tasks.details[row]?.key
     const before = kept.get(owner) ?? 0
-    const isReady = scheduler.phaseOf(row) === Phase.ready
+    const isReady = ready.phaseOf(row) === Phase.ready
     let isKept: boolean
-    if (!isReady && scheduler.order.firstBefore(row) === row) isKept = false
+    if (!isReady && ready.order.firstBefore(row) === row) isKept = false
     else if (orderKey === undefined ? before > 0 : !isReady)
-      isKept = before + (isReady ? 0 : size) < (isReady ? lineShare : orderShare)
-    else if (scheduler.turns.isAtLimit(lane, scheduler.keyOf(row))) isKept = true
+      isKept = before + (isReady ? 0 : size) < (isReady ? keyShare : orderShare)
+    else if (ready.turns.isAtLimit(kindQueue, ready.keyOf(row))) isKept = true
     else isKept = (firstBytes += size) - size < frontBytes
     kept.set(owner, isKept ? before + size : Infinity)
     return isKept
   }
   const surplus = rows.sort((a, b) => byPriority(a, b) || byPlace(a, b)).filter(row => !stays(row))
   // A key with many tasks gets shelves of its own, so that it can go on without the others.
-  const lineOf = (row: Row): string | undefined =>
+  const keyQueueOf = (row: Row): string | undefined =>
     tasks.orderKeys[row] === undefined ? (tasks.details[row]?.key ?? '') : undefined
   const counts = new Map<string | undefined, number>()
-  for (const row of surplus) counts.set(lineOf(row), (counts.get(lineOf(row)) ?? 0) + 1)
+  for (const row of surplus) counts.set(keyQueueOf(row), (counts.get(keyQueueOf(row)) ?? 0) + 1)
   if (counts.size < 2) return surplus
-  const large = [...counts].filter(([, count]) => count * MAX_SORTED_LINES >= surplus.length)
-  const ranks = new Map(large.map(([line], at) => [line, at]))
-  const rankOf = (row: Row): number => ranks.get(lineOf(row)) ?? -1
+  const large = [...counts].filter(([, count]) => count * MAX_SORTED_KEYS >= surplus.length)
+  const ranks = new Map(large.map(([keyQueue], at) => [keyQueue, at]))
+  const rankOf = (row: Row): number => ranks.get(keyQueueOf(row)) ?? -1
   return surplus.sort((a, b) => byPriority(a, b) || rankOf(a) - rankOf(b))
 }
 
 /** A small rest is not worth an object. */
-function bundle({ tasks, limits }: Survey, state: ShelfState, rows: readonly Row[]): Bundle[] {
+function bundle({ tasks, limits }: LedgerView, state: ShelfState, rows: readonly Row[]): Bundle[] {
   const bundles: Bundle[] = []
   for (let end = rows.length, start = end; end > 0; end = start) {
     let bytes = 0

@@ -25,7 +25,7 @@ export interface FeedSource {
   readonly tasks: Ledger['tasks']
   readonly log: CommitLog
   readonly ports: { now(): number; random(): number }
-  readonly scheduler: { leadMs(): number }
+  readonly ready: { leadMs(): number }
 }
 
 interface Feed {
@@ -109,7 +109,7 @@ export class ChangeFeeds {
   #push(type: Change[0], id: TaskId, kind: KindEntry | undefined): void {
     const feed = kind && this.#feeds.get(kind.queue.name)
     if (feed === undefined) return
-    const atMs = Math.floor(this.#state.ports.now()) - this.#state.scheduler.leadMs()
+    const atMs = Math.floor(this.#state.ports.now()) - this.#state.ready.leadMs()
     feed.changes[feed.next++ % FEED_LENGTH] = [type, id, kind!.kind.task, atMs]
     if (feed.waiters.size === 0) return
     for (const wake of feed.waiters) wake()

@@ -5,7 +5,7 @@ import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Loan } from '../ledger/loans.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import type { KeeperMessage } from '../model/messages.ts'
+import type { QueueLeaderMessage } from '../model/messages.ts'
 
 /** One znode of the log. */
 export interface Commit {
@@ -36,7 +36,7 @@ export type QueueEffect =
   | {
       readonly type: 'tell'
       readonly link: number
-      readonly message: KeeperMessage
+      readonly message: QueueLeaderMessage
       readonly lines?: readonly string[] | undefined
     }
   /** Entries of its journal for a running attempt, as a JSON array. */
@@ -67,7 +67,7 @@ export type QueueEffect =
   | { readonly type: 'removeObjects'; readonly names: readonly string[] }
   | { readonly type: 'shelfLost'; readonly shelf: Shelf; readonly problem: string }
   | { readonly type: 'loanLost'; readonly loan: Loan; readonly problem: string }
-  | { readonly type: 'errandRefused'; readonly reason: string }
+  | { readonly type: 'deferredRefused'; readonly reason: string }
   | { readonly type: 'audit'; readonly entry: AuditEntry }
   /** Everything before `whenDurable` is durable. */
   | { readonly type: 'durable'; readonly resolve: () => void }

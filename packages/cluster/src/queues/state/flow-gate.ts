@@ -5,7 +5,7 @@ import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
-import { Phase, type Scheduler } from '../ready/ready-tasks.ts'
+import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { QueueEffect } from './effects.ts'
 import { Overdraft } from './overdraft.ts'
 import { journalRoomOf, roomOf, slackOf, Tier, type Sizes } from './room.ts'
@@ -20,7 +20,7 @@ const MAX_RELEASED = 4_096
 /** What the gate needs of the `QueueState`. */
 interface GateState extends Sizes {
   readonly tasks: TaskTable
-  readonly scheduler: Scheduler
+  readonly ready: ReadyTasks
   readonly ports: { readonly now: () => number; readonly onChange: () => void }
   readonly effects: QueueEffect[]
 }
@@ -28,10 +28,10 @@ interface GateState extends Sizes {
 /** The flows that wait for room in one queue. */
 interface Shortage {
   readonly queue: QueueEntry
-  /** A line also has the tickets of flows that have left it. */
-  readonly lines: Record<Wish, Fifo<Ticket>>
+  /** A wait list also has the tickets of flows that have left it. */
+  readonly waitLists: Record<Wish, Fifo<Ticket>>
   readonly overdraft: Overdraft
-  /** How many flows have left the lines, and may still grow in that attempt. */
+  /** How many flows have left the wait lists, and may still grow in that attempt. */
   released: number
 }
 
@@ -59,7 +59,7 @@ export class FlowGate {
 
   /** Returns whether a ready task may start. Otherwise it waits for room from now on. */
   admits(row: Row): boolean {
-    const { tasks, scheduler, ports } = this.#state
+    const { tasks, ready, ports } = this.#state
     const kind = tasks.kinds[row]!
     if (!this.#flowKinds.has(kind) || this.#released.has(tasks.tickets[row]!)) return true
     const refusing = this.#refusedBy.get(tasks.ids[row]!)
@@ -68,9 +68,9 @@ export class FlowGate {
     const [queue, wish]: [QueueEntry, Wish] =
       refusing !== undefined ? [refusing, 'spawn'] : [kind.queue, hasBegun ? 'resume' : 'begin']
     this.#refusedBy.delete(tasks.ids[row]!)
-    if (!this.#shortages.get(queue)?.lines[wish].length && this.#roomFor(queue, wish) > 0) return true
-    scheduler.setAside(row)
-    this.#shortageOf(queue).lines[wish].push(tasks.tickets[row]!)
+    if (!this.#shortages.get(queue)?.waitLists[wish].length && this.#roomFor(queue, wish) > 0) return true
+    ready.setAside(row)
+    this.#shortageOf(queue).waitLists[wish].push(tasks.tickets[row]!)
     ports.onChange()
     return false
   }
@@ -111,8 +111,8 @@ export class FlowGate {
 
   /** How large the result of a child may be in the queue of its parent. The running children share the room. */
   resultBytesOf(child: Row, parent: Row): number {
-    const { tasks, scheduler } = this.#state
-    const running = scheduler.tracks.get(tasks.kinds[child]!)!.phases[Phase.running]!
+    const { tasks, ready } = this.#state
+    const running = ready.tracks.get(tasks.kinds[child]!)!.phases[Phase.running]!
     const room = journalRoomOf(this.#state, tasks.kinds[parent]!.queue, Tier.resume)
     return Math.max(ALWAYS_INLINE_BYTES, Math.floor(room / Math.max(1, running)))
   }
@@ -130,21 +130,21 @@ export class FlowGate {
       this.#grown.clear()
     }
     if (this.#shortages.size === 0) return
-    const { tasks, scheduler, ledger } = this.#state
+    const { tasks, ready, ledger } = this.#state
     for (const id of this.#refusedBy.keys()) if (ledger.findLive(id) === NONE) this.#refusedBy.delete(id)
     for (const [ticket, shortage] of this.#released) {
       const row = tasks.rowOfTicket(ticket)
-      if (row !== NONE && scheduler.phaseOf(row) !== Phase.roomless) continue
+      if (row !== NONE && ready.phaseOf(row) !== Phase.roomless) continue
       this.#released.delete(ticket)
       shortage.released--
     }
     let isWaiting = false
     for (const shortage of this.#shortages.values()) isWaiting = this.#serve(shortage) || isWaiting
     if (!isWaiting) return
-    // A chain can lead into the line of another queue.
+    // A chain can lead into the wait list of another queue.
     for (const shortage of this.#shortages.values())
       for (const last of shortage.overdraft.chains().map(chain => chain.at(-1)!)) {
-        if (scheduler.phaseOf(last) !== Phase.roomless) continue
+        if (ready.phaseOf(last) !== Phase.roomless) continue
         shortage.overdraft.charge(last)
         this.#release(last, shortage)
       }
@@ -152,22 +152,22 @@ export class FlowGate {
 
   /** Returns whether flows still wait. */
   #serve(shortage: Shortage): boolean {
-    const { queue, lines, overdraft } = shortage
+    const { queue, waitLists, overdraft } = shortage
     const averageBytes = Math.max(1, queue.journalBytes / Math.max(1, queue.journals))
     let isWaiting = false
     for (const wish of WISHES) {
-      const line = lines[wish]
+      const waitList = waitLists[wish]
       const room = this.#roomFor(queue, wish)
       // Releasing all at once would let each slot of the cluster record beyond the limit.
       const most = Math.min(room / averageBytes, MAX_RELEASED)
-      while (shortage.released < most && this.#headOf(line) !== NONE)
-        this.#release(this.#headOf(line), shortage)
-      if (this.#headOf(line) === NONE) continue
+      while (shortage.released < most && this.#headOf(waitList) !== NONE)
+        this.#release(this.#headOf(waitList), shortage)
+      if (this.#headOf(waitList) === NONE) continue
       isWaiting = true
       // A new flow may use only an idle overdraft.
       if (room > 0 || !overdraft.hasVacancy(wish === 'begin' ? 0 : slackOf(queue))) continue
-      overdraft.admit(this.#headOf(line))
-      line.push(line.shift()!)
+      overdraft.admit(this.#headOf(waitList))
+      waitList.push(waitList.shift()!)
     }
     if (roomOf(this.#state, queue, Tier.begin) <= 0) return isWaiting
     overdraft.clear()
@@ -181,7 +181,7 @@ export class FlowGate {
 
   /** Workers hold tasks in advance. They must return them when a gate closes. */
   #recall(queue: QueueEntry): void {
-    const kinds = [...this.#state.scheduler.tracks.keys()].filter(kind => kind.queue === queue)
+    const kinds = [...this.#state.ready.tracks.keys()].filter(kind => kind.queue === queue)
     const backlogIds = kinds.flatMap(kind => (this.#flowKinds.has(kind) ? kind.id : []))
     this.#state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
   }
@@ -197,12 +197,12 @@ export class FlowGate {
   }
 
   #release(row: Row, shortage: Shortage): void {
-    const { tasks, scheduler, ports } = this.#state
+    const { tasks, ready, ports } = this.#state
     if (!this.#released.has(tasks.tickets[row]!)) {
       this.#released.set(tasks.tickets[row]!, shortage)
       shortage.released++
     }
-    scheduler.place(row, ports.now())
+    ready.place(row, ports.now())
   }
 
   #roomFor(queue: QueueEntry, wish: Wish): number {
@@ -210,12 +210,12 @@ export class FlowGate {
     return journalRoomOf(this.#state, queue, Tier[wish])
   }
 
-  /** Returns the first flow of a line that still waits, or `NONE`. */
-  #headOf(line: Fifo<Ticket>): Row {
-    const { tasks, scheduler } = this.#state
-    for (; line.length > 0; line.shift()) {
-      const row = tasks.rowOfTicket(line.first!)
-      if (row !== NONE && scheduler.phaseOf(row) === Phase.roomless) return row
+  /** Returns the first flow of a wait list that still waits, or `NONE`. */
+  #headOf(waitList: Fifo<Ticket>): Row {
+    const { tasks, ready } = this.#state
+    for (; waitList.length > 0; waitList.shift()) {
+      const row = tasks.rowOfTicket(waitList.first!)
+      if (row !== NONE && ready.phaseOf(row) === Phase.roomless) return row
     }
     return NONE
   }
@@ -223,8 +223,8 @@ export class FlowGate {
   #shortageOf(queue: QueueEntry): Shortage {
     let shortage = this.#shortages.get(queue)
     if (shortage === undefined) {
-      const lines = { resume: new Fifo<Ticket>(), spawn: new Fifo<Ticket>(), begin: new Fifo<Ticket>() }
-      shortage = { queue, lines, overdraft: new Overdraft(this.#state), released: 0 }
+      const waitLists = { resume: new Fifo<Ticket>(), spawn: new Fifo<Ticket>(), begin: new Fifo<Ticket>() }
+      shortage = { queue, waitLists, overdraft: new Overdraft(this.#state), released: 0 }
       this.#shortages.set(queue, shortage)
     }
     return shortage

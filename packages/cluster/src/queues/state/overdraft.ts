@@ -1,6 +1,6 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
-import type { Scheduler } from '../ready/ready-tasks.ts'
+import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import { liveChildrenOf } from './live-children.ts'
 import type { Sizes } from './room.ts'
 
@@ -11,7 +11,7 @@ const DEBT_SHARE = 1 / 32
 /** Enough for the largest flow with the largest child. */
 const MIN_DEBT_BYTES = 2 * 1024 * 1024
 
-type OverdraftState = Sizes & { readonly scheduler: Scheduler }
+type OverdraftState = Sizes & { readonly ready: ReadyTasks }
 
 /**
  * Lets a few flows of a full queue go on until they end. Otherwise each flow could wait for the room that only the end of
@@ -56,12 +56,12 @@ export class Overdraft {
   }
 
   #chainOf(holder: TaskId): Row[] {
-    const { ledger, scheduler } = this.#state
+    const { ledger, ready } = this.#state
     const chain = new Set<Row>()
     for (let row = ledger.findLive(holder); row !== NONE && !chain.has(row);) {
       chain.add(row)
-      scheduler.passShelves(row)
-      const first = scheduler.order.firstBefore(row)
+      ready.passShelves(row)
+      const first = ready.order.firstBefore(row)
       row = first !== row ? first : (liveChildrenOf(this.#state, row)[0] ?? NONE)
     }
     return [...chain]

@@ -11,8 +11,8 @@ import type { TaskTable } from '../ledger/task-table.ts'
 import { FOLD_SHARE, WASTE_SHARE, type Capacity } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { OldNodes } from '../model/old-nodes.ts'
-import { Phase, Scheduler } from '../ready/ready-tasks.ts'
-import { Errands } from '../shelf/deferred-commands.ts'
+import { Phase, ReadyTasks } from '../ready/ready-tasks.ts'
+import { DeferredCommands } from '../shelf/deferred-commands.ts'
 import { Pins } from '../shelf/pins.ts'
 import { Subscribers } from './subscribers.ts'
 import { ChangeFeeds } from './change-feeds.ts'
@@ -41,7 +41,7 @@ export interface QueuePorts {
   readonly holderOf?: (backlogId: string, ticket: Ticket) => Holder | undefined
 }
 
-/** Tells the scheduler and the dispatcher about the kinds of the catalogue. */
+/** Tells `ReadyTasks` and the dispatcher about the kinds of the catalogue. */
 export interface KindRegistry {
   open(kind: KindEntry): void
   close(kind: KindEntry): void
@@ -55,9 +55,9 @@ export class QueueState {
   readonly kinds: KindRegistry
   readonly capacity: Capacity
   readonly log: CommitLog
-  readonly scheduler: Scheduler
+  readonly ready: ReadyTasks
   readonly flows: FlowGate
-  readonly errands = new Errands()
+  readonly deferred = new DeferredCommands()
   readonly pins: Pins
   readonly subscribers = new Subscribers()
   readonly feeds: ChangeFeeds = new ChangeFeeds(this)
@@ -99,8 +99,8 @@ export class QueueState {
     this.ports = ports
     this.log = new CommitLog(ledger, position, ports.now)
     this.#inherited = { nextTicket: ledger.nextTicket, untilMs: ports.now() + 2 * FIRST_LINKS_MS }
-    this.scheduler = new Scheduler(ledger, ports.leadMs ?? (() => 0), this.reportedAtMs)
-    this.pins = new Pins(ledger.tasks, this.errands, ports.now)
+    this.ready = new ReadyTasks(ledger, ports.leadMs ?? (() => 0), this.reportedAtMs)
+    this.pins = new Pins(ledger.tasks, this.deferred, ports.now)
     this.flows = new FlowGate(this)
     for (const name of ledger.keptKeys) this.#keep(name)
   }
@@ -142,13 +142,13 @@ export class QueueState {
 
   /** Whether a worker has the task, or may have it from an earlier leader. */
   mayRun(row: Row): boolean {
-    const phase = this.scheduler.phaseOf(row)
+    const phase = this.ready.phaseOf(row)
     // An earlier leader may have passed a kept key on.
-    const isKept = phase === Phase.delayed && this.scheduler.dueAtMsOf(row) <= this.ports.now()
+    const isKept = phase === Phase.delayed && this.ready.dueAtMsOf(row) <= this.ports.now()
     const isNext = phase === Phase.ready || phase === Phase.suspect || phase === Phase.roomless
     // Only this leader lacks the input, or does not know the order keys in the store yet.
-    const isLoading = this.tasks.loans.isUnread(row) || this.scheduler.shelfWaits.isUndecided(row)
-    const isHeld = phase === Phase.behind && isLoading && this.scheduler.order.firstBefore(row) === row
+    const isLoading = this.tasks.loans.isUnread(row) || this.ready.shelfWaits.isUndecided(row)
+    const isHeld = phase === Phase.behind && isLoading && this.ready.order.firstBefore(row) === row
     if (!isNext && !isKept && !isHeld) return phase === Phase.running
     return this.isInherited(row) && this.ports.now() < this.#inherited.untilMs
   }
@@ -173,7 +173,7 @@ export class QueueState {
 
   /** The task's attempt will be aborted. No worker reports when it has stopped, so its order key waits for a time. */
   keepKey(row: Row): void {
-    const name = this.scheduler.order.nameOf(row)
+    const name = this.ready.order.nameOf(row)
     if (name === undefined) return
     this.log.write(['keep', name])
     this.#keeping.set(name, this.log.open.serial)
@@ -181,7 +181,7 @@ export class QueueState {
 
   /** Logs which order keys have waited for long enough. */
   passKeys(nowMs: number): void {
-    for (const name of this.scheduler.order.pass(nowMs)) {
+    for (const name of this.ready.order.pass(nowMs)) {
       this.log.beginGroup()
       if (!this.#keeping.has(name)) this.log.write(['pass', name])
     }
@@ -189,7 +189,7 @@ export class QueueState {
 
   /** A worker aborts the attempt when its end is durable, or when it links to this leader. */
   #keep(name: string): void {
-    this.scheduler.order.keep(name, Math.max(this.ports.now(), this.#inherited.untilMs) + 2 * ABORT_GRACE_MS)
+    this.ready.order.keep(name, Math.max(this.ports.now(), this.#inherited.untilMs) + 2 * ABORT_GRACE_MS)
   }
 
   /** Gives the effect out when the present state is durable. */
@@ -204,7 +204,7 @@ export class QueueState {
 
   /** The task goes on when the records of this group are durable. */
   hold(row: Row): void {
-    this.scheduler.hold(row)
+    this.ready.hold(row)
     this.markUnwritten(row)
     this.log.open.held.push(row)
   }
@@ -226,8 +226,8 @@ export class QueueState {
       for (const [name, own] of this.#keeping)
         if (own === serial && this.#keeping.delete(name)) this.#keep(name)
     for (const row of held)
-      if (this.#serials[row] === serial && this.scheduler.phaseOf(row) === Phase.unwritten)
-        this.scheduler.place(row, nowMs)
+      if (this.#serials[row] === serial && this.ready.phaseOf(row) === Phase.unwritten)
+        this.ready.place(row, nowMs)
   }
 
   /**
@@ -235,7 +235,7 @@ export class QueueState {
    * has reported the end of its attempt, and is empty otherwise.
    */
   release(row: Row, workerId: string): void {
-    const isRunning = this.scheduler.phaseOf(row) === Phase.running
+    const isRunning = this.ready.phaseOf(row) === Phase.running
     if (!isRunning && workerId === '') return
     const { released } = this.log.open
     const kind: KindEntry = this.tasks.kinds[row]!

@@ -7,7 +7,7 @@ import type { Found } from '../../../src/store/term-objects.ts'
 import { StoredOutcomes } from '../../../src/queues/leader/outcomes/stored-outcomes.ts'
 import { VolumeReader } from '../../../src/queues/leader/outcomes/volume-reader.ts'
 import { OutcomeArchive } from '../../../src/queues/leader/outcomes/outcome-archive.ts'
-import { QueueStore } from '../../../src/queues/leader/records/ledger-writer.ts'
+import { LedgerWriter } from '../../../src/queues/leader/records/ledger-writer.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import { decodeRecords } from '../../../src/queues/ledger/records.ts'
 import { ShelfObject } from '../../../src/queues/ledger/shelf-object.ts'
@@ -62,7 +62,7 @@ export class Auditor {
       lease: new AbortController(),
       logger: silentLogger,
     } as unknown as Term
-    const store = new QueueStore(term)
+    const store = new LedgerWriter(term)
     const load = async () => {
       const { ledger } = await store.load()
       for (const loan of ledger.tasks.loans.values()) {

@@ -167,7 +167,7 @@ export class ScriptedRunner {
       if (this.#isDead) return
       for (const each of [this.#flows, this.#aborters, this.#inSlots]) each.delete(id)
       const outcomes = [{ attempt, ...ending, runMs: clock.nowMs() - startedAtMs }]
-      jobs.desk.onEnded(outcomes)
+      jobs.responder.onEnded(outcomes)
       onEnded(outcomes)
       this.#fill()
     }

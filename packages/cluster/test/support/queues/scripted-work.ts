@@ -1,5 +1,5 @@
 import { orAborted, sleep, type Clock } from '@conclave/core'
-import { ChildJobDesk } from '../../../src/jobs/child-job-responder.ts'
+import { ChildJobResponder } from '../../../src/jobs/child-job-responder.ts'
 import { resolveJobOptions } from '../../../src/jobs/job-options.ts'
 import { submitJob } from '../../../src/jobs/job-submission.ts'
 import { StoredJob, type JobSource } from '../../../src/jobs/job.ts'
@@ -23,16 +23,16 @@ export interface JobInput extends Pick<JobPlan, 'ms' | 'isNested'> {
 /** The node's side of `map`, and the thread's side, without a thread in between. */
 export class NodeJobs {
   readonly source: JobSource
-  readonly desk: ChildJobDesk
+  readonly responder: ChildJobResponder
   readonly #thread: ThreadJobs
 
   constructor(source: JobSource) {
     this.source = source
-    this.desk = new ChildJobDesk(source)
+    this.responder = new ChildJobResponder(source)
     this.#thread = new ThreadJobs(
       undefined!,
       (number, question) =>
-        void this.desk.answer(question).then(
+        void this.responder.answer(question).then(
           answer => this.#thread.onAnswer(number, answer, undefined),
           (error: unknown) => this.#thread.onAnswer(number, {}, describeThrown(error)),
         ),

@@ -50,7 +50,7 @@ export class Searches {
             ? state.tasks.sizeOf(task)
             : sizeOfTask(task, Buffer.byteLength(task.input))
         if (views.length === limit || bytes > MAX_LIST_BYTES) return { views, next: lastPlace }
-        views.push(inServerTime(viewOf(state, task), state.scheduler.leadMs()))
+        views.push(inServerTime(viewOf(state, task), state.ready.leadMs()))
         lastPlace = placeOf(fieldsOf(state, task))
       }
       // The few running tasks of a long queue are usually in its first slice.
@@ -105,7 +105,7 @@ export class Searches {
   inspect(task: ShelvedView): TaskView {
     const { journal, history } = task.details ?? {}
     const view = { ...viewOf(this.#state, task), journal: journal?.entries, history: history?.notes }
-    return inServerTime(view, this.#state.scheduler.leadMs())
+    return inServerTime(view, this.#state.ready.leadMs())
   }
 
   /** Returns the first few shelves that have these tasks. The first element is `undefined` if the first task is on none. */

@@ -73,7 +73,7 @@ export class ShelfSurvey {
 
   /** Visits the shelves of the last plan. It yields after each shelf that it has read. */
   *visit({ onTask, onCohort }: SurveyVisitor): Generator<readonly Shelf[], void> {
-    const leadMs = this.#state.scheduler.leadMs()
+    const leadMs = this.#state.ready.leadMs()
     for (const { shelf, state = 'delayed', digest } of this.#candidates) {
       const contents = this.#contents.get(shelf)
       if (contents !== undefined) {
@@ -100,7 +100,7 @@ export class ShelfSurvey {
 
   /** Estimates the tasks of a key that `visit` has left out. */
   unnamedOf(key: string): { waiting: number; delayed: number; oldestAddedAtMs: number } {
-    const { ledger, scheduler } = this.#state
+    const { ledger, ready } = this.#state
     const sums = { waiting: 0, delayed: 0, oldestAddedAtMs: Infinity }
     const tests = new Map<Shelf['kind'], (shelf: Shelf) => boolean>()
     for (const { shelf, state, digest } of this.#candidates) {
@@ -109,7 +109,7 @@ export class ShelfSurvey {
       if (!tests.has(shelf.kind)) tests.set(shelf.kind, keyTestOf(ledger.shelves, shelf.kind, key))
       if (!tests.get(shelf.kind)!(shelf) || largest.some(([name]) => name === key)) continue
       sums[state === 'waiting' ? state : 'delayed'] += otherSize
-      sums.oldestAddedAtMs = Math.min(sums.oldestAddedAtMs, shelf.summary.firstAddedAtMs - scheduler.leadMs())
+      sums.oldestAddedAtMs = Math.min(sums.oldestAddedAtMs, shelf.summary.firstAddedAtMs - ready.leadMs())
     }
     return { ...sums, waiting: Math.round(sums.waiting), delayed: Math.round(sums.delayed) }
   }

@@ -1,7 +1,7 @@
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { Digest } from '../../ledger/digest-fields.ts'
-import { linePrint, namePrint, orderPrint } from '../../ledger/fingerprints.ts'
+import { keyFingerprint, nameFingerprint, orderFingerprint } from '../../ledger/fingerprints.ts'
 import { mayContain } from '../../ledger/key-filter.ts'
 import { digestOf } from '../../ledger/shelf-digest.ts'
 import type { Shelf, ShelfSummary } from '../../ledger/shelf.ts'
@@ -48,14 +48,14 @@ export function keyTestOf(
   kind: KindEntry,
   key: string,
 ): (shelf: Shelf) => boolean {
-  const print = orderPrint(kind.queue, key)
+  const fingerprint = orderFingerprint(kind.queue, key)
   const rows = new Set<Row>([
-    ...indexes.lines.all(linePrint(kind, key)),
-    ...orders.all(print),
-    ...indexes.names.all(namePrint(kind.queue, 'ownId', key)),
+    ...indexes.keys.all(keyFingerprint(kind, key)),
+    ...orders.all(fingerprint),
+    ...indexes.names.all(nameFingerprint(kind.queue, 'ownId', key)),
   ])
   return ({ row, summary: { keyFilter } }) =>
-    rows.has(row) || (keyFilter !== undefined && mayContain(keyFilter, print))
+    rows.has(row) || (keyFilter !== undefined && mayContain(keyFilter, fingerprint))
 }
 
 /** Tells which shelves matter for a query. It learns from each read, so that a repeated query needs few. */
@@ -112,7 +112,7 @@ export class ShelfSieve {
 
   #mayHaveState({ lastDueAtMs }: ShelfSummary, state: LiveState | undefined, nowMs: number): boolean {
     const query = this.#query
-    if (query.action === 'runNow' && lastDueAtMs + this.#state.scheduler.leadMs() <= nowMs) return false
+    if (query.action === 'runNow' && lastDueAtMs + this.#state.ready.leadMs() <= nowMs) return false
     return state === undefined
       ? hasState(query, 'waiting') || hasState(query, 'delayed')
       : hasState(query, state)
@@ -154,12 +154,12 @@ export class ShelfSieve {
   /** By the servers' clock, like a filter. */
   #periodOf(summary: ShelfSummary): [firstMs: number, lastMs: number] {
     const { firstAddedAtMs, lastAddedAtMs, firstEndedAtMs, lastEndedAtMs } = summary
-    const leadMs = this.#state.scheduler.leadMs()
+    const leadMs = this.#state.ready.leadMs()
     return [(firstEndedAtMs ?? firstAddedAtMs) - leadMs, (lastEndedAtMs ?? lastAddedAtMs) - leadMs]
   }
 
   #nameOf(rest: Filter): string {
-    return JSON.stringify([rest, this.#state.scheduler.leadMs()])
+    return JSON.stringify([rest, this.#state.ready.leadMs()])
   }
 }
 

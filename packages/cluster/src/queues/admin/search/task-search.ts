@@ -120,12 +120,12 @@ export function searchRows(state: QueueState, search: Search): Slice {
 
 /** Counts the tasks with some states and with the name of a filter, without visiting them. */
 export function countInStates(
-  { scheduler, ledger, ports }: QueueState,
+  { ready, ledger, ports }: QueueState,
   { queue, filter }: Pick<Search, 'queue' | 'filter'>,
   isCounted: (state: LiveState) => boolean,
 ): number {
   let count = 0
-  for (const [entry, { phases }] of scheduler.tracks) {
+  for (const [entry, { phases }] of ready.tracks) {
     if ((queue ?? entry.kind.queue) !== entry.kind.queue || !hasTask(filter, entry.kind.task)) continue
     for (const [phase, tasks] of phases.entries()) {
       const state = STATES[phase as Phase]
@@ -157,7 +157,7 @@ function firstAbove({ tasks }: QueueState, { rows }: Page, place: number): numbe
 
 /** Leaves out the pages that cannot match. Each slice summarizes some pages that have no summary yet. */
 function pagesFor(state: QueueState, { queue, filter }: Search): Page[] {
-  const leadMs = state.scheduler.leadMs()
+  const leadMs = state.ready.leadMs()
   let work = 0
   return state.ledger.pages.filter(page => {
     if (page.liveRows === 0) return false

@@ -46,16 +46,16 @@ export function fieldsOf({ tasks }: QueueState, task: FoundTask): TaskFields {
   return typeof task === 'number' ? tasks.fieldsOf(task) : task
 }
 
-/** Like `Scheduler.dueAtMsOf`. */
-export function dueAtMsOf({ scheduler }: QueueState, { dueAtMs, details }: TaskFields): number {
-  return details?.hasFixedStart ? dueAtMs + scheduler.leadMs() : dueAtMs
+/** Like `ReadyTasks.dueAtMsOf`. */
+export function dueAtMsOf({ ready }: QueueState, { dueAtMs, details }: TaskFields): number {
+  return details?.hasFixedStart ? dueAtMs + ready.leadMs() : dueAtMs
 }
 
 /** Returns `undefined` for what only remembers a key, and for the row of a shelf. */
 export function stateOf(state: QueueState, task: FoundTask): LiveState | undefined {
   const stored = (typeof task === 'number' ? state.tasks.details[task] : task.details)?.state
   if (stored !== undefined) return stored === 'dead' ? stored : undefined
-  if (typeof task === 'number') return STATES[state.scheduler.phaseOf(task)]
+  if (typeof task === 'number') return STATES[state.ready.phaseOf(task)]
   const isDelayed = task.shelf.summary.state === 'delayed' && dueAtMsOf(state, task) > state.ports.now()
   return isDelayed ? 'delayed' : 'waiting'
 }
@@ -63,7 +63,7 @@ export function stateOf(state: QueueState, task: FoundTask): LiveState | undefin
 export function subjectOf(state: QueueState, task: FoundTask): Subject {
   const fields = fieldsOf(state, task)
   const { id, kind, addedAtMs, orderKey, details } = fields
-  const leadMs = state.scheduler.leadMs()
+  const leadMs = state.ready.leadMs()
   return {
     id,
     place: placeOf(fields),

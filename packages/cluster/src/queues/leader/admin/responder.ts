@@ -21,7 +21,7 @@ const POLL_MS = 10_000
 const IDLE_MS = 300_000
 
 /** Answers the requests that may visit many tasks. It works in slices, and lets the leader do its other work in between. */
-export class QuestionDesk {
+export class Responder {
   readonly #shelves: ShelfReader
   readonly #machine: QueueMachine
   readonly #archive: OutcomeArchive

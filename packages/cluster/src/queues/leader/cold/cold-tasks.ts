@@ -103,9 +103,9 @@ export class ColdTasks {
   /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
   async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
     const { reach, searches } = this.#options.machine
-    const tasks = reach.hasErrands(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf), shelf)
+    const tasks = reach.hasDeferred(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf), shelf)
     if (reach.shelfOf(id) !== shelf) return undefined
-    if (tasks === undefined || reach.hasErrands(shelf)) return this.bring(id, shelf).then(() => undefined)
+    if (tasks === undefined || reach.hasDeferred(shelf)) return this.bring(id, shelf).then(() => undefined)
     return searches.inspect(tasks.find(task => task.id === id)!)
   }
 

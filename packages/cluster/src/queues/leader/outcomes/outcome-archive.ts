@@ -10,7 +10,7 @@ import { LOST } from '../../model/lost.ts'
 import { inParallel } from './in-parallel.ts'
 import type { Located, StoredOutcomes } from './stored-outcomes.ts'
 import { problemOf } from '../records/ledger-loader.ts'
-import type { QueueStore } from '../records/ledger-writer.ts'
+import type { LedgerWriter } from '../records/ledger-writer.ts'
 
 interface KnownPage {
   /** Sorted. Unknown until somebody needs a page of an earlier leader, so that a takeover reads no outcomes. */
@@ -32,14 +32,14 @@ export interface FindOptions {
 export class OutcomeArchive {
   /** The `Archivist` sets it. */
   stored: StoredOutcomes | undefined
-  readonly #store: Pick<QueueStore, 'read'>
+  readonly #store: Pick<LedgerWriter, 'read'>
   readonly #layout: QueueLayout
   readonly #onDamage: ((damage: Damage) => void) | undefined
   readonly #pages = new Map<number, KnownPage>()
   readonly #readers = new Set<Promise<unknown>>()
 
   constructor(
-    store: Pick<QueueStore, 'read'>,
+    store: Pick<LedgerWriter, 'read'>,
     { layout }: Pick<Term, 'layout'>,
     inherited: readonly OutcomePage[],
     onDamage?: (damage: Damage) => void,

@@ -23,7 +23,7 @@ export type StoreTerm = Pick<Term, 'zk' | 'layout' | 'platform'> & {
 }
 
 /** Reads and writes the log and the pages of the queues. Each write fails if the leader has been deposed. */
-export class QueueStore {
+export class LedgerWriter {
   readonly #reader: RecordReader
   readonly #layout: QueueLayout
   readonly #term: StoreTerm

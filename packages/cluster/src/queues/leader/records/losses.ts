@@ -92,8 +92,8 @@ export class Salvage {
     const ledger = this.#ledger
     const ids = new Set(shelf.ids())
     const near = new Set<Shelf>()
-    shelf.visitRanges(print => {
-      for (const row of ledger.shelves.indexes.ranges.all(print)) near.add(ledger.shelves.at(row)!)
+    shelf.visitRanges(fingerprint => {
+      for (const row of ledger.shelves.indexes.ranges.all(fingerprint)) near.add(ledger.shelves.at(row)!)
     })
     for (const older of near) {
       if (older === shelf || ![...older.ids()].some(id => ids.has(id))) continue

@@ -12,13 +12,13 @@ import type { RecordReader } from './record-reader.ts'
 export async function checkInbox(
   reader: RecordReader,
 ): Promise<{ readonly serial: number; readonly damage: readonly Damage[] }> {
-  const { inbox, usage: usagePath, keeper: keeperPath, head: headPath, log: logPath } = reader.layout
+  const { inbox, usage: usagePath, keeper: addressPath, head: headPath, log: logPath } = reader.layout
   // In this order, a frame that comes or goes meanwhile never counts as missing.
   const [tally, frames, usage, keeper, log] = await Promise.all([
     reader.read(inbox).catch(ignore),
     reader.list(inbox).catch(ignore),
     reader.read(usagePath).catch(ignore),
-    reader.read(keeperPath).catch(ignore),
+    reader.read(addressPath).catch(ignore),
     reader.list(logPath).catch(ignore),
   ])
   const covered = decodeUsage(usage?.data, NO_USAGE)

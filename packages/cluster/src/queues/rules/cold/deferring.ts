@@ -1,13 +1,13 @@
-// An add or a command that concerns a shelf becomes an errand: a row that waits until the shelf is back. So no frame waits for the store.
+// An add or a command that concerns a shelf becomes a deferred command: a row that waits until the shelf is back. So no frame waits for the store.
 
 import { splitAddress } from '../../../tasks/own-id.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
 import { decodeReference, isReference } from '../../../values/value-reference.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
-import { namePrintsOf } from '../../ledger/fingerprints.ts'
+import { nameFingerprintsOf } from '../../ledger/fingerprints.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import type { TaskCommand } from '../../model/messages.ts'
-import type { Errand } from '../../shelf/deferred-commands.ts'
+import type { DeferredCommand } from '../../shelf/deferred-commands.ts'
 import { resolveAddress, type Lookup } from '../tasks/own-ids.ts'
 import type { QueueState } from '../../state/queue-state.ts'
 
@@ -23,10 +23,10 @@ export function targetOf(state: QueueState, command: TaskCommand, lookup: Lookup
 }
 
 /** Returns the shelf that has this task, or that decides whether its add is a duplicate. */
-export function shelfOfTask({ ledger, errands }: QueueState, id: TaskId, only?: 'live'): Shelf | undefined {
+export function shelfOfTask({ ledger, deferred }: QueueState, id: TaskId, only?: 'live'): Shelf | undefined {
   const shelf = ledger.shelves.withId(id)
   if (shelf === undefined)
-    return ledger.shelves.size > 0 && ledger.find(id) !== NONE ? errands.shelfOfId(id) : undefined
+    return ledger.shelves.size > 0 && ledger.find(id) !== NONE ? deferred.shelfOfId(id) : undefined
   return shelf.isLive || (only === undefined && shelf.summary.state === 'dead') ? shelf : undefined
 }
 
@@ -41,15 +41,15 @@ export function deferCommand(
   const details = { state: 'remembered', errand: command, inputOwner } as const
   state.log.writeAt(inboxAtMs, ['add', id, shelf.kind.number, Number.MAX_SAFE_INTEGER, null, details], line)
   const row = state.tasks.rowOf(id)
-  state.scheduler.enter(row)
+  state.ready.enter(row)
   state.hold(row)
-  state.errands.wait(indexErrand(state, row), shelf)
+  state.deferred.wait(indexDeferred(state, row), shelf)
 }
 
-/** Makes the row of an errand known to `Errands`. */
-export function indexErrand({ tasks, errands }: QueueState, row: Row): Errand {
+/** Makes the row of a deferred command known to `DeferredCommands`. */
+export function indexDeferred({ tasks, deferred }: QueueState, row: Row): DeferredCommand {
   const details = tasks.details[row]!
   const target = details.errand!.type === 'send' ? details.errand!.id : undefined
   const names = typeof target === 'string' ? { ownId: splitAddress(target)[1] } : details
-  return errands.add(tasks.ids[row]!, namePrintsOf(tasks.kinds[row]!.queue, names))
+  return deferred.add(tasks.ids[row]!, nameFingerprintsOf(tasks.kinds[row]!.queue, names))
 }

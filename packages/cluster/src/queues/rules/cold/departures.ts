@@ -6,7 +6,7 @@ import { describeShelved } from '../../ledger/shelved-tasks.ts'
 import type { TaskId, Ticket } from '../../../tasks/task-id.ts'
 import type { Demand } from '../../shelf/demand.ts'
 import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
-import { findSurplus, shelfStateOf, type Survey } from '../../shelf/surplus.ts'
+import { findSurplus, shelfStateOf, type LedgerView } from '../../shelf/surplus.ts'
 
 const MAX_WRITES = 4
 /** A shelf begins to return this long before its first task is due. */
@@ -31,10 +31,10 @@ export class Departures {
   #planned: Departure[] = []
   #writes = 0
   #hasShelved = false
-  /** The size of the tasks that the last survey could not move. */
+  /** The size of the tasks that the last plan could not move. */
   #restBytes = 0
-  /** The next ticket at the last survey. */
-  #surveyedTicket = 0
+  /** The next ticket at the last plan. */
+  #plannedTicket = 0
 
   constructor(state: QueueState, demand: Demand, limits: ShelfLimits) {
     this.#state = state
@@ -46,7 +46,7 @@ export class Departures {
     return this.#writes > 0
   }
 
-  /** How much the tasks in the ledger may grow until the next survey. */
+  /** How much the tasks in the ledger may grow until the next plan. */
   get roomBytes(): number {
     const { ledgerBytes, frontBytes } = this.#limits
     this.#restBytes = Math.min(this.#restBytes, this.#bytes)
@@ -61,7 +61,7 @@ export class Departures {
   }
 
   advance(mayShelve: boolean): void {
-    const { scheduler, ports } = this.#state
+    const { ready, ports } = this.#state
     if (!mayShelve) this.#planned.length = 0
     else if (this.#planned.length === 0 && this.wakeAtMs < Infinity && this.wakeAtMs <= ports.now())
       this.#plan()
@@ -69,7 +69,7 @@ export class Departures {
     if (!this.#hasShelved || this.#writes > 0) return
     this.#hasShelved = false
     // Tasks that were added meanwhile must go behind the new shelves.
-    scheduler.reviewLines(ports.now())
+    ready.reviewKeyQueues(ports.now())
   }
 
   get #bytes(): number {
@@ -80,21 +80,21 @@ export class Departures {
   get #hasLongTail(): boolean {
     const { ledger, tasks } = this.#state
     if (ledger.shelves.size === 0) return false
-    const newShare = (ledger.nextTicket - this.#surveyedTicket) / (tasks.count - ledger.shelves.size)
+    const newShare = (ledger.nextTicket - this.#plannedTicket) / (tasks.count - ledger.shelves.size)
     return this.#bytes > TAIL_FRONTS * this.#limits.frontBytes && newShare > 0.5
   }
 
-  get #survey(): Survey {
-    const { tasks, scheduler, pins, ports } = this.#state
-    return { tasks, scheduler, pins, limits: this.#limits, nowMs: ports.now() }
+  get #view(): LedgerView {
+    const { tasks, ready, pins, ports } = this.#state
+    return { tasks, ready, pins, limits: this.#limits, nowMs: ports.now() }
   }
 
   #plan(): void {
     const { tasks, ledger } = this.#state
     // While there is room, tasks that have returned stay. Otherwise they would go back and forth.
-    const fromPlace = this.roomBytes < 0 ? 0 : this.#surveyedTicket
-    this.#surveyedTicket = ledger.nextTicket
-    const bundles = findSurplus(this.#survey, busy => this.#demand.shareFront(busy), fromPlace)
+    const fromPlace = this.roomBytes < 0 ? 0 : this.#plannedTicket
+    this.#plannedTicket = ledger.nextTicket
+    const bundles = findSurplus(this.#view, busy => this.#demand.shareFront(busy), fromPlace)
     this.#planned = bundles.map(({ state, rows }) => ({
       state,
       rows,
@@ -107,12 +107,12 @@ export class Departures {
 
   /** Returns those rows that are still as they were, in the order of their places. */
   #unchanged({ state, rows, tickets, sizes }: Departure): Row[] {
-    const survey = this.#survey
-    const { tasks } = survey
+    const view = this.#view
+    const { tasks } = view
     const isSame = (row: Row, at: number): boolean =>
       tasks.tickets[row] === tickets[at] &&
       tasks.sizeOf(row) === sizes[at] &&
-      shelfStateOf(survey, row) === state
+      shelfStateOf(view, row) === state
     return rows.filter(isSame).sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
   }
 
@@ -136,16 +136,16 @@ export class Departures {
 }
 
 function shelve(state: QueueState, rows: readonly Row[], place: { object: string; state: ShelfState }): void {
-  const { tasks, scheduler, log, ledger, ports } = state
+  const { tasks, ready, log, ledger, ports } = state
   const kind = tasks.kinds[rows[0]!]!
-  const { summary, label } = describeShelved(tasks, rows, place)
+  const { summary, header } = describeShelved(tasks, rows, place)
   const orderKeys = new Set<string>()
   for (const row of rows) {
-    scheduler.withdraw(row)
-    // The scheduler does this only in a queue that has shelves already.
-    scheduler.shelfWaits.touch(row)
+    ready.withdraw(row)
+    // `ReadyTasks` does this only in a queue that has shelves already.
+    ready.shelfWaits.touch(row)
     if (tasks.orderKeys[row] === undefined || tasks.details[row]?.state !== undefined) continue
-    scheduler.order.leave(row)
+    ready.order.leave(row)
     orderKeys.add(tasks.orderKeys[row].text)
   }
   log.beginGroup()
@@ -153,14 +153,14 @@ function shelve(state: QueueState, rows: readonly Row[], place: { object: string
   const leadMs = place.state === 'delayed' ? LEAD_MS : 0
   log.write(
     ['shelve', id, kind.number, place.state === 'waiting' ? 0 : summary.dueAtMs - leadMs, summary],
-    label,
+    header,
   )
   const row = tasks.rowOf(id)
-  scheduler.enter(row)
-  scheduler.place(row, ports.now())
+  ready.enter(row)
+  ready.place(row, ports.now())
   for (const key of orderKeys) {
-    const first = scheduler.order.firstOf(kind.queue, key)
-    if (first === NONE) scheduler.shelfWaits.onKeyEmpty(kind, key)
-    else scheduler.reconsiderBehind([first], ports.now())
+    const first = ready.order.firstOf(kind.queue, key)
+    if (first === NONE) ready.shelfWaits.onKeyEmpty(kind, key)
+    else ready.reconsiderBehind([first], ports.now())
   }
 }

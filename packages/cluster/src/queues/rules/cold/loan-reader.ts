@@ -78,7 +78,7 @@ export class LoanReader {
     this.reads++
     this.#unread.set(loan, Infinity)
     const done = (found: Found): void => {
-      const { tasks, scheduler, ports } = this.#state
+      const { tasks, ready, ports } = this.#state
       if (!this.#unreadable.delete(loan)) this.reads--
       if (!loan.isUnread) return
       if ('problem' in found) return this.#lose(loan, found.problem)
@@ -87,7 +87,7 @@ export class LoanReader {
       if (!rows.every(row => content?.ids[tasks.loans.positionOf(row)] === tasks.ids[row]))
         return this.#lose(loan, CHANGED)
       loan.content = content
-      scheduler.reconsiderBehind(rows, ports.now())
+      ready.reconsiderBehind(rows, ports.now())
       this.#forget(loan)
     }
     const onUnreadable = (): void => {
@@ -124,7 +124,7 @@ export class LoanReader {
 
   /** Later tasks must not overtake those whose inputs are on their way. */
   #holdKinds(): void {
-    this.#state.scheduler.awaitInputs(new Set(this.#pending.map(loan => this.#kinds.get(loan)!)))
+    this.#state.ready.awaitInputs(new Set(this.#pending.map(loan => this.#kinds.get(loan)!)))
     if (!this.isPending) for (const done of this.#waiting.splice(0)) done()
   }
 }

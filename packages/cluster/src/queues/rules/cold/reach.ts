@@ -24,9 +24,9 @@ export class Reach {
     return shelfOfTask(this.#state, id, only)
   }
 
-  /** Whether errands wait for the shelf. Its object may then be behind what callers have been promised. */
-  hasErrands(shelf: Shelf): boolean {
-    return this.#state.errands.waitFor(shelf)
+  /** Whether deferred commands wait for the shelf. Its object may then be behind what callers have been promised. */
+  hasDeferred(shelf: Shelf): boolean {
+    return this.#state.deferred.waitFor(shelf)
   }
 
   /** Keeps the task off shelves for some seconds. */
@@ -38,7 +38,7 @@ export class Reach {
     return resolveAddress(this.#state, address, { atMs: this.#state.ports.now(), known })
   }
 
-  /** Returns the shelves that would make errands of the frame's items. */
+  /** Returns the shelves that would make deferred commands of the frame's items. */
   shelvesOf({ kinds, items }: Frame, known: KnownNames): Set<Shelf> {
     const state = this.#state
     const lookup = { atMs: state.ports.now(), known }

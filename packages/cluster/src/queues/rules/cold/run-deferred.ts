@@ -1,46 +1,46 @@
-// Errands run as soon as their shelves are back, before any task of these shelves starts. Each counts from the time of its row.
+// Deferred commands run as soon as their shelves are back, before any task of these shelves starts. Each counts from the time of its row.
 
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import type { TaskCommand } from '../../model/messages.ts'
-import type { Errand } from '../../shelf/deferred-commands.ts'
+import type { DeferredCommand } from '../../shelf/deferred-commands.ts'
 import { addDuplicate } from '../tasks/admission.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
 import { replacedBy } from '../tasks/debouncing.ts'
-import { indexErrand, targetOf } from './deferring.ts'
+import { indexDeferred, targetOf } from './deferring.ts'
 import { cancelTask, endTask, leave } from '../tasks/endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
 import { firstWithNames, type Lookup } from '../tasks/own-ids.ts'
 import type { QueueState } from '../../state/queue-state.ts'
 
-/** The last leader may have died between the return of a shelf and its errands. */
-export function restoreErrands(state: QueueState): void {
+/** The last leader may have died between the return of a shelf and its deferred commands. */
+export function restoreDeferred(state: QueueState): void {
   const { tasks } = state
   const rows: Row[] = []
   for (let row = 0 as Row; row < tasks.details.length; row++)
     if (tasks.details[row]?.errand !== undefined) rows.push(row)
   for (const row of rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b)))
-    advance(state, indexErrand(state, row))
+    advance(state, indexDeferred(state, row))
 }
 
 /** This shelf has returned, or is dropped. */
-export function runErrands(state: QueueState, shelf: Shelf): void {
-  for (const errand of state.errands.release(shelf)) advance(state, errand)
+export function runDeferred(state: QueueState, shelf: Shelf): void {
+  for (const errand of state.deferred.release(shelf)) advance(state, errand)
 }
 
-function advance(state: QueueState, errand: Errand): void {
+function advance(state: QueueState, errand: DeferredCommand): void {
   const shelf = errand.earlier.find(each => each.shelf !== undefined)?.shelf ?? run(state, errand)
-  if (shelf === undefined) state.errands.finish(errand)
-  else state.errands.wait(errand, shelf)
+  if (shelf === undefined) state.deferred.finish(errand)
+  else state.deferred.wait(errand, shelf)
 }
 
-/** Returns the next shelf that the errand needs. */
-function run(state: QueueState, { id }: Errand): Shelf | undefined {
+/** Returns the next shelf that the deferred command needs. */
+function run(state: QueueState, { id }: DeferredCommand): Shelf | undefined {
   const row = state.tasks.rowOf(id)
   // An action on the whole queue may have removed the row.
   const errand = row === NONE ? undefined : state.tasks.details[row]?.errand
   if (errand === undefined) return undefined
-  const lookup = { atMs: state.tasks.addedAtMs[row]!, isErrand: true }
+  const lookup = { atMs: state.tasks.addedAtMs[row]!, isDeferred: true }
   return errand.type === 'add' ? runAdd(state, row, lookup) : runCommand(state, row, errand, lookup)
 }
 
@@ -83,6 +83,6 @@ function runCommand(state: QueueState, row: Row, command: TaskCommand, lookup: L
   if (target === NONE || command.type === 'cancel') return undefined
   const reason = eventProblem(state, target, command.event, value)
   if (reason === undefined) deliverEvent(state, target, [command.event, value], lookup.atMs)
-  else state.effects.push({ type: 'errandRefused', reason })
+  else state.effects.push({ type: 'deferredRefused', reason })
   return undefined
 }

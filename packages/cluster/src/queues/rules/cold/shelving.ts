@@ -1,7 +1,7 @@
 import type { Found } from '../../../store/term-objects.ts'
 import { CHANGED } from '../../../znodes/damage.ts'
 import type { QueueState } from '../../state/queue-state.ts'
-import { runErrands } from './run-deferred.ts'
+import { runDeferred } from './run-deferred.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { LOAN_MS } from '../../ledger/fold.ts'
 import { isGoneIn } from '../../ledger/page.ts'
@@ -42,14 +42,14 @@ export class Shelving {
   readonly #problems = new Map<Shelf, string>()
   #store: StoreState = { isOpen: false, isClosing: false, isDown: false }
 
-  /** The scheduler must have placed the tasks. */
+  /** `ReadyTasks` must have placed the tasks. */
   constructor(state: QueueState, limits: ShelfLimits) {
     this.#state = state
     this.#limits = limits
-    this.#demand = new Demand(state.ledger.shelves, state.scheduler, limits)
+    this.#demand = new Demand(state.ledger.shelves, state.ready, limits)
     this.#departures = new Departures(state, this.#demand, limits)
     this.loans = new LoanReader(state)
-    state.scheduler.shelfWaits.review()
+    state.ready.shelfWaits.review()
   }
 
   get store(): StoreState {
@@ -57,17 +57,17 @@ export class Shelving {
   }
 
   set store(store: StoreState) {
-    const { scheduler, ports } = this.#state
+    const { ready, ports } = this.#state
     this.#store = store
     this.#state.storeObstacle = store.obstacle
-    if (store.isDown === scheduler.shelfWaits.isStoreDown) return
-    scheduler.shelfWaits.isStoreDown = store.isDown
-    scheduler.reviewLines(ports.now())
+    if (store.isDown === ready.shelfWaits.isStoreDown) return
+    ready.shelfWaits.isStoreDown = store.isDown
+    ready.reviewKeyQueues(ports.now())
   }
 
   /** Whether tasks are on their way to the store or back. */
   get isBusy(): boolean {
-    const { isIndexing } = this.#state.scheduler.shelfWaits
+    const { isIndexing } = this.#state.ready.shelfWaits
     return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
   }
 
@@ -78,7 +78,7 @@ export class Shelving {
   }
 
   get wakeAtMs(): number {
-    if (this.#state.scheduler.shelfWaits.isIndexing) return 0
+    if (this.#state.ready.shelfWaits.isIndexing) return 0
     return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
   }
 
@@ -122,9 +122,9 @@ export class Shelving {
     const shelf = this.#state.ledger.shelves.at(row)!
     const { state, dueAtMs } = shelf.summary
     const isExpired = state === 'remembered' && dueAtMs <= this.#state.ports.now()
-    if (isExpired && !this.#state.errands.waitFor(shelf)) return this.drop(shelf)
+    if (isExpired && !this.#state.deferred.waitFor(shelf)) return this.drop(shelf)
     this.#demand.urgent.add(shelf)
-    this.#state.scheduler.shelfWaits.add(shelf)
+    this.#state.ready.shelfWaits.add(shelf)
   }
 
   /** Gives up the tasks of a shelf, without an outcome. */
@@ -132,9 +132,9 @@ export class Shelving {
     const state = this.#state
     const waiting = this.#unshelve(shelf)
     if (shelf.isLive) for (const id of shelf.ids()) state.announce(id, 'failed', lostError(id))
-    state.scheduler.reconsiderBehind(waiting, state.ports.now())
+    state.ready.reconsiderBehind(waiting, state.ports.now())
     // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
-    if (shelf.isLive) state.scheduler.shelfWaits.review()
+    if (shelf.isLive) state.ready.shelfWaits.review()
     state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
     this.#finish(shelf)
   }
@@ -156,7 +156,7 @@ export class Shelving {
 
   get #mayShelve(): boolean {
     if (this.#state.ledger.hasOldReader) return false
-    return this.#store.isOpen && !this.#store.isClosing && !this.#state.scheduler.shelfWaits.isIndexing
+    return this.#store.isOpen && !this.#store.isClosing && !this.#state.ready.shelfWaits.isIndexing
   }
 
   get #hasRoom(): boolean {
@@ -173,7 +173,7 @@ export class Shelving {
   }
 
   #next(): Shelf | undefined {
-    const { ledger, errands, fill } = this.#state
+    const { ledger, deferred, fill } = this.#state
     const isBusy = (shelf: Shelf): boolean =>
       this.#returning.has(shelf) ||
       this.#unreadable.has(shelf) ||
@@ -185,7 +185,7 @@ export class Shelving {
     // Further shelves wait while others make room for them.
     return (
       (this.#hasRoom || !this.#isMakingRoom
-        ? (firstOf(this.#asked.keys()) ?? firstOf(errands.shelves))
+        ? (firstOf(this.#asked.keys()) ?? firstOf(deferred.shelves))
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
@@ -208,14 +208,14 @@ export class Shelving {
     const onUnreadable = (): void => {
       if (!this.#returning.delete(shelf) || !this.#state.ledger.shelves.has(shelf)) return
       this.#unreadable.add(shelf)
-      this.#leaveLines(shelf)
+      this.#leaveKeyQueues(shelf)
     }
     this.#state.effects.push({ type: 'readObject', name: shelf.summary.object, done, onUnreadable })
   }
 
   #return(shelf: Shelf, { object, goneRows }: ShelfContent): void {
     const state = this.#state
-    const { tasks, log, scheduler, ports } = state
+    const { tasks, log, ready, ports } = state
     const waiting = this.#unshelve(shelf)
     // A damaged log may have given the kind another number than the object has.
     log.write(['return', shelf.summary.object, shelf.kind.number, goneRows], object.header)
@@ -223,16 +223,16 @@ export class Shelving {
     const isGone = isGoneIn(goneRows)
     const rows = object.ids.filter((_, at) => !isGone(at)).map(id => tasks.rowOf(id))
     for (const row of rows) state.markUnwritten(row)
-    scheduler.enterAmong(rows, waiting, ports.now())
+    ready.enterAmong(rows, waiting, ports.now())
     this.returnedBytes += shelf.summary.bytes
     this.#finish(shelf)
   }
 
   /** Begins a group of records. Returns the rows that have waited for the shelf. */
   #unshelve(shelf: Shelf): Row[] {
-    const { tasks, log, scheduler } = this.#state
-    const waiting = scheduler.shelfWaits.release(shelf)
-    scheduler.withdraw(shelf.row)
+    const { tasks, log, ready } = this.#state
+    const waiting = ready.shelfWaits.release(shelf)
+    ready.withdraw(shelf.row)
     log.beginGroup()
     log.write(['unshelve', tasks.ids[shelf.row]!])
     return waiting
@@ -241,27 +241,27 @@ export class Shelving {
   #finish(shelf: Shelf): void {
     this.#demand.urgent.delete(shelf)
     this.#problems.delete(shelf)
-    runErrands(this.#state, shelf)
+    runDeferred(this.#state, shelf)
     this.#answer(shelf)
   }
 
-  /** The lines go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
+  /** The key queues go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
   #lose(shelf: Shelf, problem: string): void {
-    const { scheduler, ports, effects } = this.#state
+    const { ready, ports, effects } = this.#state
     this.#demand.urgent.delete(shelf)
-    scheduler.timers.set(shelf.row, ports.now() + LOOK_AGAIN_MS)
+    ready.timers.set(shelf.row, ports.now() + LOOK_AGAIN_MS)
     if (this.#problems.has(shelf)) return
     this.#problems.set(shelf, problem)
-    this.#leaveLines(shelf)
+    this.#leaveKeyQueues(shelf)
     effects.push({ type: 'shelfLost', shelf, problem })
     this.#answer(shelf)
   }
 
-  #leaveLines(shelf: Shelf): void {
-    const { ledger, scheduler, ports } = this.#state
-    ledger.shelves.leaveLines(shelf)
-    scheduler.reviewLines(ports.now())
-    scheduler.shelfWaits.review()
+  #leaveKeyQueues(shelf: Shelf): void {
+    const { ledger, ready, ports } = this.#state
+    ledger.shelves.leaveKeyQueues(shelf)
+    ready.reviewKeyQueues(ports.now())
+    ready.shelfWaits.review()
   }
 
   #answer(shelf: Shelf): void {

@@ -9,7 +9,7 @@ import type { QueueState } from '../../state/queue-state.ts'
 
 /** No node has the file of this backlog's task. Lets the parents that wait for it run, so that they name the task again. */
 export function askParents(state: QueueState, backlogId: string): void {
-  const { tasks, ledger, scheduler, log } = state
+  const { tasks, ledger, ready, log } = state
   for (let row = FIRST_ROW; row < tasks.details.length; row++) {
     const details = tasks.details[row]
     if (details === undefined || details.state !== undefined) continue
@@ -17,7 +17,7 @@ export function askParents(state: QueueState, backlogId: string): void {
     const isChild = parentId !== undefined && tasks.kinds[row]!.id === backlogId
     const maps = journal?.entries.some(({ jobId, end }) => jobId === backlogId && end === undefined) === true
     const parent = isChild ? ledger.findLive(parentId) : maps ? row : NONE
-    if (parent === NONE || scheduler.phaseOf(parent) !== Phase.parked) continue
+    if (parent === NONE || ready.phaseOf(parent) !== Phase.parked) continue
     log.beginGroup()
     log.write(['park', tasks.ids[parent]!, RESUME])
     state.hold(parent)

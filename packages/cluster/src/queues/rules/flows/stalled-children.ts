@@ -38,7 +38,7 @@ export class StalledChildren {
 
   #failOlder(sinceMs: number, stalls: ReadonlyMap<string, string | undefined>): void {
     const state = this.#state
-    const { tasks, scheduler, log } = state
+    const { tasks, ready, log } = state
     for (let row = FIRST_ROW, left = MAX_FAILED; row < tasks.details.length && left > 0; row++) {
       const details = tasks.details[row]
       if (details === undefined || details.state !== undefined) continue
@@ -47,9 +47,9 @@ export class StalledChildren {
         if (stalls.has(jobId) && startedAtMs <= sinceMs)
           endJob(state, id, jobId, ['failed', stallError(`job ${jobId}`, stalls.get(jobId)!)])
       const reason = stalls.get(tasks.kinds[row]!.id)
-      const isWaiting = details.parentId !== undefined && scheduler.phaseOf(row) === Phase.ready
+      const isWaiting = details.parentId !== undefined && ready.phaseOf(row) === Phase.ready
       if (reason === undefined || !isWaiting) continue
-      if (Math.max(tasks.addedAtMs[row]!, state.scheduler.dueAtMsOf(row)) > sinceMs) continue
+      if (Math.max(tasks.addedAtMs[row]!, state.ready.dueAtMsOf(row)) > sinceMs) continue
       log.beginGroup()
       failTask(state, row, {
         error: stallError(`task ${formatTaskId(id)}`, reason),

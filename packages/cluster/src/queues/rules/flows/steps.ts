@@ -127,7 +127,7 @@ function postpone(state: QueueState, row: Row, full: QueueEntry, workerId: strin
   const message = `the task waits for room in the queue '${full.name}'`
   const error: TaskError = { name: 'QueueFullError', code: 'QUEUE_FULL', message }
   state.log.beginGroup()
-  if (isRunning) state.log.open.effects.push({ type: 'durable', resolve: state.scheduler.occupy(row) })
+  if (isRunning) state.log.open.effects.push({ type: 'durable', resolve: state.ready.occupy(row) })
   state.release(row, workerId)
   state.log.write(
     ['retry', state.tasks.ids[row]!, { attempts, dueAtMs, doubts, dropped: [] }],
@@ -225,7 +225,7 @@ function record(state: QueueState, row: Row, request: StepRequest): void {
 
 /** Returns a reason if the child would wait for its parent: its key belongs to an ancestor, or to a task that waits for one. */
 function cycleOf(state: QueueState, parent: Row, { child, placing }: ChildRequest): string | undefined {
-  const { order } = state.scheduler
+  const { order } = state.ready
   const queue = state.ledger.catalogue.queues.get(child.queue)
   const first =
     queue === undefined || placing?.orderKey === undefined ? NONE : order.firstOf(queue, placing.orderKey)

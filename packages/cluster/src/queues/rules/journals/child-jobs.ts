@@ -5,7 +5,7 @@ import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
 import { settleEntry, wake } from './journal-news.ts'
 import type { QueueState } from '../../state/queue-state.ts'
 
-/** Lets the keeper wait for the end of the entry's job. After a durable write, the leader's server knows that job. */
+/** Lets the queue leader wait for the end of the entry's job. After a durable write, the leader's server knows that job. */
 export function followJob(state: QueueState, row: Row, { jobId, allowFailures, end }: JournalEntry): void {
   if (jobId !== undefined && end === undefined)
     state.whenDurable({

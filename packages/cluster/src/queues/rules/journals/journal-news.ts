@@ -57,12 +57,12 @@ export function tellParent(state: QueueState, row: Row, outcome: [TaskEnd, strin
 
 /** The journal has changed. A parked task may go on, and a running attempt learns of new ends, of steps that may run again, and of `begun`. */
 export function wake(state: QueueState, row: Row, begun: ReadonlySet<string> = new Set()): void {
-  const { scheduler, tasks } = state
-  const phase = scheduler.phaseOf(row)
+  const { ready, tasks } = state
+  const phase = ready.phaseOf(row)
   if (phase === Phase.parked || phase === Phase.unwritten) return state.hold(row)
   if (state.log.open.lines.length > 0) state.markUnwritten(row)
   if (phase !== Phase.running) return
-  scheduler.watchJournal(row)
+  ready.watchJournal(row)
   const ticket = tasks.tickets[row]!
   const listener = state.listeners.get(ticket)
   const journal = tasks.details[row]?.journal

@@ -3,7 +3,7 @@ import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
 import { decodeReference } from '../../../values/value-reference.ts'
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import { NONE } from '../../ledger/columns.ts'
-import { namePrint } from '../../ledger/fingerprints.ts'
+import { nameFingerprint } from '../../ledger/fingerprints.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import type { Details } from '../../ledger/task-table.ts'
 import { isCommand, refusedAdds, type Command, type Frame, type ItemStatus } from '../../model/messages.ts'
@@ -12,7 +12,7 @@ import type { KnownNames } from '../../shelf/shelved-names.ts'
 import { auditSettings } from './actions.ts'
 import { DUPLICATE_CHECK_MS, remember } from './dead-letters.ts'
 import { replacedBy } from './debouncing.ts'
-import { deferCommand, indexErrand, targetOf } from '../cold/deferring.ts'
+import { deferCommand, indexDeferred, targetOf } from '../cold/deferring.ts'
 import { cancelTask, endTask } from './endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
 import { settleDue } from '../journals/journal-news.ts'
@@ -41,7 +41,7 @@ export interface NewTask {
 /** What the leader has learned from the store for a frame. */
 export interface ShelfAdvice {
   readonly known: KnownNames
-  /** Whether an add that needs a further shelf goes back to its producer. Otherwise it becomes an errand. */
+  /** Whether an add that needs a further shelf goes back to its producer. Otherwise it becomes a deferred command. */
   readonly isPatient: boolean
 }
 
@@ -159,7 +159,7 @@ export function addTask(state: QueueState, task: NewTask): void {
     )
   }
   const row = state.tasks.rowOf(id)
-  state.scheduler.enter(row)
+  state.ready.enter(row)
   state.hold(row)
 }
 
@@ -211,13 +211,14 @@ export function addDuplicate(
 
 /** The task takes its place at once, but cannot start before the shelf has shown that it is no duplicate. */
 function deferAdd(state: QueueState, task: NewTask, shelf: Shelf): void {
-  const { tasks, errands } = state
+  const { tasks, deferred } = state
   const [{ queue }, key] = [task.kind, task.placing!.dedupKey]
   // A task in the ledger that holds the key now may have ended by then.
-  const isSettled = key !== undefined && errands.shelfOfName(namePrint(queue, 'dedupKey', key)) === undefined
+  const isSettled =
+    key !== undefined && deferred.shelfOfName(nameFingerprint(queue, 'dedupKey', key)) === undefined
   const firstId = isSettled ? tasks.ids[queue.dedupKeys.holderOf(tasks, key, task.atMs)] : undefined
   addTask(state, { ...task, errand: { type: 'add', firstId } })
-  errands.wait(indexErrand(state, tasks.rowOf(task.id)), shelf)
+  deferred.wait(indexDeferred(state, tasks.rowOf(task.id)), shelf)
 }
 
 function applyCommand(
@@ -235,11 +236,9 @@ function applyCommand(
     const before = queue.settings
     state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes)])
     auditSettings(state, command)
-    state.scheduler.reconsider(queue)
+    state.ready.reconsider(queue)
     if (isStricter(queue.settings, before)) {
-      const backlogIds = [...state.scheduler.tracks.keys()].flatMap(kind =>
-        kind.queue === queue ? kind.id : [],
-      )
+      const backlogIds = [...state.ready.tracks.keys()].flatMap(kind => (kind.queue === queue ? kind.id : []))
       state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
     }
     return []

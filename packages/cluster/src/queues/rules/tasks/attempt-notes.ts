@@ -21,13 +21,13 @@ export interface AttemptReport {
 
 /** Returns the note of the attempt that a worker has now, if there is one. */
 export function runningAttemptOf(state: QueueState, row: Row): AttemptNote | undefined {
-  const { tasks, scheduler, ports } = state
-  if (scheduler.phaseOf(row) !== Phase.running) return undefined
+  const { tasks, ready, ports } = state
+  if (ready.phaseOf(row) !== Phase.running) return undefined
   return {
     type: 'attempt',
     attempt: numberOf(state, row),
     state: 'running',
-    startedAtMs: Math.floor(scheduler.startedAtMsOf(row)),
+    startedAtMs: Math.floor(ready.startedAtMsOf(row)),
     ...ports.holderOf?.(tasks.kinds[row]!.id, tasks.tickets[row]!),
   }
 }

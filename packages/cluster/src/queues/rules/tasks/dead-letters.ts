@@ -18,7 +18,7 @@ export function expireTask(state: QueueState, row: Row): void {
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
   const mustStay = ledger.hasOldReader && isRememberedId(tasks.details[row])
   if (mustStay || (firstId !== undefined && ledger.has(firstId)))
-    return state.scheduler.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
+    return state.ready.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
   removeTask(state, row)
   if (firstId !== undefined) state.log.write(['duplicate', id, kind.number, firstId])
   else if (dedupUntilMs > ports.now()) remember(state, { id, kind }, dedupUntilMs, { dedupKey, dedupUntilMs })
@@ -33,14 +33,14 @@ export function remember(
 ): void {
   state.log.write(['add', id, kind.number, Math.ceil(untilMs), null, { state: 'remembered', ...details }])
   const row = state.tasks.rowOf(id)
-  state.scheduler.enter(row)
+  state.ready.enter(row)
   state.hold(row)
 }
 
 /** Removes a dead letter or a remembered row. */
 export function removeTask(state: QueueState, row: Row): void {
   state.log.beginGroup()
-  state.scheduler.withdraw(row)
+  state.ready.withdraw(row)
   const id = state.tasks.ids[row]!
   state.log.write(['remove', id])
   releaseJobs(state, id)
@@ -66,7 +66,7 @@ export function revive(state: QueueState, root: Row, { by, detail, delayMs = 0, 
     noteAction(state, row, { action: 'retry', by, detail: row === root ? detail : 'with its parent' })
     writeRevival(state, row)
     if (delayMs > 0) log.write(['change', tasks.ids[row]!, { dueAtMs: Math.floor(ports.now()) + delayMs }])
-    state.scheduler.enter(row)
+    state.ready.enter(row)
     state.hold(row)
   }
 }

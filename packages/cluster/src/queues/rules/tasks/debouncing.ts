@@ -6,13 +6,13 @@ import type { QueueState } from '../../state/queue-state.ts'
 
 /** Returns the task that a change at `atMs` replaces, or `NONE`. */
 export function replacedBy(state: QueueState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
-  const { scheduler } = state
+  const { ready } = state
   const row = queue.debounceKeys.get(debounceKey)
-  if (row === undefined || state.tasks.hasBegun(row) || scheduler.phaseOf(row) === Phase.running) return NONE
+  if (row === undefined || state.tasks.hasBegun(row) || ready.phaseOf(row) === Phase.running) return NONE
   // No leader starts a delayed task before it has read the inbox.
-  if (scheduler.dueAtMsOf(row) > atMs || !state.mayRun(row)) return row
+  if (ready.dueAtMsOf(row) > atMs || !state.mayRun(row)) return row
   // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.
-  if (scheduler.phaseOf(row) === Phase.ready) scheduler.timers.set(row, state.reportedAtMs)
+  if (ready.phaseOf(row) === Phase.ready) ready.timers.set(row, state.reportedAtMs)
   return NONE
 }
 

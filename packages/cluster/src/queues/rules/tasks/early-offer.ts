@@ -12,7 +12,7 @@ const MAX_EARLY_TASKS = 16
  * commit records that they begin.
  */
 export function offerEarly(state: QueueState): void {
-  const { log, tasks, scheduler, ports } = state
+  const { log, tasks, ready, ports } = state
   const { held } = log.open
   if (held.length === 0 || held.length > MAX_EARLY_TASKS || !log.isOpenNext || state.isOnHold) return
   const kind = tasks.kinds[held[0]!]
@@ -23,15 +23,15 @@ export function offerEarly(state: QueueState): void {
   const tickets: Ticket[] = []
   const nowMs = ports.now()
   for (const row of held.splice(0)) {
-    if (scheduler.phaseOf(row) !== Phase.unwritten) continue
-    scheduler.place(row, nowMs)
+    if (ready.phaseOf(row) !== Phase.unwritten) continue
+    ready.place(row, nowMs)
     tickets.push(tasks.tickets[row] as Ticket)
   }
   const begun = ports.foresee?.(kind.id, tickets)
   if (begun !== undefined) log.write(['begun', kind.number, begun])
 }
 
-function isPlain({ tasks, scheduler }: QueueState, row: Row): boolean {
-  const isNew = scheduler.phaseOf(row) === Phase.unwritten && tasks.dueAtMs[row] === 0
+function isPlain({ tasks, ready }: QueueState, row: Row): boolean {
+  const isNew = ready.phaseOf(row) === Phase.unwritten && tasks.dueAtMs[row] === 0
   return isNew && (tasks.details[row] ?? tasks.orderKeys[row]) === undefined
 }

@@ -91,7 +91,7 @@ export function failTask(state: QueueState, row: Row, report: Failure): void {
     state.hold(row)
   }
   log.open.needsZxid = true
-  const leadMs = state.scheduler.leadMs()
+  const leadMs = state.ready.leadMs()
   const times = { atMs: atMs - leadMs, retryAtMs: retryAtMs === undefined ? undefined : retryAtMs - leadMs }
   const failure = { id, queue: kind.queue, task: kind.task, attempt, workerId, ...times }
   for (const effect of state.subscribers.reportFailure(failure, error)) state.whenDurable(effect)
@@ -108,8 +108,7 @@ export function cancelTask(state: QueueState, root: Row, by?: string): void {
     if (state.tasks.details[row]?.state === 'dead') continue
     state.log.beginGroup()
     if (by !== undefined) {
-      if (state.scheduler.phaseOf(row) === Phase.running)
-        noteAttempt(state, row, 'cancelled', { workerId: '' })
+      if (state.ready.phaseOf(row) === Phase.running) noteAttempt(state, row, 'cancelled', { workerId: '' })
       noteAction(state, row, { action: 'cancel', by, detail: row === root ? undefined : 'with its parent' })
     }
     endTask(state, row, ['cancelled', 'null'])
@@ -118,19 +117,19 @@ export function cancelTask(state: QueueState, root: Row, by?: string): void {
 
 /** Takes a task out of the schedule, and passes its order key on. */
 export function leave(state: QueueState, row: Row, workerId: string): void {
-  const { scheduler } = state
+  const { ready } = state
   if (workerId === '' && state.mayRun(row)) {
     state.log.open.needsZxid = true
     // The attempt is aborted only when its end is durable. Until then it counts towards the limits.
-    state.log.open.effects.push({ type: 'durable', resolve: scheduler.occupy(row) })
+    state.log.open.effects.push({ type: 'durable', resolve: ready.occupy(row) })
     state.keepKey(row)
   }
   state.release(row, workerId)
-  scheduler.withdraw(row)
-  const next = scheduler.order.leave(row)
+  ready.withdraw(row)
+  const next = ready.order.leave(row)
   const key = state.tasks.orderKeys[row]
   if (next !== NONE) state.hold(next)
-  else if (key?.head === NONE) scheduler.shelfWaits.onKeyEmpty(state.tasks.kinds[row]!, key.text)
+  else if (key?.head === NONE) ready.shelfWaits.onKeyEmpty(state.tasks.kinds[row]!, key.text)
 }
 
 function outcomeForParent(

@@ -4,7 +4,7 @@ import { splitAddress, type TaskAddress } from '../../../tasks/own-id.ts'
 import { parseTaskId, type TaskId } from '../../../tasks/task-id.ts'
 import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
-import { namePrint, type Names, type NameType } from '../../ledger/fingerprints.ts'
+import { nameFingerprint, type Names, type NameType } from '../../ledger/fingerprints.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { KnownNames, NameHolder } from '../../shelf/shelved-names.ts'
 import type { QueueState } from '../../state/queue-state.ts'
@@ -12,8 +12,8 @@ import type { QueueState } from '../../state/queue-state.ts'
 export interface Lookup {
   readonly atMs: number
   readonly known?: KnownNames | undefined
-  /** An errand asks when it is its turn. Everybody else must wait for the errands with the same name. */
-  readonly isErrand?: boolean
+  /** A deferred command asks when it is its turn. Everybody else must wait for the deferred commands with the same name. */
+  readonly isDeferred?: boolean
 }
 
 /** Returns the task of which an add with these names is a duplicate. */
@@ -48,21 +48,21 @@ function holderOf(
   queue: QueueEntry,
   type: NameType,
   name: string,
-  { atMs, known, isErrand }: Lookup,
+  { atMs, known, isDeferred }: Lookup,
 ): TaskId | Shelf | undefined {
-  const { tasks, ledger, errands } = state
+  const { tasks, ledger, deferred } = state
   const row =
     type === 'ownId' ? ownerOf(state, queue, name, atMs) : queue.dedupKeys.holderOf(tasks, name, atMs)
   // Only one task at a time holds an own id.
   if (queue.shelvedBytes === 0 || (type === 'ownId' && row !== NONE)) return tasks.ids[row]
-  const awaited = isErrand === true ? undefined : errands.shelfOfName(namePrint(queue, type, name))
+  const awaited = isDeferred === true ? undefined : deferred.shelfOfName(nameFingerprint(queue, type, name))
   if (awaited !== undefined) return awaited
   const untilMs = tasks.details[row]?.state === undefined ? Infinity : atMs
   let first = row === NONE ? undefined : { id: tasks.ids[row]!, place: tasks.placeOf(row), untilMs }
   for (const shelf of ledger.shelves.withName(queue, type, name)) {
     if (first?.untilMs === Infinity && !(shelf.isLive && shelf.summary.firstPlace < first.place)) continue
-    // An errand may cancel the holder.
-    const holders = errands.waitFor(shelf) ? undefined : known?.(shelf, type, name)
+    // A deferred command may cancel the holder.
+    const holders = deferred.waitFor(shelf) ? undefined : known?.(shelf, type, name)
     if (holders === undefined) return shelf
     for (const holder of holders)
       if (atMs < holder.untilMs && (first === undefined || precedes(holder, first))) first = holder

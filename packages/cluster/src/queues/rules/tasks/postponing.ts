@@ -13,7 +13,7 @@ export function postponeTask(
   { delayMs, scope }: Postponement,
   { json, workerId }: { readonly json: string; readonly workerId: string },
 ): void {
-  const { tasks, log, ports, scheduler } = state
+  const { tasks, log, ports, ready } = state
   const { queue } = tasks.kinds[row]!
   const { attempts = 0, doubts, key } = tasks.details[row] ?? {}
   const { error, causes } = splitCauses(json)
@@ -26,7 +26,7 @@ export function postponeTask(
   state.hold(row)
   log.open.needsZxid = true
   if (hold === undefined) return
-  scheduler.turns.onHold(queue)
-  const backlogIds = [...scheduler.tracks.keys()].flatMap(kind => (kind.queue === queue ? kind.id : []))
+  ready.turns.onHold(queue)
+  const backlogIds = [...ready.tracks.keys()].flatMap(kind => (kind.queue === queue ? kind.id : []))
   state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
 }
