@@ -82,3 +82,10 @@ test('cluster - the client of the queues knows only their model', () => {
     new Set(['queues/client', 'queues/model']),
   )
 })
+
+test('cluster - the rules of tasks and flows do not know whether a task is in the store', () => {
+  const rules = sources.filter(({ path }) => /queues\/rules\/(journals|tasks|flows)\//.test(path))
+  const knowing = rules.filter(({ text }) => /shel[fv]|loan|ColdState|QueueState/i.test(text))
+  expect(rules).not.toEqual([])
+  expect(knowing.map(({ path }) => path)).toEqual([])
+})

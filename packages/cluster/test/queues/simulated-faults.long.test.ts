@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { WaitKeeper } from '../../src/dispatch/wait-keeper.ts'
 import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
-import { QueueState } from '../../src/queues/state/queue-state.ts'
+import { Effects } from '../../src/queues/state/effects.ts'
 import { LedgerWriter } from '../../src/queues/leader/records/ledger-writer.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { Page } from '../../src/queues/ledger/page.ts'
@@ -121,15 +121,20 @@ async function cancelBeforeTakeover(): Promise<void> {
 
 test('simulation - passes a cancellation before a takeover', () => cancelBeforeTakeover())
 
-/** Each bug, and what the simulation must say about it. */
+/** Each bug, and what the simulation must say about it. */ const whenDurable = Reflect.get(
+  Effects.prototype,
+  'whenDurable',
+)
+
 const PLANTED_BUGS: Record<
   string,
   [plant: () => unknown, complaint: RegExp, simulate?: typeof simulateFlows]
 > = {
   'answers before the commit is durable': [
     () =>
-      vi.spyOn(QueueState.prototype, 'whenDurable').mockImplementation(function (this: QueueState, effect) {
-        ;(effect.type === 'tell' ? this.effects : (this.log.last?.effects ?? this.effects)).push(effect)
+      vi.spyOn(Effects.prototype, 'whenDurable').mockImplementation(function (this: Effects, effect) {
+        if (effect.type === 'tell') this.push(effect)
+        else whenDurable.call(this, effect)
       }),
     /is lost|has the result/,
   ],

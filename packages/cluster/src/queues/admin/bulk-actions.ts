@@ -49,7 +49,7 @@ export function targetOf(state: QueueState, action: BulkAction, task: FoundTask)
 export function applyToTargets(state: QueueState, shelving: Shelving, request: ApplyRequest): Applied {
   const { action, queue, filter, targets, spread, total, by } = request
   const { ledger, tasks, log } = state
-  if (state.isCongested) return { handled: 0, count: 0 }
+  if (state.load.isCongested) return { handled: 0, count: 0 }
   const matches = matcherOf(state, queue, filter)
   // A cancellation changes the states of other tasks, so the filter sees all targets first.
   const isMatch = targets.map(([id]) => ledger.find(id) !== NONE && matches(ledger.find(id)))

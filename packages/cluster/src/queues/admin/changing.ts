@@ -13,15 +13,15 @@ import { audit, noteAction } from '../rules/tasks/actions.ts'
 import { revive } from '../rules/tasks/dead-letters.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import { internKind, ownOptionsOf } from '../rules/tasks/kinds.ts'
-import type { QueueState } from '../state/queue-state.ts'
 import { entriesFrom, writeRewind } from '../rules/flows/rewinding.ts'
+import type { AdmissionState } from '../state/queue-state.ts'
 import { roomOf, Tier, whyFull } from '../state/room.ts'
 import { shortenBackoffs, stepsInBackoff } from '../rules/flows/step-runs.ts'
 
 const MAX_NAMED_STEPS = 20
 
 /** Answers `change`, `runNow`, and a `retry` with a new input or from a chosen step. */
-export function answerChange(state: QueueState, request: ChangeRequest): ChangeAnswer {
+export function answerChange(state: AdmissionState, request: ChangeRequest): ChangeAnswer {
   const { verb, id, token, changes, by } = request
   const row = state.ledger.find(id)
   if (row === NONE) return { type: 'unfit' }
@@ -43,7 +43,7 @@ export function answerChange(state: QueueState, request: ChangeRequest): ChangeA
 }
 
 /** Whether the task waits for its own time, or for the backoff of a step. It may also wait behind another task of its order key. */
-export function isDelayed(state: QueueState, row: Row): boolean {
+export function isDelayed(state: AdmissionState, row: Row): boolean {
   const { tasks, ready, ports } = state
   if (tasks.details[row]?.state !== undefined || ready.phaseOf(row) === Phase.running) return false
   return ready.dueAtMsOf(row) > ports.now() || stepsInBackoff(state, row).length > 0
@@ -51,7 +51,7 @@ export function isDelayed(state: QueueState, row: Row): boolean {
 
 /** Logs the changes of a task that no worker has. `kind` has the new priority. */
 export function applyChanges(
-  state: QueueState,
+  state: AdmissionState,
   row: Row,
   { delayMs, atMs, priority, input }: Changes,
   { kind, token }: { readonly kind?: KindEntry | undefined; readonly token?: string } = {},
@@ -72,11 +72,11 @@ export function applyChanges(
   // A worker that is cut off may still run the task.
   log.open.needsZxid = true
   if (atMs !== undefined) log.open.needsServerTime = true
-  if (keepsTurn) state.markUnwritten(row)
-  else state.hold(row)
+  if (keepsTurn) state.unwritten.mark(row)
+  else state.unwritten.hold(row)
 }
 
-function refusalOf(state: QueueState, row: Row, request: ChangeRequest): ChangeAnswer | undefined {
+function refusalOf(state: AdmissionState, row: Row, request: ChangeRequest): ChangeAnswer | undefined {
   const { verb, changes, fromStep } = request
   const details = state.tasks.details[row]
   const isDead = details?.state === 'dead'
@@ -86,7 +86,7 @@ function refusalOf(state: QueueState, row: Row, request: ChangeRequest): ChangeA
     retry: isDead,
   }[verb]
   if (!fits) return { type: 'unfit' }
-  if (state.mayRun(row)) return { type: 'later' }
+  if (state.running.mayRun(row)) return { type: 'later' }
   if (isDead && (changes.delayMs ?? changes.atMs) !== undefined)
     return { type: 'refused', reason: 'a dead letter has no time to change; retry it first' }
   if (fromStep !== undefined && findEntry(details?.journal, fromStep) === undefined)
@@ -95,14 +95,15 @@ function refusalOf(state: QueueState, row: Row, request: ChangeRequest): ChangeA
 }
 
 /** An input may grow into the reserve of a full queue, so that people can correct the dead letters that fill it. */
-function lackOfRoom(state: QueueState, row: Row, input: string): ChangeAnswer | undefined {
+function lackOfRoom(state: AdmissionState, row: Row, input: string): ChangeAnswer | undefined {
   const { queue } = state.tasks.kinds[row]!
   const growth = bytesOf(input) - bytesOf(state.tasks.inputOf(row))
-  const reason = growth > Math.max(0, roomOf(state, queue, Tier.resume)) ? whyFull(state, queue) : undefined
+  const reason =
+    growth > Math.max(0, roomOf(state.load, queue, Tier.resume)) ? whyFull(state.load, queue) : undefined
   return reason === undefined ? undefined : { type: 'full', reason }
 }
 
-function retryChanged(state: QueueState, row: Row, request: ChangeRequest): void {
+function retryChanged(state: AdmissionState, row: Row, request: ChangeRequest): void {
   const { changes, fromStep, token, by } = request
   const { journal } = state.tasks.details[row]!
   const dropped = fromStep === undefined ? [] : entriesFrom(journal!, findEntry(journal, fromStep)!)
@@ -119,7 +120,7 @@ function retryChanged(state: QueueState, row: Row, request: ChangeRequest): void
 }
 
 /** Returns the kind of the task with this priority, or why there is no room for it. */
-function kindWith(state: QueueState, row: Row, priority: number): KindEntry | string {
+function kindWith(state: AdmissionState, row: Row, priority: number): KindEntry | string {
   const { queue, task, needs } = state.tasks.kinds[row]!.kind
   const { attempts, timeoutMs, backoff } = state.tasks.optionsOf(row)
   return internKind(state, {
@@ -134,14 +135,14 @@ function kindWith(state: QueueState, row: Row, priority: number): KindEntry | st
 }
 
 /** Otherwise the task would wait for the whole backlog of its key queue. */
-function putFirstWhenDurable(state: QueueState, row: Row): void {
+function putFirstWhenDurable(state: AdmissionState, row: Row): void {
   const { tasks, ready } = state
   const ticket = tasks.tickets[row]!
   const resolve = (): void => {
     if (tasks.rowOfTicket(ticket) !== row || ready.phaseOf(row) !== Phase.ready) return
     ready.turns.putFirst(ready.tracks.get(tasks.kinds[row]!)!.kindQueue, ready.keyOf(row), row)
   }
-  state.whenDurable({ type: 'durable', resolve })
+  state.effects.whenDurable({ type: 'durable', resolve })
 }
 
 /** Says what changes, for the history of the task. It contains no input. */

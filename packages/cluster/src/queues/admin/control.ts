@@ -3,12 +3,12 @@ import type { ControlRequest } from '../model/control.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { applyToTargets, discardShelves, removeQueue } from './bulk-actions.ts'
 import { answerChange } from './changing.ts'
-import { resolveAddress } from '../rules/tasks/own-ids.ts'
+import { resolveAddress } from '../rules/cold/name-lookup.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
 /** Throws `UsageError` if an old node could not read the result. */
 export function answerControl(state: QueueState, shelving: Shelving, request: ControlRequest): unknown {
-  const { reason } = state.oldNodes
+  const { reason } = state.format.oldNodes
   const refusal = reason && refusalInFormat1(request)
   if (refusal !== undefined) throw new UsageError(`${refusal} ${reason}`)
   switch (request.type) {

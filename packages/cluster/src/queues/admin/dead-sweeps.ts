@@ -47,7 +47,7 @@ export function sweepDeadLetters(
     }
   for (const row of (type === 'retry' ? inTurn(state, found, shelves) : found).slice(0, MAX_SWEPT)) {
     // The next fold writes each revived task again.
-    if (id === undefined && type === 'retry' && state.isFoldFull) break
+    if (id === undefined && type === 'retry' && state.load.isFoldFull) break
     if (type === 'discard') removeTask(state, row)
     else if (isWanted(row)) revive(state, row, { by })
     count++

@@ -9,7 +9,6 @@ import type { QueueStats, TaskCounts, TaskNameStats } from '../model/views.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { runningAttemptOf } from '../rules/tasks/attempt-notes.ts'
 import { Durations } from './durations.ts'
-import type { KindBacklog } from '../machine/kind-backlog.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { inServerTime } from './search/server-time.ts'
 import { countShelved, rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
@@ -21,15 +20,16 @@ const MANY_ROWS = 10_000
 /** A list ends at this size, even if it has fewer tasks than were asked for. */
 export const MAX_LIST_BYTES = 4 * 1024 * 1024
 
+type Timings = Pick<TaskNameStats, 'waitMs' | 'runMs'>
 type Counts = { -readonly [Name in keyof TaskCounts]: number }
 
 /** Answers the questions of people and monitors. */
 export class Inspection {
   readonly #state: QueueState
-  readonly #backlogs: ReadonlyMap<KindEntry, KindBacklog>
+  readonly #backlogs: ReadonlyMap<KindEntry, Timings>
   #ages = { atMs: -Infinity, dueAtMs: new Map<KindEntry, number>() }
 
-  constructor(state: QueueState, backlogs: ReadonlyMap<KindEntry, KindBacklog>) {
+  constructor(state: QueueState, backlogs: ReadonlyMap<KindEntry, Timings>) {
     this.#state = state
     this.#backlogs = backlogs
   }

@@ -16,7 +16,7 @@ import {
   receiveEvent,
   reopenEntries,
 } from './journal.ts'
-import { extrasOf } from './outcome-extras.ts'
+import { extrasOf, keepsInput } from './outcome-extras.ts'
 import { OutcomeVolumes } from './outcome-volumes.ts'
 import type { Outcome, OutcomePage } from './outcome.ts'
 import { isGoneIn, type Page } from './page.ts'
@@ -87,6 +87,12 @@ export class Ledger {
   /** Whether the task is live or a dead letter, in the ledger or on a shelf. */
   has(id: TaskId): boolean {
     return this.find(id) !== NONE || (this.shelves.withId(id)?.summary.state ?? 'remembered') !== 'remembered'
+  }
+
+  /** Returns the input that an `input` record must have before the task ends, because a replay would lack it. */
+  unloggedInputOf(row: Row): string | undefined {
+    const { tasks } = this
+    return keepsInput(tasks, row) && tasks.loans.of(row)?.isUnread === false ? tasks.inputOf(row) : undefined
   }
 
   /** Returns the id of the task that this id stands for. See `Details.firstId`. */

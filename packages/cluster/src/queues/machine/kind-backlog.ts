@@ -97,7 +97,7 @@ export class KindBacklog implements Backlog {
   }
 
   get fencingToken(): bigint | undefined {
-    return this.#state.fencingToken
+    return this.#state.running.fencingToken
   }
 
   get suspect(): Supply['suspect'] {
@@ -131,7 +131,7 @@ export class KindBacklog implements Backlog {
   }
 
   isAwaited(ticket: Ticket): boolean {
-    return this.#state.isAwaited(this.#state.tasks.rowOfTicket(ticket))
+    return isAwaited(this.#state, this.#state.tasks.rowOfTicket(ticket))
   }
 
   start(ticket: Ticket): number {
@@ -209,9 +209,9 @@ export class KindBacklog implements Backlog {
 
   takeBack([ticket]: Item): void {
     if (!this.isAssigned(ticket)) return
-    const { ready, listeners, ports } = this.#state
+    const { ready, running, ports } = this.#state
     const row = this.#rowOf(ticket)
-    listeners.delete(ticket as Ticket)
+    running.listeners.delete(ticket as Ticket)
     ready.withdraw(row)
     ready.place(row, ports.now())
   }
@@ -262,9 +262,9 @@ export class KindBacklog implements Backlog {
   }
 
   #room(): number {
-    const { ready, isOnHold, ports } = this.#state
+    const { ready, load, ports } = this.#state
     const awaitsInputs = this.#track.awaitsInputs && !ready.shelfWaits.isStoreDown
-    return isOnHold || awaitsInputs ? 0 : ready.turns.roomOf(this.#track.kindQueue, ports.now())
+    return load.isOnHold || awaitsInputs ? 0 : ready.turns.roomOf(this.#track.kindQueue, ports.now())
   }
 
   /** Returns `NONE` unless a worker may have this ticket. */

@@ -1,7 +1,6 @@
 import type { Need } from '../../dispatch/waits.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
-import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import { formatTaskId, taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
 import type { ArchiveLimits } from '../archive/archive-machine.ts'
@@ -24,10 +23,11 @@ import type {
 } from '../model/messages.ts'
 import type { OldNodes } from '../model/old-nodes.ts'
 import { Phase } from '../ready/ready-tasks.ts'
+import { taskFinderOf, type ShelfAdvice } from '../rules/cold/deferring.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
 import { Shelving } from '../rules/cold/shelving.ts'
 import { audit, UNKNOWN_ACTOR } from '../rules/tasks/actions.ts'
-import { admitFrame, type ShelfAdvice } from '../rules/tasks/admission.ts'
+import { admitFrame } from '../rules/tasks/admission.ts'
 import { outcomeMessages, type Subscribers, type Ending } from '../state/subscribers.ts'
 import type { ChangeFeeds } from '../state/change-feeds.ts'
 import { adoptJob, endJob, followAllJobs } from '../rules/journals/child-jobs.ts'
@@ -36,16 +36,16 @@ import { answerControl } from '../admin/control.ts'
 import { expireTask } from '../rules/tasks/dead-letters.ts'
 import { sweepDeadLetters } from '../admin/dead-sweeps.ts'
 import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
-import { offerEarly } from '../rules/tasks/early-offer.ts'
+import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from '../state/effects.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import { Inspection } from '../admin/inspection.ts'
-import { inlineBytesForChild, settleDue } from '../rules/journals/journal-news.ts'
+import { settleDue } from '../rules/journals/journal-news.ts'
 import { KindBacklog } from './kind-backlog.ts'
 import { forgetUnusedKinds } from '../rules/tasks/kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
-import { QueueState, type KindRegistry, type QueuePorts } from '../state/queue-state.ts'
+import { newQueueState, type KindRegistry, type QueuePorts, type QueueState } from '../state/queue-state.ts'
 import { Reach } from '../rules/cold/reach.ts'
 import { askParents } from '../rules/flows/renames.ts'
 import { restoreDeferred } from '../rules/cold/run-deferred.ts'
@@ -54,6 +54,7 @@ import { StalledChildren } from '../rules/flows/stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from '../rules/flows/steps.ts'
 import { WayBack } from './way-back.ts'
+import { inputsOf, type WorkerInputs } from './worker-inputs.ts'
 
 /** When the leader folds the log. A takeover replays about this much. */
 export interface FoldLimits {
@@ -100,7 +101,7 @@ export class QueueMachine {
 
   constructor(ledger: Ledger, position: LogPosition, ports: QueuePorts, limits: FoldLimits = FOLD_LIMITS) {
     const kinds: KindRegistry = { open: kind => this.#openKind(kind), close: kind => this.#closeKind(kind) }
-    this.#state = new QueueState(ledger, position, ports, kinds, limits.capacity ?? CAPACITY)
+    this.#state = newQueueState(ledger, position, { ports, kinds }, limits.capacity ?? CAPACITY)
     this.#limits = limits
     this.#stalledChildren = new StalledChildren(this.#state)
     this.#foldedAtMs = ports.now()
@@ -127,12 +128,12 @@ export class QueueMachine {
 
   /** While this is set, no task starts. */
   set isReadingInbox(value: boolean) {
-    this.#state.isReadingInbox = value
+    this.#state.load.isReadingInbox = value
   }
 
   set oldNodes(value: OldNodes) {
-    if (value.reason !== this.#state.oldNodes.reason) this.wayBack.lookSoon()
-    this.#state.oldNodes = value
+    if (value.reason !== this.#state.format.oldNodes.reason) this.wayBack.lookSoon()
+    this.#state.format.oldNodes = value
     this.#state.ledger.hasOldReader = value.reason !== undefined
   }
 
@@ -150,7 +151,7 @@ export class QueueMachine {
   /** When `advance` must be called. */
   get wakeAtMs(): number {
     return Math.min(
-      this.#state.isFoldFull ? Infinity : this.nextDueAtMs,
+      this.#state.load.isFoldFull ? Infinity : this.nextDueAtMs,
       this.#foldAtMs,
       this.#returnAtMs,
       this.#stampAtMs,
@@ -163,12 +164,12 @@ export class QueueMachine {
 
   /** Whether the servers must catch up before the leader takes another frame from the inbox. */
   get isBehind(): boolean {
-    return this.#state.isFoldBehind || this.#state.isCongested
+    return this.#state.load.isFoldBehind || this.#state.load.isCongested
   }
 
   /** Whether the queues can still grow beyond their limits. */
   get hasReserve(): boolean {
-    return this.#state.fill < RESERVE
+    return this.#state.load.fill < RESERVE
   }
 
   /** Lists the queues by their names. */
@@ -177,7 +178,7 @@ export class QueueMachine {
     const sizes = [...queues].map(
       ([name, { countedBytes, settings }]) => [name, [countedBytes, settings.maxBytes]] as const,
     )
-    return { fill: this.#state.fill, kinds: kinds.size, queues: Object.fromEntries(sizes) }
+    return { fill: this.#state.load.fill, kinds: kinds.size, queues: Object.fromEntries(sizes) }
   }
 
   /** The producers whose last frame the ledger knows. Delete one when it can send no more frames. */
@@ -189,7 +190,7 @@ export class QueueMachine {
   addFrame(link: number, frame: Frame, lines: readonly string[], watch = false, advice?: ShelfAdvice): void {
     const { ledger, subscribers } = this.#state
     const { number, firstId, items } = frame
-    const notes = admitFrame(this.#state, frame, lines, undefined, advice)
+    const notes = admitFrame(this.#state, frame, lines, taskFinderOf(this.#state, advice))
     const isWatched = watch && items.every((_, index) => ledger.findLive(taskIdAt(firstId, index)) !== NONE)
     if (isWatched)
       for (let index = 0; index < items.length; index++) subscribers.watch(link, taskIdAt(firstId, index))
@@ -197,7 +198,8 @@ export class QueueMachine {
   }
 
   addFromInbox(frame: Frame, lines: readonly string[], writtenAtMs: number): readonly ItemStatus[] {
-    return admitFrame(this.#state, frame, lines, Math.floor(Math.min(writtenAtMs, this.#state.ports.now())))
+    const atMs = Math.floor(Math.min(writtenAtMs, this.#state.ports.now()))
+    return admitFrame(this.#state, frame, lines, taskFinderOf(this.#state), atMs)
   }
 
   /** Tells the link the outcome of each task when it has one. Returns the ids whose outcomes are not in memory. */
@@ -216,8 +218,7 @@ export class QueueMachine {
         endings.push({ id, status: 'failed', value: tasks.details[row].error! })
       else subscribers.watch(link, id)
     }
-    if (endings.length + unknown.length < ids.length)
-      this.#state.effects.push({ type: 'dispatch', event: { type: 'resultsAwaited' } })
+    if (endings.length + unknown.length < ids.length) this.#state.effects.dispatch({ type: 'resultsAwaited' })
     this.#tellEndings(link, endings)
     return unknown
   }
@@ -232,11 +233,11 @@ export class QueueMachine {
 
   /** Sends the message when everything that it may reveal is durable. */
   tell(link: number, message: QueueLeaderMessage, lines?: readonly string[]): void {
-    this.#state.whenDurable({ type: 'tell', link, message, lines })
+    this.#state.effects.whenDurable({ type: 'tell', link, message, lines })
   }
 
   whenDurable(resolve: () => void): void {
-    this.#state.whenDurable({ type: 'durable', resolve })
+    this.#state.effects.whenDurable({ type: 'durable', resolve })
   }
 
   /** Returns whether the task was live. */
@@ -257,45 +258,8 @@ export class QueueMachine {
     return answerControl(this.#state, this.shelving, request)
   }
 
-  /** Returns the lines for a worker. Unless `isDurable`, they contain changes that must not be sent before `whenDurable`. */
-  inputsOf(tickets: readonly Ticket[]): { readonly lines: string[]; readonly isDurable: boolean } {
-    const { tasks } = this.#state
-    let isDurable = true
-    const leadMs = this.#state.ready.leadMs()
-    let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
-    const lines = tickets.map(ticket => {
-      const row = tasks.rowOfTicket(ticket)
-      isDurable &&= this.#state.isDurable(row)
-      const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
-      const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]
-      const keepsLog = tasks.kinds[row]!.queue.settings.keepDetails === true || undefined
-      isDurable &&= this.#state.isDurable(row)
-      if ((tasks.details[row] ?? tasks.orderKeys[row] ?? keepsLog) === undefined) {
-        if (addedAtMs !== plain.addedAtMs || maxAttempts !== plain.maxAttempts)
-          plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
-        return `${taskId}\t${input}${plain.text}`
-      }
-      const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
-        tasks.details[row] ?? {}
-      const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(this.#state, row, parentId)
-      const extras = {
-        addedAtMs,
-        maxAttempts,
-        key,
-        orderKey: tasks.orderKeys[row]?.text,
-        dedupKey,
-        debounceKey,
-        ownId,
-        restarts,
-        epoch,
-        trace,
-        journal: journal?.entries,
-        inlineBytes,
-        keepsLog,
-      }
-      return encodeQueuedInput({ taskId, input, extras })
-    })
-    return { lines, isDurable }
+  inputsOf(tickets: readonly Ticket[]): WorkerInputs {
+    return inputsOf(this.#state, tickets)
   }
 
   /** Logs the tasks of a backlog that a worker has. */
@@ -343,10 +307,10 @@ export class QueueMachine {
     if (nowMs >= this.#stampAtMs) state.log.stamp()
     if (state.ready.shelfWaits.isIndexing) state.ready.indexShelves(nowMs)
     turns.advance(nowMs)
-    state.passKeys(nowMs)
+    state.running.passKeys(nowMs)
     if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())
     const dueMs = Math.min(nowMs, untilMs)
-    for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= dueMs && !state.isFoldFull; left--) {
+    for (let left = MAX_DUE; left > 0 && timers.nextAtMs <= dueMs && !state.load.isFoldFull; left--) {
       const row = timers.first
       const phase = state.ready.phaseOf(row)
       timers.clear(row)
@@ -365,8 +329,8 @@ export class QueueMachine {
   committed(zxid: bigint | undefined): void {
     const state = this.#state
     const commit = state.log.confirm()
-    state.fencingToken = zxid ?? state.fencingToken
-    state.placeHeld(commit)
+    state.running.onCommitted(commit, zxid)
+    state.unwritten.onCommitted(commit, state.ports.now())
     this.wayBack.onCommitted(commit.bytes)
     if (commit.released.size > 0) this.#released.push(commit.released)
     // A producer must learn of an add before it learns of the outcome.
@@ -387,7 +351,7 @@ export class QueueMachine {
     const { closedLoans: names } = this.#folding!
     if (names.length > 0) this.#state.effects.push({ type: 'removeObjects', names })
     this.#folding = undefined
-    this.#state.isReturning = false
+    this.#state.format.isReturning = false
   }
 
   /** Returns what must happen now, in this order. Performing the effects can cause further effects. */
@@ -399,9 +363,8 @@ export class QueueMachine {
     this.shelving.advance()
     offerEarly(state)
     const commit = state.log.nextCommit()
-    const effects: QueueEffect[] =
-      commit === undefined ? state.effects : [{ type: 'commit', commit }, ...state.effects]
-    state.effects = []
+    const effects = state.effects.take()
+    if (commit !== undefined) effects.unshift({ type: 'commit', commit })
     const news = this.#newsForDispatcher()
     // Producers get their answers first, so that they prepare their next tasks while the leader hands these out.
     if (news !== undefined) effects.push(news)
@@ -428,10 +391,10 @@ export class QueueMachine {
   }
 
   get #foldAtMs(): number {
-    const { log, tasks, ledger, excessBytes, isFoldFull } = this.#state
+    const { log, tasks, ledger, load } = this.#state
     if (this.#folding !== undefined) return Infinity
     if (this.#isFoldWanted) return 0
-    if (excessBytes > 0 || isFoldFull) return 0
+    if (load.excessBytes > 0 || load.isFoldFull) return 0
     const { commits, bytes } = this.#limits
     const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
     // With a backlog, a fold packs most of the log, and must not take long.
@@ -447,19 +410,20 @@ export class QueueMachine {
     const state = this.#state
     forgetUnusedKinds(state)
     state.log.stamp()
-    const fold = foldLedger(state.ledger, state.log.nextGeneration(), state.capacity)
-    state.excessBytes = excessOf(state.ledger.pages, state.capacity)
+    const fold = foldLedger(state.ledger, state.log.nextGeneration(), state.load.capacity)
+    state.load.excessBytes = excessOf(state.ledger.pages, state.load.capacity)
     this.#folding = fold
     this.#isFoldWanted = false
     this.shelving.returnedBytes = 0
     this.#manifestBytes = fold.manifest.length
     this.#foldedAtMs = state.ports.now()
     state.effects.push({ type: 'packed', fold })
-    state.whenDurable({ type: 'fold', fold })
+    state.effects.whenDurable({ type: 'fold', fold })
   }
 
   #newsForDispatcher(): QueueEffect | undefined {
-    const { ready, isOnHold } = this.#state
+    const { ready } = this.#state
+    const { isOnHold } = this.#state.load
     const { changed } = ready.turns
     if (isOnHold !== this.#wasOnHold)
       for (const { kindQueue } of ready.tracks.values()) changed.add(kindQueue)
@@ -481,16 +445,13 @@ export class QueueMachine {
   #openKind(kind: KindEntry): void {
     const backlog = new KindBacklog(this.#state, kind, this.#state.ready.open(kind))
     this.#backlogs.set(kind, backlog)
-    this.#state.effects.push({
-      type: 'dispatch',
-      event: { type: 'backlogAdded', backlog, begun: kind.begun },
-    })
+    this.#state.effects.dispatch({ type: 'backlogAdded', backlog, begun: kind.begun })
   }
 
   #closeKind(kind: KindEntry): void {
     this.#backlogs.delete(kind)
     this.#state.ready.close(kind)
-    this.#state.effects.push({ type: 'dispatch', event: { type: 'backlogRemoved', backlogId: kind.id } })
+    this.#state.effects.dispatch({ type: 'backlogRemoved', backlogId: kind.id })
   }
 
   #endingOf(id: TaskId, outcome: Outcome | undefined): Ending {
@@ -500,6 +461,6 @@ export class QueueMachine {
 
   #tellEndings(link: number, endings: readonly Ending[]): void {
     if (endings.length > 0)
-      for (const effect of outcomeMessages(link, endings)) this.#state.whenDurable(effect)
+      for (const effect of outcomeMessages(link, endings)) this.#state.effects.whenDurable(effect)
   }
 }

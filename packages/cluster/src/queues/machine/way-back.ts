@@ -37,12 +37,12 @@ export class WayBack {
 
   /** When `prepareFold` must be called. */
   get dueAtMs(): number {
-    return this.#state.expectsOldNode && this.#needsFold ? this.#lookAtMs : Infinity
+    return this.#state.format.expectsOldNode && this.#needsFold ? this.#lookAtMs : Infinity
   }
 
   /** What keeps a leader of 0.3.0 from reading the queues. `undefined` while this leader still works on that. */
   get obstacles(): readonly string[] | undefined {
-    const { oldNodes, isReturning } = this.#state
+    const { oldNodes, isReturning } = this.#state.format
     if (oldNodes.reason === undefined || isReturning) return undefined
     if (!this.#needsFold) return this.#splitPages()
     return this.#obstacles.length > 0 ? this.#obstacles : undefined
@@ -61,7 +61,7 @@ export class WayBack {
   /** Returns whether the ledger has version 1 again. A fold must then follow at once. */
   prepareFold(): boolean {
     const state = this.#state
-    const { ledger, oldNodes } = state
+    const [{ ledger }, { oldNodes }] = [state, state.format]
     this.#lookAtMs = state.ports.now() + (oldNodes.reason === undefined ? PAUSE_MS.away : PAUSE_MS.present)
     this.#obstacles = this.#look()
     const mixed = [...ledger.catalogue.kinds.values()].filter(({ kind }) => kind.isMixed)
@@ -72,7 +72,7 @@ export class WayBack {
     }
     ledger.format = undefined
     this.#mayHaveParts = false
-    return (state.isReturning = true)
+    return (state.format.isReturning = true)
   }
 
   get #needsFold(): boolean {
@@ -95,14 +95,14 @@ export class WayBack {
       if (details.epoch !== undefined) found.rewound.push(row)
       else if (details.journal?.entries.some(({ kind, end }) => kind === 'step' && end === undefined))
         found.retrying.push(row)
-      if (tasks.kinds[row]!.kind.isMixed && state.oldNodes.reason !== undefined) mixed.push(row)
+      if (tasks.kinds[row]!.kind.isMixed && state.format.oldNodes.reason !== undefined) mixed.push(row)
     }
     if (ledger.catalogue.kinds.size >= MAX_KINDS) forgetUnusedKinds(state)
     let moves = 0
     for (const row of mixed.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))) {
-      if (moves === MAX_MOVES || state.isCongested) break
+      if (moves === MAX_MOVES || state.load.isCongested) break
       // A worker knows its task by the kind.
-      if (state.mayRun(row)) found.running.push(row)
+      if (state.running.mayRun(row)) found.running.push(row)
       else if (this.#unmix(row)) moves++
       else found.crowded.push(row)
     }

@@ -53,9 +53,9 @@ export class ReadyTasks {
   readonly tracks = new Map<KindEntry, Track>()
   /** See `QueuePorts.leadMs`. */
   readonly leadMs: () => number
+  /** By this time, the workers have said which tasks they hold from earlier leaders. */
+  readonly reportedAtMs: number
   readonly #tasks: TaskTable
-  /** See `QueueState.reportedAtMs`. */
-  readonly #reportedAtMs: number
   /** Only in these queues does each order key have a key queue of its own. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
@@ -72,7 +72,7 @@ export class ReadyTasks {
     reportedAtMs: number,
   ) {
     this.leadMs = leadMs
-    this.#reportedAtMs = reportedAtMs
+    this.reportedAtMs = reportedAtMs
     this.#tasks = tasks
     this.turns = new Turns(row => tasks.optionsOf(row).priority ?? 0)
     this.order = new OrderKeys(tasks)
@@ -134,6 +134,10 @@ export class ReadyTasks {
       }
     }
     this.turns.reconsider(queue)
+  }
+
+  kindsOf(queue: QueueEntry): KindEntry[] {
+    return [...this.tracks.keys()].filter(kind => kind.queue === queue)
   }
 
   open(kind: KindEntry): Track {
@@ -230,6 +234,14 @@ export class ReadyTasks {
     this.#set(row, Phase.none)
   }
 
+  /** Withdraws a task that will not run again. Returns the next task of its order key, or `NONE`. */
+  leave(row: Row): Row {
+    this.withdraw(row)
+    const [next, key] = [this.order.leave(row), this.#tasks.orderKeys[row]]
+    if (key?.head === NONE) this.shelfWaits.onKeyEmpty(this.#tasks.kinds[row]!, key.text)
+    return next
+  }
+
   /** Keeps a place within the limits of the task's queue and key, until the returned function is called. */
   occupy(row: Row): () => void {
     const [{ kindQueue }, key] = [this.#trackOf(row), this.keyOf(row)]
@@ -277,7 +289,7 @@ export class ReadyTasks {
       return void this.turns.changed.add(kindQueue)
     }
     if (this.shelfWaits.holdsForKey(row)) return this.#wait(row, Phase.behind, Infinity)
-    this.#wait(row, Phase.ready, this.#isOutdated(row) ? this.#reportedAtMs : Infinity)
+    this.#wait(row, Phase.ready, this.#isOutdated(row) ? this.reportedAtMs : Infinity)
     this.turns.push(kindQueue, this.keyOf(row), row)
   }
 

@@ -71,3 +71,35 @@ export type QueueEffect =
   | { readonly type: 'audit'; readonly entry: AuditEntry }
   /** Everything before `whenDurable` is durable. */
   | { readonly type: 'durable'; readonly resolve: () => void }
+
+/** The commit whose end makes the present state durable, if there is one. */
+type Log = { readonly last: { readonly effects: QueueEffect[] } | undefined }
+
+/** Collects what the queue leader must do. */
+export class Effects {
+  readonly #log: Log
+  #due: QueueEffect[] = []
+
+  constructor(log: Log) {
+    this.#log = log
+  }
+
+  push(effect: QueueEffect): void {
+    this.#due.push(effect)
+  }
+
+  dispatch(event: DispatchEvent<never>): void {
+    this.#due.push({ type: 'dispatch', event })
+  }
+
+  /** Holds the effect back until the present state is durable. */
+  whenDurable(effect: QueueEffect): void {
+    ;(this.#log.last?.effects ?? this.#due).push(effect)
+  }
+
+  take(): QueueEffect[] {
+    const due = this.#due
+    this.#due = []
+    return due
+  }
+}

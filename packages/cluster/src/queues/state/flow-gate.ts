@@ -4,11 +4,10 @@ import type { StepRequest } from '../../tasks/step-request.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
-import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
-import type { QueueEffect } from './effects.ts'
-import { Overdraft } from './overdraft.ts'
-import { journalRoomOf, roomOf, slackOf, Tier, type Sizes } from './room.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import type { Effects } from './effects.ts'
+import { Overdraft, type OverdraftState } from './overdraft.ts'
+import { journalRoomOf, roomOf, slackOf, Tier } from './room.ts'
 
 /** What a flow waits to do, in the order in which the flows get room. `spawn` waits for the queue of a child. */
 const WISHES = ['resume', 'spawn', 'begin'] as const
@@ -17,12 +16,9 @@ type Wish = (typeof WISHES)[number]
 /** Each call of `release` visits the released flows. */
 const MAX_RELEASED = 4_096
 
-/** What the gate needs of the `QueueState`. */
-interface GateState extends Sizes {
-  readonly tasks: TaskTable
-  readonly ready: ReadyTasks
+interface GateState extends OverdraftState {
   readonly ports: { readonly now: () => number; readonly onChange: () => void }
-  readonly effects: QueueEffect[]
+  readonly effects: Effects
 }
 
 /** The flows that wait for room in one queue. */
@@ -82,9 +78,11 @@ export class FlowGate {
     this.#flowKinds.add(kind)
     if (!this.#grown.has(kind.queue)) this.#grown.set(kind.queue, this.#closedGates(kind.queue))
     if (request.kind !== 'child')
-      return journalRoomOf(state, kind.queue, Tier.record) > 0 || this.#overdraw(row) ? undefined : kind.queue
+      return journalRoomOf(state.load, kind.queue, Tier.record) > 0 || this.#overdraw(row)
+        ? undefined
+        : kind.queue
     const queue = state.ledger.catalogue.queues.get(request.child.queue)
-    if (queue === undefined || roomOf(state, queue, Tier.record) > 0 || this.#overdraw(row, true))
+    if (queue === undefined || roomOf(state.load, queue, Tier.record) > 0 || this.#overdraw(row, true))
       return undefined
     this.#refusedBy.set(state.tasks.ids[row]!, queue)
     return queue
@@ -93,17 +91,18 @@ export class FlowGate {
   /** A child may outlive its parent, so a child that has found no room is a debtor itself. */
   onChild(row: Row): void {
     const { queue } = this.#state.tasks.kinds[row]!
-    if (roomOf(this.#state, queue, Tier.record) < 0) this.#shortageOf(queue).overdraft.charge(row)
+    if (roomOf(this.#state.load, queue, Tier.record) < 0) this.#shortageOf(queue).overdraft.charge(row)
   }
 
   /** Whether a task has room for an event. An event that ends a wait lets the flow go on, so it may go further. */
   takesEvent(row: Row, event: string, value: string): boolean {
     const { kinds, details } = this.#state.tasks
     const { queue } = kinds[row]!
-    if (journalRoomOf(this.#state, queue, Tier.resume) > 0) return true
+    if (journalRoomOf(this.#state.load, queue, Tier.resume) > 0) return true
     const entries = details[row]?.journal?.entries ?? []
     if (!entries.some(({ kind, subject, end }) => kind === 'event' && subject === event && !end)) return false
-    if (value.length <= ALWAYS_INLINE_BYTES || journalRoomOf(this.#state, queue, Tier.record) > 0) return true
+    if (value.length <= ALWAYS_INLINE_BYTES || journalRoomOf(this.#state.load, queue, Tier.record) > 0)
+      return true
     const { overdraft } = this.#shortageOf(queue)
     if (overdraft.hasVacancy(slackOf(queue))) overdraft.admit(row)
     return this.#overdraw(row)
@@ -113,7 +112,7 @@ export class FlowGate {
   resultBytesOf(child: Row, parent: Row): number {
     const { tasks, ready } = this.#state
     const running = ready.tracks.get(tasks.kinds[child]!)!.phases[Phase.running]!
-    const room = journalRoomOf(this.#state, tasks.kinds[parent]!.queue, Tier.resume)
+    const room = journalRoomOf(this.#state.load, tasks.kinds[parent]!.queue, Tier.resume)
     return Math.max(ALWAYS_INLINE_BYTES, Math.floor(room / Math.max(1, running)))
   }
 
@@ -169,7 +168,7 @@ export class FlowGate {
       overdraft.admit(this.#headOf(waitList))
       waitList.push(waitList.shift()!)
     }
-    if (roomOf(this.#state, queue, Tier.begin) <= 0) return isWaiting
+    if (roomOf(this.#state.load, queue, Tier.begin) <= 0) return isWaiting
     overdraft.clear()
     if (!isWaiting && shortage.released === 0) this.#shortages.delete(queue)
     return isWaiting
@@ -181,9 +180,9 @@ export class FlowGate {
 
   /** Workers hold tasks in advance. They must return them when a gate closes. */
   #recall(queue: QueueEntry): void {
-    const kinds = [...this.#state.ready.tracks.keys()].filter(kind => kind.queue === queue)
+    const kinds = this.#state.ready.kindsOf(queue)
     const backlogIds = kinds.flatMap(kind => (this.#flowKinds.has(kind) ? kind.id : []))
-    this.#state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
+    this.#state.effects.dispatch({ type: 'backlogsRestricted', backlogIds })
   }
 
   /** Returns whether the task may grow without room. With `isLast`, it must wait for no other task. */
@@ -206,8 +205,8 @@ export class FlowGate {
   }
 
   #roomFor(queue: QueueEntry, wish: Wish): number {
-    if (wish === 'spawn') return roomOf(this.#state, queue, Tier.resume)
-    return journalRoomOf(this.#state, queue, Tier[wish])
+    if (wish === 'spawn') return roomOf(this.#state.load, queue, Tier.resume)
+    return journalRoomOf(this.#state.load, queue, Tier[wish])
   }
 
   /** Returns the first flow of a wait list that still waits, or `NONE`. */

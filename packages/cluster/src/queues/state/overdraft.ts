@@ -1,5 +1,7 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
+import type { Ledger } from '../ledger/ledger.ts'
+import type { TaskTable } from '../ledger/task-table.ts'
 import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import { liveChildrenOf } from './live-children.ts'
 import type { Sizes } from './room.ts'
@@ -11,7 +13,12 @@ const DEBT_SHARE = 1 / 32
 /** Enough for the largest flow with the largest child. */
 const MIN_DEBT_BYTES = 2 * 1024 * 1024
 
-type OverdraftState = Sizes & { readonly ready: ReadyTasks }
+export interface OverdraftState {
+  readonly ledger: Ledger
+  readonly tasks: TaskTable
+  readonly ready: ReadyTasks
+  readonly load: Sizes
+}
 
 /**
  * Lets a few flows of a full queue go on until they end. Otherwise each flow could wait for the room that only the end of
@@ -44,7 +51,7 @@ export class Overdraft {
 
   /** Returns the tasks that may grow: each holder, the task that it waits for, and so on. The last task waits for no task. */
   chains(): Row[][] {
-    const { capacity } = this.#state
+    const { capacity } = this.#state.load
     if (this.#debtBytes() >= Math.max(DEBT_SHARE * capacity.bytes, MIN_DEBT_BYTES)) return []
     return [...this.#holders].map(id => this.#chainOf(id)).filter(chain => chain.length > 0)
   }

@@ -1,7 +1,7 @@
 import { batchesOf } from '../../link/link.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { FailureView, OutcomeStatus } from '../model/messages.ts'
-import type { QueueEffect } from './effects.ts'
+import type { Effects, QueueEffect } from './effects.ts'
 
 export interface Ending {
   readonly id: TaskId
@@ -61,7 +61,7 @@ export class Subscribers {
   }
 
   /** These tasks have durable outcomes. */
-  announce(endings: readonly Ending[], effects: QueueEffect[]): void {
+  announce(endings: readonly Ending[], effects: Effects): void {
     if (this.#watchers.size === 0) return
     const endingsByLink = new Map<number, Ending[]>()
     const tell = (link: number, ending: Ending): void => {
@@ -76,7 +76,7 @@ export class Subscribers {
       if (typeof watchers === 'number') tell(watchers, ending)
       else for (const link of watchers) tell(link, ending)
     }
-    for (const [link, own] of endingsByLink) effects.push(...outcomeMessages(link, own))
+    for (const [link, own] of endingsByLink) for (const each of outcomeMessages(link, own)) effects.push(each)
   }
 
   /** Returns the messages about a failed attempt. */

@@ -1,4 +1,3 @@
-import type { QueueState } from '../../state/queue-state.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { ShelfObject } from '../../ledger/shelf-object.ts'
 import type { ShelfState } from '../../ledger/shelf.ts'
@@ -7,6 +6,7 @@ import type { TaskId, Ticket } from '../../../tasks/task-id.ts'
 import type { Demand } from '../../shelf/demand.ts'
 import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
 import { findSurplus, shelfStateOf, type LedgerView } from '../../shelf/surplus.ts'
+import type { ColdState } from '../../state/queue-state.ts'
 
 const MAX_WRITES = 4
 /** A shelf begins to return this long before its first task is due. */
@@ -24,7 +24,7 @@ interface Departure {
 
 /** Moves tasks onto shelves while the ledger is too large. */
 export class Departures {
-  readonly #state: QueueState
+  readonly #state: ColdState
   readonly #demand: Demand
   readonly #limits: ShelfLimits
   /** The last goes first, so no task in the ledger overtakes those that have left. */
@@ -36,7 +36,7 @@ export class Departures {
   /** The next ticket at the last plan. */
   #plannedTicket = 0
 
-  constructor(state: QueueState, demand: Demand, limits: ShelfLimits) {
+  constructor(state: ColdState, demand: Demand, limits: ShelfLimits) {
     this.#state = state
     this.#demand = demand
     this.#limits = limits
@@ -56,7 +56,7 @@ export class Departures {
   /** When `advance` must be called. Until then, a worker may still report a task from an earlier leader. */
   get wakeAtMs(): number {
     return this.#writes === 0 && (this.roomBytes < 0 || this.#hasLongTail)
-      ? this.#state.reportedAtMs
+      ? this.#state.ready.reportedAtMs
       : Infinity
   }
 
@@ -135,7 +135,7 @@ export class Departures {
   }
 }
 
-function shelve(state: QueueState, rows: readonly Row[], place: { object: string; state: ShelfState }): void {
+function shelve(state: ColdState, rows: readonly Row[], place: { object: string; state: ShelfState }): void {
   const { tasks, ready, log, ledger, ports } = state
   const kind = tasks.kinds[rows[0]!]!
   const { summary, header } = describeShelved(tasks, rows, place)

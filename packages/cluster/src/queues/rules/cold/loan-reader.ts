@@ -1,8 +1,8 @@
 import type { Found } from '../../../store/term-objects.ts'
 import { CHANGED } from '../../../znodes/damage.ts'
+import type { ColdState } from '../../state/queue-state.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
 import { endTask } from '../tasks/endings.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import type { Loan } from '../../ledger/loans.ts'
 import { ShelfObject } from '../../ledger/shelf-object.ts'
@@ -10,7 +10,7 @@ import { LOOK_AGAIN_MS, lostError, unlessDamaged } from '../../shelf/lost-object
 
 /** Reads the objects that lend inputs to the tasks of an earlier leader. Until then, these tasks can end, but cannot start. */
 export class LoanReader {
-  readonly #state: QueueState
+  readonly #state: ColdState
   /** When to read each loan. `Infinity` while its read is in flight. */
   readonly #unread = new Map<Loan, number>()
   readonly #problems = new Map<Loan, string>()
@@ -20,7 +20,7 @@ export class LoanReader {
   readonly #waiting: (() => void)[] = []
   reads = 0
 
-  constructor(state: QueueState) {
+  constructor(state: ColdState) {
     this.#state = state
     const { loans, kinds } = state.tasks
     for (const loan of loans.values()) {

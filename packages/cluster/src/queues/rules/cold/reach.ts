@@ -3,15 +3,15 @@ import type { TaskId } from '../../../tasks/task-id.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import { isCommand, type Frame } from '../../model/messages.ts'
 import type { KnownNames } from '../../shelf/shelved-names.ts'
+import type { ColdState } from '../../state/queue-state.ts'
 import { shelfOfTask, targetOf } from './deferring.ts'
-import { firstWithNames, resolveAddress } from '../tasks/own-ids.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import { firstWithNames, resolveAddress } from './name-lookup.ts'
 
 /** Tells which shelves a frame or a request needs. It changes no task. */
 export class Reach {
-  readonly #state: QueueState
+  readonly #state: ColdState
 
-  constructor(state: QueueState) {
+  constructor(state: ColdState) {
     this.#state = state
   }
 

@@ -4,17 +4,17 @@ import { NONE, type Row } from '../../ledger/columns.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import type { TaskCommand } from '../../model/messages.ts'
 import type { DeferredCommand } from '../../shelf/deferred-commands.ts'
+import type { ColdState } from '../../state/queue-state.ts'
 import { addDuplicate } from '../tasks/admission.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
 import { replacedBy } from '../tasks/debouncing.ts'
 import { indexDeferred, targetOf } from './deferring.ts'
-import { cancelTask, endTask, leave } from '../tasks/endings.ts'
+import { announce, cancelTask, endTask, leave } from '../tasks/endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
-import { firstWithNames, type Lookup } from '../tasks/own-ids.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import { firstWithNames, type Lookup } from './name-lookup.ts'
 
 /** The last leader may have died between the return of a shelf and its deferred commands. */
-export function restoreDeferred(state: QueueState): void {
+export function restoreDeferred(state: ColdState): void {
   const { tasks } = state
   const rows: Row[] = []
   for (let row = 0 as Row; row < tasks.details.length; row++)
@@ -24,18 +24,18 @@ export function restoreDeferred(state: QueueState): void {
 }
 
 /** This shelf has returned, or is dropped. */
-export function runDeferred(state: QueueState, shelf: Shelf): void {
+export function runDeferred(state: ColdState, shelf: Shelf): void {
   for (const errand of state.deferred.release(shelf)) advance(state, errand)
 }
 
-function advance(state: QueueState, errand: DeferredCommand): void {
+function advance(state: ColdState, errand: DeferredCommand): void {
   const shelf = errand.earlier.find(each => each.shelf !== undefined)?.shelf ?? run(state, errand)
   if (shelf === undefined) state.deferred.finish(errand)
   else state.deferred.wait(errand, shelf)
 }
 
 /** Returns the next shelf that the deferred command needs. */
-function run(state: QueueState, { id }: DeferredCommand): Shelf | undefined {
+function run(state: ColdState, { id }: DeferredCommand): Shelf | undefined {
   const row = state.tasks.rowOf(id)
   // An action on the whole queue may have removed the row.
   const errand = row === NONE ? undefined : state.tasks.details[row]?.errand
@@ -44,7 +44,7 @@ function run(state: QueueState, { id }: DeferredCommand): Shelf | undefined {
   return errand.type === 'add' ? runAdd(state, row, lookup) : runCommand(state, row, errand, lookup)
 }
 
-function runAdd(state: QueueState, row: Row, lookup: Lookup): Shelf | undefined {
+function runAdd(state: ColdState, row: Row, lookup: Lookup): Shelf | undefined {
   const { tasks, log } = state
   const [id, kind, details] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
   const atLeast = details.errand?.type === 'add' ? details.errand.firstId : undefined
@@ -56,12 +56,12 @@ function runAdd(state: QueueState, row: Row, lookup: Lookup): Shelf | undefined 
     leave(state, row, '')
     log.write(['remove', id])
     addDuplicate(state, { id, kind, atMs: lookup.atMs }, first, true)
-    state.announce(id, 'moved', String(first))
+    announce(state, id, 'moved', String(first))
   }
   return undefined
 }
 
-function confirm(state: QueueState, row: Row, atMs: number): void {
+function confirm(state: ColdState, row: Row, atMs: number): void {
   const { tasks } = state
   const [id, { queue }, { debounceKey }] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
   const latest = debounceKey === undefined ? NONE : (queue.debounceKeys.get(debounceKey) ?? NONE)
@@ -70,10 +70,10 @@ function confirm(state: QueueState, row: Row, atMs: number): void {
   if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
   state.log.write(['confirm', id])
   if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[latest])])
-  else state.hold(row)
+  else state.unwritten.hold(row)
 }
 
-function runCommand(state: QueueState, row: Row, command: TaskCommand, lookup: Lookup): Shelf | undefined {
+function runCommand(state: ColdState, row: Row, command: TaskCommand, lookup: Lookup): Shelf | undefined {
   const target = targetOf(state, command, lookup)
   if (target instanceof Shelf) return target
   // A cancellation may need several commits, and repeating it does no harm.

@@ -1,6 +1,7 @@
 import type { Found } from '../../../store/term-objects.ts'
 import { CHANGED } from '../../../znodes/damage.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { ColdState } from '../../state/queue-state.ts'
+import { announce } from '../tasks/endings.ts'
 import { runDeferred } from './run-deferred.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { LOAN_MS } from '../../ledger/fold.ts'
@@ -30,7 +31,7 @@ export class Shelving {
   /** The size of the tasks that have returned since the last fold. */
   returnedBytes = 0
   readonly loans: LoanReader
-  readonly #state: QueueState
+  readonly #state: ColdState
   readonly #limits: ShelfLimits
   readonly #demand: Demand
   readonly #departures: Departures
@@ -43,7 +44,7 @@ export class Shelving {
   #store: StoreState = { isOpen: false, isClosing: false, isDown: false }
 
   /** `ReadyTasks` must have placed the tasks. */
-  constructor(state: QueueState, limits: ShelfLimits) {
+  constructor(state: ColdState, limits: ShelfLimits) {
     this.#state = state
     this.#limits = limits
     this.#demand = new Demand(state.ledger.shelves, state.ready, limits)
@@ -59,7 +60,7 @@ export class Shelving {
   set store(store: StoreState) {
     const { ready, ports } = this.#state
     this.#store = store
-    this.#state.storeObstacle = store.obstacle
+    this.#state.load.storeObstacle = store.obstacle
     if (store.isDown === ready.shelfWaits.isStoreDown) return
     ready.shelfWaits.isStoreDown = store.isDown
     ready.reviewKeyQueues(ports.now())
@@ -131,11 +132,11 @@ export class Shelving {
   drop(shelf: Shelf): void {
     const state = this.#state
     const waiting = this.#unshelve(shelf)
-    if (shelf.isLive) for (const id of shelf.ids()) state.announce(id, 'failed', lostError(id))
+    if (shelf.isLive) for (const id of shelf.ids()) announce(state, id, 'failed', lostError(id))
     state.ready.reconsiderBehind(waiting, state.ports.now())
     // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
     if (shelf.isLive) state.ready.shelfWaits.review()
-    state.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
+    state.effects.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
     this.#finish(shelf)
   }
 
@@ -146,7 +147,7 @@ export class Shelving {
     if (this.#state.ledger.shelves.size === 0) return
     this.#demand.update()
     // The servers must keep up with the tasks that return.
-    if (this.#state.isCongested || this.#state.fill >= RESERVE) return
+    if (this.#state.load.isCongested || this.#state.load.fill >= RESERVE) return
     for (
       let shelf;
       this.#returning.size + this.loans.reads < MAX_READS && (shelf = this.#next()) !== undefined;
@@ -169,11 +170,11 @@ export class Shelving {
   }
 
   get #mayGrow(): boolean {
-    return this.#hasRoom || (!this.#isMakingRoom && this.#state.fill < 1)
+    return this.#hasRoom || (!this.#isMakingRoom && this.#state.load.fill < 1)
   }
 
   #next(): Shelf | undefined {
-    const { ledger, deferred, fill } = this.#state
+    const { ledger, deferred, load } = this.#state
     const isBusy = (shelf: Shelf): boolean =>
       this.#returning.has(shelf) ||
       this.#unreadable.has(shelf) ||
@@ -189,7 +190,7 @@ export class Shelving {
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
-      (fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
+      (load.fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
     )
   }
 
@@ -200,7 +201,7 @@ export class Shelving {
       const wasUnreadable = this.#unreadable.delete(shelf)
       if (!this.#state.ledger.shelves.has(shelf)) return
       // Thousands of objects may become readable at once.
-      if (wasUnreadable && (!this.#mayGrow || this.#state.isCongested)) return this.onDue(shelf.row)
+      if (wasUnreadable && (!this.#mayGrow || this.#state.load.isCongested)) return this.onDue(shelf.row)
       const content = contentOf(shelf, found)
       if (typeof content === 'string') this.#lose(shelf, content)
       else this.#return(shelf, content)
@@ -222,7 +223,7 @@ export class Shelving {
     tasks.loans.named(shelf.summary.object)!.content = object
     const isGone = isGoneIn(goneRows)
     const rows = object.ids.filter((_, at) => !isGone(at)).map(id => tasks.rowOf(id))
-    for (const row of rows) state.markUnwritten(row)
+    for (const row of rows) state.unwritten.mark(row)
     ready.enterAmong(rows, waiting, ports.now())
     this.returnedBytes += shelf.summary.bytes
     this.#finish(shelf)

@@ -2,13 +2,13 @@ import type { StepRequests } from '../../../tasks/step-request.ts'
 import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
 import { findEntry, RESUME } from '../../ledger/journal.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { WaitState } from '../../state/queue-state.ts'
 
 // A child or a job has the name of its function's file. After a rename, only the code of its parent can tell the new name: a
 // function with the same name in another file may be something else. Nothing of this is stored, so each leader asks again.
 
 /** No node has the file of this backlog's task. Lets the parents that wait for it run, so that they name the task again. */
-export function askParents(state: QueueState, backlogId: string): void {
+export function askParents(state: WaitState, backlogId: string): void {
   const { tasks, ledger, ready, log } = state
   for (let row = FIRST_ROW; row < tasks.details.length; row++) {
     const details = tasks.details[row]
@@ -20,12 +20,12 @@ export function askParents(state: QueueState, backlogId: string): void {
     if (parent === NONE || ready.phaseOf(parent) !== Phase.parked) continue
     log.beginGroup()
     log.write(['park', tasks.ids[parent]!, RESUME])
-    state.hold(parent)
+    state.unwritten.hold(parent)
   }
 }
 
 /** Tells the dispatcher the new names that a parent has reported. */
-export function noteRenames(state: QueueState, row: Row, renamed: StepRequests['renamed'] = []): void {
+export function noteRenames(state: WaitState, row: Row, renamed: StepRequests['renamed'] = []): void {
   const { tasks, ledger } = state
   const names = new Map<string, string>()
   for (const [name, task] of renamed) {
@@ -34,6 +34,5 @@ export function noteRenames(state: QueueState, row: Row, renamed: StepRequests['
     const backlogId = child === NONE ? jobId : tasks.kinds[child]!.id
     if (backlogId !== undefined) names.set(backlogId, task)
   }
-  for (const [backlogId, task] of names)
-    state.effects.push({ type: 'dispatch', event: { type: 'backlogRenamed', backlogId, task } })
+  for (const [backlogId, task] of names) state.effects.dispatch({ type: 'backlogRenamed', backlogId, task })
 }

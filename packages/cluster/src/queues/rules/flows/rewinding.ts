@@ -4,14 +4,14 @@ import type { JournalEntry } from '../../../tasks/journal-entry.ts'
 import type { Restart } from '../../../tasks/step-request.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { Journal } from '../../ledger/journal.ts'
+import type { AdmissionState } from '../../state/queue-state.ts'
 import { noteAction } from '../tasks/actions.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
 import { failTask } from '../tasks/endings.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 
 /** Ends an attempt, and lets its task begin with a new input and an empty journal. Only the events that it has not read stay. */
 export function restartTask(
-  state: QueueState,
+  state: AdmissionState,
   row: Row,
   { input, delayMs, read }: Restart,
   workerId: string,
@@ -20,7 +20,7 @@ export function restartTask(
   const id = tasks.ids[row]!
   const isRead = new Set(read)
   const entries = tasks.details[row]?.journal?.entries ?? []
-  const { reason } = state.oldNodes
+  const { reason } = state.format.oldNodes
   log.beginGroup()
   // A task that has restarted before needs format version 2 anyway.
   if (reason !== undefined && tasks.details[row]?.epoch === undefined) {
@@ -28,12 +28,12 @@ export function restartTask(
     return failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
   }
   noteAction(state, row, { action: 'restart' })
-  state.release(row, workerId)
+  state.running.release(row, workerId)
   log.write(['rewind', id, { unread: eventsAmong(entries.filter(({ name }) => !isRead.has(name))) }])
   log.write(['change', id, { dueAtMs: Math.floor(ports.now()) + delayMs, hasInput: true }], input)
   // The next round must have a higher fencing token.
   log.open.needsZxid = true
-  state.hold(row)
+  state.unwritten.hold(row)
   releaseJobs(state, id)
 }
 
@@ -49,7 +49,7 @@ export function entriesFrom({ entries }: Journal, step: JournalEntry): JournalEn
 }
 
 /** Drops these entries. Nobody would send an event again, so each wait but `step` gets its event a second time. */
-export function writeRewind(state: QueueState, row: Row, names: ReadonlySet<string>, step: string): void {
+export function writeRewind(state: AdmissionState, row: Row, names: ReadonlySet<string>, step: string): void {
   const entries = state.tasks.details[row]!.journal!.entries.filter(({ name }) => names.has(name))
   const unread = eventsAmong(entries.filter(({ name }) => name !== step))
   state.log.write(['rewind', state.tasks.ids[row]!, { dropped: entries.map(({ name }) => name), unread }])

@@ -3,10 +3,10 @@ import { backoffMs } from '../../../tasks/retry-rules.ts'
 import type { StepRequest } from '../../../tasks/step-request.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { findEntry } from '../../ledger/journal.ts'
+import type { EndingState, LedgerState } from '../../state/queue-state.ts'
 import { noteFailedStep } from '../tasks/attempt-notes.ts'
 import { shorten } from '../tasks/endings.ts'
 import { settleEntry } from '../journals/journal-news.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 
 type RunRequest = Extract<StepRequest, { readonly kind: 'step' }>
 
@@ -17,7 +17,7 @@ export function isLaterRun(request: StepRequest, entry: JournalEntry): boolean {
 }
 
 /** Records how a run of a step has ended. A step with attempts left stays open, and its entry counts them. */
-export function recordRun(state: QueueState, row: Row, request: RunRequest): void {
+export function recordRun(state: EndingState, row: Row, request: RunRequest): void {
   const { log, ports, tasks } = state
   const { name, after, status, value, runMs, attempts, retry } = request
   const id = tasks.ids[row]!
@@ -36,13 +36,13 @@ export function recordRun(state: QueueState, row: Row, request: RunRequest): voi
 }
 
 /** Returns the steps of a task that wait for their next run. */
-export function stepsInBackoff({ tasks, ports }: QueueState, row: Row): JournalEntry[] {
+export function stepsInBackoff({ tasks, ports }: LedgerState, row: Row): JournalEntry[] {
   const entries = tasks.details[row]?.journal?.entries ?? []
   return entries.filter(({ kind, end, dueAtMs = 0 }) => kind === 'step' && !end && dueAtMs > ports.now())
 }
 
 /** Lets these steps run again after `delayMs` at the latest. The caller must place the task again. */
-export function shortenBackoffs(state: QueueState, row: Row, delayMs = 0): void {
+export function shortenBackoffs(state: EndingState, row: Row, delayMs = 0): void {
   const latestMs = Math.floor(state.ports.now()) + delayMs
   for (const entry of stepsInBackoff(state, row)) {
     const dueAtMs = delayMs === 0 ? undefined : Math.min(entry.dueAtMs!, latestMs)

@@ -15,15 +15,15 @@ import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { entryBytes, findEntry, RESUME } from '../../ledger/journal.ts'
 import { recordedBytes } from '../../ledger/unread-events.ts'
+import type { AdmissionState } from '../../state/queue-state.ts'
 import { addTask } from '../tasks/admission.ts'
 import { noteFailedStep } from '../tasks/attempt-notes.ts'
 import { followJob } from '../journals/child-jobs.ts'
-import { failTask } from '../tasks/endings.ts'
+import { failTask, requeue } from '../tasks/endings.ts'
 import { holderAmong, passEventOn } from '../journals/events.ts'
 import { settleEntry, wake } from '../journals/journal-news.ts'
 import { internKind } from '../tasks/kinds.ts'
 import { liveChildrenOf } from '../../state/live-children.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 import { noteRenames } from './renames.ts'
 import { restartTask } from './rewinding.ts'
 import { isLaterRun, recordRun } from './step-runs.ts'
@@ -35,19 +35,19 @@ type ChildRequest = Extract<StepRequest, { readonly kind: 'child' }>
 
 /** Records what a running attempt has begun. The attempt gets these entries when they are durable, and all later ends. */
 export function recordSteps(
-  state: QueueState,
+  state: AdmissionState,
   row: Row,
   { seen, requests }: StepRequests,
   workerId: string,
 ): void {
   if (isAhead(state, row, seen)) return giveUp(state, row, workerId)
-  state.listeners.set(state.tasks.tickets[row]!, { workerId, told: seen })
+  state.running.listeners.set(state.tasks.tickets[row]!, { workerId, told: seen })
   if (recordAll(state, row, requests, '')) wake(state, row, new Set(requests.map(({ name }) => name)))
 }
 
 /** The attempt has ended because it only waits. The task runs again when its journal has an end that it has not seen. */
 export function parkTask(
-  state: QueueState,
+  state: AdmissionState,
   row: Row,
   { seen, requests, backoffs, renamed, restart }: StepRequests,
   workerId: string,
@@ -58,7 +58,7 @@ export function parkTask(
   const journal = state.tasks.details[row]?.journal
   state.log.beginGroup()
   if (journal === undefined || seen >= journal.entries.length) {
-    if (state.isInherited(row)) return giveUp(state, row, workerId)
+    if (state.running.isInherited(row)) return giveUp(state, row, workerId)
     const error = {
       name: 'JournalMismatchError',
       code: 'JOURNAL_MISMATCH',
@@ -67,20 +67,20 @@ export function parkTask(
     return failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
   }
   noteRenames(state, row, renamed)
-  state.release(row, workerId)
+  state.running.release(row, workerId)
   const mayRun =
     backoffs && journal.entries.some(entry => isReadyStep(entry) && backoffs.includes(entry.name))
   state.log.write(['park', state.tasks.ids[row]!, mayRun === true ? RESUME : seen])
-  state.hold(row)
+  state.unwritten.hold(row)
 }
 
 /** Whether the attempt has outlived a restore, and knows ends that the journal has lost. */
-function isAhead(state: QueueState, row: Row, seen: number): boolean {
-  return seen > (state.tasks.details[row]?.journal?.ends ?? 0) && state.isInherited(row)
+function isAhead(state: AdmissionState, row: Row, seen: number): boolean {
+  return seen > (state.tasks.details[row]?.journal?.ends ?? 0) && state.running.isInherited(row)
 }
 
 /** The next attempt replays the journal as it is now. */
-function giveUp(state: QueueState, row: Row, workerId: string): void {
+function giveUp(state: AdmissionState, row: Row, workerId: string): void {
   const error = {
     name: 'TaskAbortedError',
     code: 'TASK_ABORTED',
@@ -91,7 +91,12 @@ function giveUp(state: QueueState, row: Row, workerId: string): void {
 }
 
 /** Returns `false` if the attempt is over, because its journal or a queue cannot take an entry. */
-function recordAll(state: QueueState, row: Row, requests: readonly StepRequest[], workerId: string): boolean {
+function recordAll(
+  state: AdmissionState,
+  row: Row,
+  requests: readonly StepRequest[],
+  workerId: string,
+): boolean {
   let full: QueueEntry | undefined
   for (const request of requests) {
     const known = findEntry(state.tasks.details[row]?.journal, request.name)
@@ -113,14 +118,14 @@ function recordAll(state: QueueState, row: Row, requests: readonly StepRequest[]
     full ??= refusing
     if (refusing !== undefined) continue
     record(state, row, request)
-    state.markUnwritten(row)
+    state.unwritten.mark(row)
   }
   if (full !== undefined) postpone(state, row, full, workerId)
   return full === undefined
 }
 
 /** Ends an attempt without counting it. The task then waits for room, and repeats what was not recorded. */
-function postpone(state: QueueState, row: Row, full: QueueEntry, workerId: string): void {
+function postpone(state: AdmissionState, row: Row, full: QueueEntry, workerId: string): void {
   const { attempts = 0, doubts } = state.tasks.details[row] ?? {}
   const isRunning = workerId === ''
   const dueAtMs = Math.floor(state.ports.now()) + (isRunning ? 2 * ABORT_GRACE_MS : POSTPONE_MS)
@@ -128,16 +133,10 @@ function postpone(state: QueueState, row: Row, full: QueueEntry, workerId: strin
   const error: TaskError = { name: 'QueueFullError', code: 'QUEUE_FULL', message }
   state.log.beginGroup()
   if (isRunning) state.log.open.effects.push({ type: 'durable', resolve: state.ready.occupy(row) })
-  state.release(row, workerId)
-  state.log.write(
-    ['retry', state.tasks.ids[row]!, { attempts, dueAtMs, doubts, dropped: [] }],
-    JSON.stringify(error),
-  )
-  state.log.open.needsZxid = true
-  state.hold(row)
+  requeue(state, row, { attempts, dueAtMs, doubts, dropped: [] }, { error: JSON.stringify(error), workerId })
 }
 
-function limitOf(state: QueueState, row: Row, request: StepRequest): TaskError | undefined {
+function limitOf(state: AdmissionState, row: Row, request: StepRequest): TaskError | undefined {
   const journal = state.tasks.details[row]?.journal
   const { entries = [] } = journal ?? {}
   const bytes = journal === undefined ? 0 : recordedBytes(journal)
@@ -146,7 +145,7 @@ function limitOf(state: QueueState, row: Row, request: StepRequest): TaskError |
     code,
     message: `'${request.name}' cannot be recorded: ${reason}`,
   })
-  const { reason } = state.oldNodes
+  const { reason } = state.format.oldNodes
   const opensStep = request.kind === 'step' && request.retry !== undefined
   if (reason !== undefined && opensStep && findEntry(journal, request.name) === undefined)
     return refusal(
@@ -166,13 +165,13 @@ function limitOf(state: QueueState, row: Row, request: StepRequest): TaskError |
 }
 
 /** The journal has this entry already. An open wait may still take the event of a wait that has lost a race. */
-function repeat(state: QueueState, row: Row, request: StepRequest, entry: JournalEntry): void {
+function repeat(state: AdmissionState, row: Row, request: StepRequest, entry: JournalEntry): void {
   if (request.kind !== 'event' || entry.end !== undefined) return
   const holder = holderAmong(state.tasks.details[row]?.journal, request.losers)
   if (holder !== undefined) passEventOn(state, row, holder, entry.name)
 }
 
-function record(state: QueueState, row: Row, request: StepRequest): void {
+function record(state: AdmissionState, row: Row, request: StepRequest): void {
   const { name, kind, after } = request
   const startedAtMs = Math.floor(state.ports.now())
   const begin = (rest: Partial<JournalEntry>, type: 'begin' | 'put' = 'begin'): JournalEntry => {
@@ -192,7 +191,7 @@ function record(state: QueueState, row: Row, request: StepRequest): void {
       if (holder === undefined) return void begin(wait)
       // `begin` takes an unread event, which is younger than that of the holder. A leader of 0.3.0 knows no other way.
       const hasUnread = journal!.early.some(([event]) => event === request.event)
-      if (hasUnread && state.oldNodes.reason !== undefined) return void begin(wait)
+      if (hasUnread && state.format.oldNodes.reason !== undefined) return void begin(wait)
       begin(wait, hasUnread ? 'put' : 'begin')
       return passEventOn(state, row, holder, name)
     }
@@ -224,7 +223,7 @@ function record(state: QueueState, row: Row, request: StepRequest): void {
 }
 
 /** Returns a reason if the child would wait for its parent: its key belongs to an ancestor, or to a task that waits for one. */
-function cycleOf(state: QueueState, parent: Row, { child, placing }: ChildRequest): string | undefined {
+function cycleOf(state: AdmissionState, parent: Row, { child, placing }: ChildRequest): string | undefined {
   const { order } = state.ready
   const queue = state.ledger.catalogue.queues.get(child.queue)
   const first =

@@ -1,14 +1,14 @@
 import type { JournalEntry } from '../../../tasks/journal-entry.ts'
 import type { TaskEnd } from '../../../tasks/outcome.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
-import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
+import { FIRST_ROW, type Row } from '../../ledger/columns.ts'
+import type { LedgerState, WaitState } from '../../state/queue-state.ts'
 import { settleEntry, wake } from './journal-news.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 
 /** Lets the queue leader wait for the end of the entry's job. After a durable write, the leader's server knows that job. */
-export function followJob(state: QueueState, row: Row, { jobId, allowFailures, end }: JournalEntry): void {
+export function followJob(state: WaitState, row: Row, { jobId, allowFailures, end }: JournalEntry): void {
   if (jobId !== undefined && end === undefined)
-    state.whenDurable({
+    state.effects.whenDurable({
       type: 'followJob',
       id: state.tasks.ids[row]!,
       jobId,
@@ -17,7 +17,7 @@ export function followJob(state: QueueState, row: Row, { jobId, allowFailures, e
 }
 
 /** A new leader goes on waiting for the jobs of all tasks. */
-export function followAllJobs(state: QueueState): void {
+export function followAllJobs(state: WaitState): void {
   const { details } = state.tasks
   for (let row = FIRST_ROW; row < details.length; row++) {
     const journal = details[row]?.journal
@@ -26,14 +26,14 @@ export function followAllJobs(state: QueueState): void {
 }
 
 /** Yields the entries of the jobs whose end a live task has not got yet. */
-export function* openJobs({ tasks }: QueueState): Generator<JournalEntry> {
+export function* openJobs({ tasks }: LedgerState): Generator<JournalEntry> {
   for (const details of tasks.details)
     if (details?.journal !== undefined && details.state === undefined)
       yield* details.journal.entries.filter(({ jobId, end }) => jobId !== undefined && end === undefined)
 }
 
 /** Gives the end of a job to the task that has started it. */
-export function endJob(state: QueueState, id: TaskId, jobId: string, outcome: [TaskEnd, string]): void {
+export function endJob(state: WaitState, id: TaskId, jobId: string, outcome: [TaskEnd, string]): void {
   const row = state.ledger.find(id)
   const entry = state.tasks.details[row]?.journal?.entries.find(each => each.jobId === jobId)
   if (entry === undefined || entry.end !== undefined) return
@@ -46,14 +46,14 @@ export function endJob(state: QueueState, id: TaskId, jobId: string, outcome: [T
  * Keeps a job for as long as its task may read it, which includes the time as a dead letter. The job's record names the task, so
  * this also covers a job that no journal knows yet.
  */
-export function adoptJob(state: QueueState, id: TaskId, jobId: string): void {
+export function adoptJob(state: WaitState, id: TaskId, jobId: string): void {
   state.jobsOfTasks.set(id, (state.jobsOfTasks.get(id) ?? new Set<string>()).add(jobId))
-  if (state.ledger.find(id) === NONE && state.ledger.shelves.withId(id) === undefined) releaseJobs(state, id)
+  if (!state.ledger.has(id)) releaseJobs(state, id)
 }
 
 /** The task has left the ledger in this group. */
-export function releaseJobs(state: QueueState, id: TaskId): void {
+export function releaseJobs(state: WaitState, id: TaskId): void {
   if (state.jobsOfTasks.size === 0) return
-  for (const jobId of state.jobsOfTasks.get(id) ?? []) state.whenDurable({ type: 'removeJob', jobId })
+  for (const jobId of state.jobsOfTasks.get(id) ?? []) state.effects.whenDurable({ type: 'removeJob', jobId })
   state.jobsOfTasks.delete(id)
 }

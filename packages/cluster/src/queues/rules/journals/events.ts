@@ -7,12 +7,12 @@ import {
 import type { Row } from '../../ledger/columns.ts'
 import { newJournal, type Journal } from '../../ledger/journal.ts'
 import { hasRoomForUnread, MAX_UNREAD_EVENTS, recordedBytes } from '../../ledger/unread-events.ts'
+import type { LedgerState, WaitState } from '../../state/queue-state.ts'
 import { wake } from './journal-news.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 
 /** Returns why the journal of a task cannot take this event. */
 export function eventProblem(
-  { tasks }: QueueState,
+  { tasks }: LedgerState,
   row: Row,
   event: string,
   value: string,
@@ -25,7 +25,7 @@ export function eventProblem(
 
 /** Ends a wait for this event, or keeps the event. `sentAtMs` is set for an event from the inbox. */
 export function deliverEvent(
-  state: QueueState,
+  state: WaitState,
   row: Row,
   [event, value]: [string, string],
   sentAtMs: number | undefined,
@@ -56,7 +56,7 @@ export function holderAmong(
 }
 
 /** Ends an open wait with the event of another wait. */
-export function passEventOn(state: QueueState, row: Row, from: JournalEntry, to: string): void {
+export function passEventOn(state: WaitState, row: Row, from: JournalEntry, to: string): void {
   state.log.write(['settle', state.tasks.ids[row]!, to, 'succeeded', from.name], from.end!.value)
 }
 

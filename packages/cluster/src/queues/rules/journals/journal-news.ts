@@ -11,11 +11,11 @@ import type { TaskId } from '../../../tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { recordedBytes } from '../../ledger/unread-events.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { AdmissionState, WaitState } from '../../state/queue-state.ts'
 
 /** Ends an entry of a task's journal. A value that does not fit makes it a failure. */
 export function settleEntry(
-  state: QueueState,
+  state: WaitState,
   row: Row,
   entry: JournalEntry,
   [status, value]: [TaskEnd, string],
@@ -35,7 +35,7 @@ export function settleEntry(
 }
 
 /** How large the result of a child may be in the journal of its parent. All open entries share the room. */
-export function inlineBytesForChild(state: QueueState, row: Row, parentId: TaskId): number | undefined {
+export function inlineBytesForChild(state: AdmissionState, row: Row, parentId: TaskId): number | undefined {
   const parent = state.ledger.find(parentId)
   const journal = state.tasks.details[parent]?.journal
   if (journal === undefined) return undefined
@@ -44,7 +44,7 @@ export function inlineBytesForChild(state: QueueState, row: Row, parentId: TaskI
 }
 
 /** Gives the outcome of a child to its parent, in the same commit. So the parent does not depend on retention. */
-export function tellParent(state: QueueState, row: Row, outcome: [TaskEnd, string]): void {
+export function tellParent(state: WaitState, row: Row, outcome: [TaskEnd, string]): void {
   const parentId = state.tasks.details[row]?.parentId
   const parent = parentId === undefined ? NONE : state.ledger.find(parentId)
   if (parent === NONE) return
@@ -56,15 +56,15 @@ export function tellParent(state: QueueState, row: Row, outcome: [TaskEnd, strin
 }
 
 /** The journal has changed. A parked task may go on, and a running attempt learns of new ends, of steps that may run again, and of `begun`. */
-export function wake(state: QueueState, row: Row, begun: ReadonlySet<string> = new Set()): void {
+export function wake(state: WaitState, row: Row, begun: ReadonlySet<string> = new Set()): void {
   const { ready, tasks } = state
   const phase = ready.phaseOf(row)
-  if (phase === Phase.parked || phase === Phase.unwritten) return state.hold(row)
-  if (state.log.open.lines.length > 0) state.markUnwritten(row)
+  if (phase === Phase.parked || phase === Phase.unwritten) return state.unwritten.hold(row)
+  if (state.log.open.lines.length > 0) state.unwritten.mark(row)
   if (phase !== Phase.running) return
   ready.watchJournal(row)
   const ticket = tasks.tickets[row]!
-  const listener = state.listeners.get(ticket)
+  const listener = state.running.listeners.get(ticket)
   const journal = tasks.details[row]?.journal
   if (listener === undefined || journal === undefined) return
   const news = journal.entries.filter(
@@ -73,7 +73,7 @@ export function wake(state: QueueState, row: Row, begun: ReadonlySet<string> = n
   listener.told = journal.ends
   if (news.length === 0) return
   const { workerId } = listener
-  state.whenDurable({
+  state.effects.whenDurable({
     type: 'news',
     workerId,
     backlogId: tasks.kinds[row]!.id,
@@ -83,7 +83,7 @@ export function wake(state: QueueState, row: Row, begun: ReadonlySet<string> = n
 }
 
 /** Ends the sleeps, the backoffs and the waits for events whose time has come. Returns whether there were any. */
-export function settleDue(state: QueueState, row: Row, nowMs: number): boolean {
+export function settleDue(state: WaitState, row: Row, nowMs: number): boolean {
   const journal = state.tasks.details[row]!.journal!
   const due = journal.entries.filter(({ end, dueAtMs = Infinity }) => end === undefined && dueAtMs <= nowMs)
   for (const entry of due.sort((a, b) => a.dueAtMs! - b.dueAtMs!)) {

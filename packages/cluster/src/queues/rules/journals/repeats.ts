@@ -3,12 +3,12 @@ import { isRepeatable, type JournalEntry } from '../../../tasks/journal-entry.ts
 import type { TaskError } from '../../../tasks/task-error.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { lastFailures, type Journal } from '../../ledger/journal.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { LedgerState, LogState } from '../../state/queue-state.ts'
 
 // These functions decide which entries of its journal a task repeats after a failure.
 
 /** Returns the names of the entries that leave the journal before the next attempt. */
-export function dropForNextAttempt(state: QueueState, row: Row, causes: FailureCauses | undefined): string[] {
+export function dropForNextAttempt(state: LogState, row: Row, causes: FailureCauses | undefined): string[] {
   const journal = state.tasks.details[row]?.journal
   if (journal === undefined) return []
   const unhandled = new Set(causes?.unhandled)
@@ -21,14 +21,14 @@ export function dropForNextAttempt(state: QueueState, row: Row, causes: FailureC
 }
 
 /** Returns the dead children that the retry of this dead letter runs again. */
-export function deadChildrenOf(state: QueueState, row: Row): Row[] {
+export function deadChildrenOf(state: LogState, row: Row): Row[] {
   return repeatedByRetry(state, row)
     .map(entry => childOf(state, entry))
     .filter(child => state.tasks.details[child]?.state === 'dead')
 }
 
 /** Logs that a dead letter lives again. A child that is live, or has succeeded meanwhile, is not spawned again. */
-export function writeRevival(state: QueueState, row: Row): void {
+export function writeRevival(state: LogState, row: Row): void {
   const id = state.tasks.ids[row]!
   const entries = repeatedByRetry(state, row)
   const isKept = (entry: JournalEntry): boolean =>
@@ -44,7 +44,7 @@ export function writeRevival(state: QueueState, row: Row): void {
     if (lateResult !== undefined) state.log.write(['settle', id, name, 'succeeded'], lateResult)
 }
 
-function repeatedByRetry({ tasks }: QueueState, row: Row): JournalEntry[] {
+function repeatedByRetry({ tasks }: LedgerState, row: Row): JournalEntry[] {
   const { journal, error } = tasks.details[row]!
   if (journal === undefined) return []
   if (journal.entries.some(({ isCause }) => isCause))
@@ -67,12 +67,12 @@ function repeatedOf(journal: Journal, isCause: (entry: JournalEntry) => boolean)
 }
 
 /** Format version 1 can drop only an entry that has ended, so an open sleep ends first. */
-function namesToDrop({ log, tasks }: QueueState, row: Row, entries: readonly JournalEntry[]): string[] {
+function namesToDrop({ log, tasks }: LogState, row: Row, entries: readonly JournalEntry[]): string[] {
   for (const { name, end } of entries)
     if (end === undefined) log.write(['settle', tasks.ids[row]!, name, 'succeeded'], 'null')
   return entries.map(({ name }) => name)
 }
 
-function childOf({ ledger }: QueueState, { childId }: JournalEntry): Row {
+function childOf({ ledger }: LedgerState, { childId }: JournalEntry): Row {
   return childId === undefined ? NONE : ledger.find(childId)
 }

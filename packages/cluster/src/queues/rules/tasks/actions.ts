@@ -3,7 +3,7 @@ import { clip } from '../../../tasks/attempt-log.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { ActionInfo } from '../../model/history.ts'
 import type { QueueChanges } from '../../model/queue-settings.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { LogState } from '../../state/queue-state.ts'
 
 /** Programs of the release 0.3.0 do not say who they are. */
 export const UNKNOWN_ACTOR = 'unknown'
@@ -12,7 +12,7 @@ const MAX_TEXT_BYTES = 300
 
 /** Adds what a person has done to the history of a task. Call this before the record that has the effect. */
 export function noteAction(
-  state: QueueState,
+  state: LogState,
   row: Row,
   { action, by, detail }: Pick<ActionInfo, 'action' | 'by' | 'detail'>,
 ): void {
@@ -22,12 +22,12 @@ export function noteAction(
 }
 
 /** Logs the command of a person when it is durable. Call this once for each command, after its records. */
-export function audit(state: QueueState, entry: AuditEntry): void {
-  state.whenDurable({ type: 'audit', entry })
+export function audit(state: LogState, entry: AuditEntry): void {
+  state.effects.whenDurable({ type: 'audit', entry })
 }
 
 export function auditSettings(
-  state: QueueState,
+  state: LogState,
   { queue, changes, by }: { readonly queue: string; readonly changes: QueueChanges; readonly by?: string },
 ): void {
   const who = { by: by ?? UNKNOWN_ACTOR, subject: queue }

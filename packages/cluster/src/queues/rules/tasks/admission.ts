@@ -1,24 +1,27 @@
 import type { RunOptions, TaskPlacing } from '../../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
 import { decodeReference } from '../../../values/value-reference.ts'
-import type { KindEntry } from '../../ledger/catalogue.ts'
-import { NONE } from '../../ledger/columns.ts'
-import { nameFingerprint } from '../../ledger/fingerprints.ts'
-import { Shelf } from '../../ledger/shelf.ts'
+import type { KindEntry, QueueEntry } from '../../ledger/catalogue.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Details } from '../../ledger/task-table.ts'
-import { isCommand, refusedAdds, type Command, type Frame, type ItemStatus } from '../../model/messages.ts'
+import {
+  isCommand,
+  refusedAdds,
+  type Command,
+  type Frame,
+  type ItemStatus,
+  type TaskCommand,
+} from '../../model/messages.ts'
 import { isStricter, withChanges } from '../../model/queue-settings.ts'
-import type { KnownNames } from '../../shelf/shelved-names.ts'
+import type { AdmissionState, EndingState } from '../../state/queue-state.ts'
 import { auditSettings } from './actions.ts'
 import { DUPLICATE_CHECK_MS, remember } from './dead-letters.ts'
 import { replacedBy } from './debouncing.ts'
-import { deferCommand, indexDeferred, targetOf } from '../cold/deferring.ts'
+import { targetOf } from '../cold/deferring.ts'
 import { cancelTask, endTask } from './endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
 import { settleDue } from '../journals/journal-news.ts'
 import { internKind, makeRoomForKinds, ownOptionsOf, queueProblem } from './kinds.ts'
-import { firstWithNames } from './own-ids.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 import { roomOf, Tier, whyFull } from '../../state/room.ts'
 
 const NO_ROOM = 'it has no room for the event'
@@ -38,11 +41,29 @@ export interface NewTask {
   readonly errand?: Details['errand']
 }
 
-/** What the leader has learned from the store for a frame. */
-export interface ShelfAdvice {
-  readonly known: KnownNames
-  /** Whether an add that needs a further shelf goes back to its producer. Otherwise it becomes a deferred command. */
-  readonly isPatient: boolean
+/** The leader cannot reach the task in question yet. */
+export interface Deferral {
+  readonly queue: QueueEntry
+  /** Why the producer must send its add again, instead of having it deferred. */
+  readonly refusal?: string | undefined
+  /** Logs the add or the command, which takes effect as soon as the task is within reach. */
+  defer(): void
+}
+
+/** A command, with the id and the line that it has in its frame. */
+export interface SentCommand<Type extends Command = TaskCommand> {
+  readonly id: TaskId
+  readonly command: Type
+  readonly line: string
+  readonly inboxAtMs: number | undefined
+}
+
+/** Finds the tasks that a frame names, wherever they are. */
+export interface TaskFinder {
+  /** Returns the task that has the own id or the dedup key of this new task. */
+  originalOf(task: NewTask): TaskId | Deferral | undefined
+  /** Returns `NONE` if the command names no task that it could change. */
+  targetOf(sent: SentCommand): Row | Deferral
 }
 
 /**
@@ -50,11 +71,11 @@ export interface ShelfAdvice {
  * when the frame was written to the inbox. Such a frame is already acknowledged, so each of its adds must succeed.
  */
 export function admitFrame(
-  state: QueueState,
+  state: AdmissionState,
   frame: Frame,
   lines: readonly string[],
+  finder: TaskFinder,
   inboxAtMs?: number,
-  advice?: ShelfAdvice,
 ): readonly ItemStatus[] {
   const last = state.ledger.producers.get(frame.producer)
   const isForced = inboxAtMs !== undefined
@@ -64,7 +85,7 @@ export function admitFrame(
     only = isForced && frame.number === last.number ? refusedAdds(frame, last.notes) : new Map()
     if (only.size === 0) return last.notes
   }
-  cancelTasksOf(state, frame)
+  cancelTasksOf(state, frame, finder)
   state.log.beginGroup()
   makeRoomForKinds(state, frame.kinds)
   const kinds: (KindEntry | string | undefined)[] = []
@@ -73,42 +94,23 @@ export function admitFrame(
   const atMs = inboxAtMs ?? state.ports.now()
   for (const [index, item] of frame.items.entries()) {
     if (only?.has(index) === false) continue
+    const id = taskIdAt(frame.firstId, index)
+    const input = lines[index]!
     if (isCommand(item)) {
-      notes.push(
-        ...applyCommand(
-          state,
-          { id: taskIdAt(frame.firstId, index), command: item, line: lines[index]! },
-          index,
-          inboxAtMs,
-          advice,
-        ),
-      )
+      notes.push(...applyCommand(state, { id, command: item, line: input, inboxAtMs }, index, finder))
       continue
     }
     const [number, placing] = typeof item === 'number' ? [item] : item
-    const { queue } = frame.kinds[number]!
-    if (full.size > 0 && full.has(queue)) continue
-    const kind = (kinds[number] ??= internKind(state, frame.kinds[number]!, isForced))
+    const options = frame.kinds[number]!
+    if (full.size > 0 && full.has(options.queue)) continue
+    const kind = (kinds[number] ??= internKind(state, options, isForced))
     const status =
       typeof kind === 'string'
         ? ([index, 'full', kind] as const)
-        : admit(
-            state,
-            {
-              id: taskIdAt(frame.firstId, index),
-              kind,
-              options: frame.kinds[number]!,
-              input: lines[index]!,
-              placing,
-              atMs,
-              inboxAtMs,
-            },
-            index,
-            advice,
-          )
+        : admit(state, { id, kind, options, input, placing, atMs, inboxAtMs }, index, finder)
     if (status === undefined) continue
     notes.push(status)
-    if (status[1] === 'full') full.add(queue)
+    if (status[1] === 'full') full.add(options.queue)
   }
   // Even a frame without any effect is logged. Otherwise, a late copy of it could add what its producer has given up.
   state.log.write(['frame', frame.producer, frame.number, notes])
@@ -116,16 +118,17 @@ export function admitFrame(
 }
 
 /** A tree of tasks may need several commits, so this happens before the frame's commit. Repeating it does no harm. */
-function cancelTasksOf(state: QueueState, { items }: Frame): void {
-  for (const item of items) {
+function cancelTasksOf(state: EndingState, { firstId, items }: Frame, finder: TaskFinder): void {
+  for (const [index, command] of items.entries()) {
     // Commands come first in a frame.
-    if (!isCommand(item)) return
-    const row = item.type === 'cancel' ? targetOf(state, item, { atMs: state.ports.now() }) : NONE
-    if (row !== NONE && !(row instanceof Shelf)) cancelTask(state, row)
+    if (!isCommand(command)) return
+    if (command.type !== 'cancel') continue
+    const row = finder.targetOf({ id: taskIdAt(firstId, index), command, line: '', inboxAtMs: undefined })
+    if (typeof row === 'number' && row !== NONE) cancelTask(state, row)
   }
 }
 
-export function addTask(state: QueueState, task: NewTask): void {
+export function addTask(state: AdmissionState, task: NewTask): void {
   const { id, kind, input, placing, atMs, inboxAtMs, parentId } = task
   const options = ownOptionsOf(kind, task.options)
   if ((placing ?? parentId ?? options) === undefined)
@@ -142,47 +145,29 @@ export function addTask(state: QueueState, task: NewTask): void {
     if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
     // A change waits behind the running task with its key.
     const head = ['add', id, kind.number, dueAtMs, placing?.orderKey ?? debounceKey ?? null] as const
-    state.log.writeAt(
-      inboxAtMs,
-      (key ??
-        dedupKey ??
-        debounceKey ??
-        ownId ??
-        trace ??
-        inputOwner ??
-        parentId ??
-        options ??
-        placing?.atMs) === undefined
-        ? head
-        : [...head, details],
-      input,
-    )
+    const hasDetails = Object.values(details).some(value => value !== undefined)
+    state.log.writeAt(inboxAtMs, hasDetails ? [...head, details] : head, input)
   }
   const row = state.tasks.rowOf(id)
   state.ready.enter(row)
-  state.hold(row)
+  state.unwritten.hold(row)
 }
 
 function admit(
-  state: QueueState,
+  state: AdmissionState,
   task: NewTask,
   index: number,
-  advice: ShelfAdvice | undefined,
+  finder: TaskFinder,
 ): ItemStatus | undefined {
   const { id, kind, placing, atMs } = task
   const isForced = task.inboxAtMs !== undefined
-  if (placing?.ownId !== undefined && !isForced && state.oldNodes.reason !== undefined)
-    return [index, 'full', `own ids cannot be used ${state.oldNodes.reason}`, 'ownIds']
-  const first = placing && firstWithNames(state, kind.queue, placing, { atMs, known: advice?.known })
-  if (first instanceof Shelf) {
-    const reason =
-      advice?.isPatient === true
-        ? 'the leader still compares its adds with the store'
-        : isForced
-          ? undefined
-          : whyFull(state, kind.queue)
+  if (placing?.ownId !== undefined && !isForced && state.format.oldNodes.reason !== undefined)
+    return [index, 'full', `own ids cannot be used ${state.format.oldNodes.reason}`, 'ownIds']
+  const first = placing && finder.originalOf(task)
+  if (typeof first === 'object') {
+    const reason = first.refusal ?? (isForced ? undefined : whyFull(state.load, kind.queue))
     if (reason !== undefined) return [index, 'full', reason]
-    deferAdd(state, task, first)
+    first.defer()
     return undefined
   }
   if (first !== undefined) {
@@ -191,7 +176,7 @@ function admit(
   }
   const replaced =
     placing?.debounceKey === undefined ? NONE : replacedBy(state, kind.queue, placing.debounceKey, atMs)
-  const reason = isForced || replaced !== NONE ? undefined : whyFull(state, kind.queue)
+  const reason = isForced || replaced !== NONE ? undefined : whyFull(state.load, kind.queue)
   if (reason !== undefined) return [index, 'full', reason]
   if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
   addTask(state, task)
@@ -200,7 +185,7 @@ function admit(
 
 /** `isInUse`: its producer gets no answer, and goes on using the id of the duplicate. */
 export function addDuplicate(
-  state: QueueState,
+  state: AdmissionState,
   task: Pick<NewTask, 'id' | 'kind' | 'atMs'>,
   firstId: TaskId,
   isInUse: boolean,
@@ -209,24 +194,11 @@ export function addDuplicate(
   else state.log.write(['duplicate', task.id, task.kind.number, firstId])
 }
 
-/** The task takes its place at once, but cannot start before the shelf has shown that it is no duplicate. */
-function deferAdd(state: QueueState, task: NewTask, shelf: Shelf): void {
-  const { tasks, deferred } = state
-  const [{ queue }, key] = [task.kind, task.placing!.dedupKey]
-  // A task in the ledger that holds the key now may have ended by then.
-  const isSettled =
-    key !== undefined && deferred.shelfOfName(nameFingerprint(queue, 'dedupKey', key)) === undefined
-  const firstId = isSettled ? tasks.ids[queue.dedupKeys.holderOf(tasks, key, task.atMs)] : undefined
-  addTask(state, { ...task, errand: { type: 'add', firstId } })
-  deferred.wait(indexDeferred(state, tasks.rowOf(task.id)), shelf)
-}
-
 function applyCommand(
-  state: QueueState,
-  { id, command, line }: { readonly id: TaskId; readonly command: Command; readonly line: string },
+  state: AdmissionState,
+  { id, command, line, inboxAtMs }: SentCommand<Command>,
   index: number,
-  inboxAtMs: number | undefined,
-  advice: ShelfAdvice | undefined,
+  finder: TaskFinder,
 ): ItemStatus[] {
   const isForced = inboxAtMs !== undefined
   if (command.type === 'configure') {
@@ -238,20 +210,20 @@ function applyCommand(
     auditSettings(state, command)
     state.ready.reconsider(queue)
     if (isStricter(queue.settings, before)) {
-      const backlogIds = [...state.ready.tracks.keys()].flatMap(kind => (kind.queue === queue ? kind.id : []))
-      state.effects.push({ type: 'dispatch', event: { type: 'backlogsRestricted', backlogIds } })
+      const backlogIds = state.ready.kindsOf(queue).map(kind => kind.id)
+      state.effects.dispatch({ type: 'backlogsRestricted', backlogIds })
     }
     return []
   }
-  const row = targetOf(state, command, { atMs: inboxAtMs ?? state.ports.now(), known: advice?.known })
-  if (row instanceof Shelf) {
-    const { queue } = row.kind
+  const row = finder.targetOf({ id, command, line, inboxAtMs })
+  if (typeof row === 'object') {
+    const { queue } = row
     if (command.type === 'send' && !isForced) {
       const problem = eventProblem(state, NONE, command.event, line)
       if (problem !== undefined) return [[index, 'refused', problem]]
-      if (roomOf(state, queue, Tier.resume) <= 0) return [[index, 'refused', NO_ROOM, queue.name]]
+      if (roomOf(state.load, queue, Tier.resume) <= 0) return [[index, 'refused', NO_ROOM, queue.name]]
     }
-    deferCommand(state, { id, command, line }, row, inboxAtMs)
+    row.defer()
     return []
   }
   if (command.type === 'cancel') return []

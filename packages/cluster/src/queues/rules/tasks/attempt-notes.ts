@@ -5,7 +5,7 @@ import type { Row } from '../../ledger/columns.ts'
 import type { AttemptInfo } from '../../model/history.ts'
 import { lastErrorOf, type AttemptNote, type StepNote } from '../../model/notes.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { EndingState, LedgerState } from '../../state/queue-state.ts'
 import { roomOf, Tier } from '../../state/room.ts'
 
 const MAX_ERROR_BYTES = 4 * 1024
@@ -20,7 +20,7 @@ export interface AttemptReport {
 }
 
 /** Returns the note of the attempt that a worker has now, if there is one. */
-export function runningAttemptOf(state: QueueState, row: Row): AttemptNote | undefined {
+export function runningAttemptOf(state: EndingState, row: Row): AttemptNote | undefined {
   const { tasks, ready, ports } = state
   if (ready.phaseOf(row) !== Phase.running) return undefined
   return {
@@ -34,7 +34,7 @@ export function runningAttemptOf(state: QueueState, row: Row): AttemptNote | und
 
 /** Adds an attempt to the history of its task. Call this before the record that ends the attempt. `error` is JSON. */
 export function noteAttempt(
-  state: QueueState,
+  state: EndingState,
   row: Row,
   end: AttemptInfo['state'],
   { workerId, codeVersion, runMs, log }: AttemptReport,
@@ -60,7 +60,7 @@ export function noteAttempt(
 
 /** Adds a failed run of a step to the history of its task. The journal forgets a step that the next attempt repeats. */
 export function noteFailedStep(
-  state: QueueState,
+  state: EndingState,
   row: Row,
   run: { readonly name: string; readonly attempts?: number | undefined; readonly runMs: number },
   error: string,
@@ -72,16 +72,16 @@ export function noteFailedStep(
   write(state, row, { type: 'step', name: run.name, attempt, ...times }, error)
 }
 
-function numberOf({ tasks }: QueueState, row: Row): number {
+function numberOf({ tasks }: LedgerState, row: Row): number {
   return (tasks.details[row]?.attempts ?? 0) + 1
 }
 
 /** Histories may exceed `maxBytes` like the flows that have begun, because producers keep a busy queue at that limit. */
-function hasRoom(state: QueueState, row: Row): boolean {
-  return roomOf(state, state.tasks.kinds[row]!.queue, Tier.resume) > 0
+function hasRoom(state: EndingState, row: Row): boolean {
+  return roomOf(state.load, state.tasks.kinds[row]!.queue, Tier.resume) > 0
 }
 
-function write(state: QueueState, row: Row, note: AttemptNote | StepNote, json: string | undefined): void {
+function write(state: EndingState, row: Row, note: AttemptNote | StepNote, json: string | undefined): void {
   if (json !== undefined) {
     const error = bounded(json)
     const last = lastErrorOf(state.tasks.details[row]?.history?.notes ?? [], note.type)

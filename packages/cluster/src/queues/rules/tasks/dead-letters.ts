@@ -3,16 +3,16 @@ import type { KindEntry } from '../../ledger/catalogue.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { isRememberedId } from '../../ledger/ledger.ts'
 import type { Details } from '../../ledger/task-table.ts'
+import type { WaitState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 import { deadChildrenOf, writeRevival } from '../journals/repeats.ts'
 
 /** How often the leader looks whether the id of a duplicate is still needed. It then becomes an outcome. */
 export const DUPLICATE_CHECK_MS = 60_000
 
 /** The time of a dead letter or of a remembered row is over. */
-export function expireTask(state: QueueState, row: Row): void {
+export function expireTask(state: WaitState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
@@ -26,7 +26,7 @@ export function expireTask(state: QueueState, row: Row): void {
 
 /** Keeps these details under the id of a task that will never run. */
 export function remember(
-  state: QueueState,
+  state: WaitState,
   { id, kind }: { readonly id: TaskId; readonly kind: KindEntry },
   untilMs: number,
   details: Details,
@@ -34,11 +34,11 @@ export function remember(
   state.log.write(['add', id, kind.number, Math.ceil(untilMs), null, { state: 'remembered', ...details }])
   const row = state.tasks.rowOf(id)
   state.ready.enter(row)
-  state.hold(row)
+  state.unwritten.hold(row)
 }
 
 /** Removes a dead letter or a remembered row. */
-export function removeTask(state: QueueState, row: Row): void {
+export function removeTask(state: WaitState, row: Row): void {
   state.log.beginGroup()
   state.ready.withdraw(row)
   const id = state.tasks.ids[row]!
@@ -56,7 +56,7 @@ export interface Revival {
 }
 
 /** A task goes on from what has failed. Its failed children go on too, and go first, so that it never waits for a dead child. */
-export function revive(state: QueueState, root: Row, { by, detail, delayMs = 0, except }: Revival): void {
+export function revive(state: WaitState, root: Row, { by, detail, delayMs = 0, except }: Revival): void {
   const { tasks, log, ports } = state
   const rows = [root]
   for (const row of rows)
@@ -67,6 +67,6 @@ export function revive(state: QueueState, root: Row, { by, detail, delayMs = 0, 
     writeRevival(state, row)
     if (delayMs > 0) log.write(['change', tasks.ids[row]!, { dueAtMs: Math.floor(ports.now()) + delayMs }])
     state.ready.enter(row)
-    state.hold(row)
+    state.unwritten.hold(row)
   }
 }

@@ -1,23 +1,23 @@
 import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
+import type { EndingState } from '../../state/queue-state.ts'
 import { endTask } from './endings.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 
 /** Returns the task that a change at `atMs` replaces, or `NONE`. */
-export function replacedBy(state: QueueState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
+export function replacedBy(state: EndingState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
   const { ready } = state
   const row = queue.debounceKeys.get(debounceKey)
   if (row === undefined || state.tasks.hasBegun(row) || ready.phaseOf(row) === Phase.running) return NONE
   // No leader starts a delayed task before it has read the inbox.
-  if (ready.dueAtMsOf(row) > atMs || !state.mayRun(row)) return row
+  if (ready.dueAtMsOf(row) > atMs || !state.running.mayRun(row)) return row
   // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.
-  if (ready.phaseOf(row) === Phase.ready) ready.timers.set(row, state.reportedAtMs)
+  if (ready.phaseOf(row) === Phase.ready) ready.timers.set(row, state.ready.reportedAtMs)
   return NONE
 }
 
 /** Ends a ready task that has not begun, if a later change has its key. Returns whether it has ended. */
-export function replaceIfOutdated(state: QueueState, row: Row): boolean {
+export function replaceIfOutdated(state: EndingState, row: Row): boolean {
   const { tasks } = state
   const debounceKey = tasks.details[row]?.debounceKey
   if (debounceKey === undefined || tasks.hasBegun(row)) return false

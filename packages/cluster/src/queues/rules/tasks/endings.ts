@@ -3,16 +3,16 @@ import { planRetry, type FailureCause } from '../../../tasks/retry-rules.ts'
 import type { TaskError } from '../../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../../tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
-import { keepsInput } from '../../ledger/outcome-extras.ts'
+import type { LogRecord } from '../../ledger/records.ts'
 import { CALLS_QUEUE, toCallError } from '../../model/calls-queue.ts'
 import { RESERVE } from '../../model/limits.ts'
 import type { OutcomeStatus } from '../../model/messages.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
+import type { EndingState, WaitState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'
 import { noteAttempt, type AttemptReport } from './attempt-notes.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
 import { tellParent } from '../journals/journal-news.ts'
-import type { QueueState } from '../../state/queue-state.ts'
 import { dropForNextAttempt } from '../journals/repeats.ts'
 
 const MAX_ERROR_BYTES = 64 * 1024
@@ -28,7 +28,7 @@ export interface Failure extends AttemptReport {
 
 /** Gives a live task its outcome. `workerId` has reported it, and is empty if the leader ends the task. */
 export function endTask(
-  state: QueueState,
+  state: EndingState,
   row: Row,
   [status, value]: [OutcomeStatus, string],
   workerId = '',
@@ -36,24 +36,24 @@ export function endTask(
   const { tasks, log } = state
   const id = tasks.ids[row]!
   const details = tasks.details[row]
-  const isLazy = status === 'succeeded' && !state.isAwaited(row)
+  const isLazy = status === 'succeeded' && !isAwaited(state, row)
   if (details?.parentId !== undefined) tellParent(state, row, outcomeForParent(id, status, value))
   leave(state, row, workerId)
-  if (keepsInput(tasks, row) && tasks.loans.of(row)?.isUnread === false)
-    log.write(['input', id], tasks.inputOf(row))
+  const input = state.ledger.unloggedInputOf(row)
+  if (input !== undefined) log.write(['input', id], input)
   if (isLazy) log.writeLazily(['end', id, status], value)
   else log.write(['end', id, status], value)
-  state.announce(id, status, value)
+  announce(state, id, status, value)
   releaseJobs(state, id)
   const remembered = (details?.dedupKey ?? details?.ownId) === undefined ? NONE : tasks.rowOf(id)
   if (remembered === NONE) return
   // A cancelled task has not done its work, so it must not keep another task from it.
   if (status === 'cancelled' && details!.ownId === undefined) log.write(['remove', id])
-  else state.hold(remembered)
+  else state.unwritten.hold(remembered)
 }
 
 /** Records a failed attempt. The task runs again after its backoff, or has failed for good. */
-export function failTask(state: QueueState, row: Row, report: Failure): void {
+export function failTask(state: EndingState, row: Row, report: Failure): void {
   const { error: json, workerId, cause } = report
   const { error: whole, causes } = splitCauses(json)
   const { tasks, log, ports } = state
@@ -61,7 +61,7 @@ export function failTask(state: QueueState, row: Row, report: Failure): void {
   const { kind, queue } = tasks.kinds[row]!
   const details = tasks.details[row]
   const attempt = (details?.attempts ?? 0) + 1
-  const isFull = state.fill > RESERVE || queue.countedBytes > RESERVE * queue.settings.maxBytes
+  const isFull = state.load.fill > RESERVE || queue.countedBytes > RESERVE * queue.settings.maxBytes
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
@@ -76,9 +76,7 @@ export function failTask(state: QueueState, row: Row, report: Failure): void {
       // A lost attempt may have caught a failure, and acted on it without a record.
       dropped: cause === 'thrown' ? dropForNextAttempt(state, row, causes) : [],
     }
-    state.release(row, workerId)
-    log.write(['retry', id, retry], error)
-    state.hold(row)
+    requeue(state, row, retry, { error, workerId })
   } else if (queue.name === CALLS_QUEUE)
     endTask(state, row, ['failed', toCallError(error, workerId)], workerId)
   else if (queue.settings.deadLetterMs === 0) endTask(state, row, ['failed', error], workerId)
@@ -87,21 +85,21 @@ export function failTask(state: QueueState, row: Row, report: Failure): void {
     leave(state, row, workerId)
     const bury = ['bury', id, atMs + queue.settings.deadLetterMs] as const
     log.write(causes === undefined ? bury : [...bury, [...causes.unhandled, ...causes.others]], error)
-    state.announce(id, 'failed', error)
-    state.hold(row)
+    announce(state, id, 'failed', error)
+    state.unwritten.hold(row)
   }
   log.open.needsZxid = true
   const leadMs = state.ready.leadMs()
   const times = { atMs: atMs - leadMs, retryAtMs: retryAtMs === undefined ? undefined : retryAtMs - leadMs }
   const failure = { id, queue: kind.queue, task: kind.task, attempt, workerId, ...times }
-  for (const effect of state.subscribers.reportFailure(failure, error)) state.whenDurable(effect)
+  for (const effect of state.subscribers.reportFailure(failure, error)) state.effects.whenDurable(effect)
 }
 
 /**
  * Cancels a live task and its live descendants. The children go first, so a leader that dies in between leaves no orphans. With `by`,
  * their histories tell of it.
  */
-export function cancelTask(state: QueueState, root: Row, by?: string): void {
+export function cancelTask(state: EndingState, root: Row, by?: string): void {
   const rows = [root]
   for (const row of rows) for (const each of state.ledger.family.dependantsOf(row)) rows.push(each)
   for (const row of rows.reverse()) {
@@ -116,20 +114,48 @@ export function cancelTask(state: QueueState, root: Row, by?: string): void {
 }
 
 /** Takes a task out of the schedule, and passes its order key on. */
-export function leave(state: QueueState, row: Row, workerId: string): void {
+export function leave(state: EndingState, row: Row, workerId: string): void {
   const { ready } = state
-  if (workerId === '' && state.mayRun(row)) {
+  if (workerId === '' && state.running.mayRun(row)) {
     state.log.open.needsZxid = true
     // The attempt is aborted only when its end is durable. Until then it counts towards the limits.
     state.log.open.effects.push({ type: 'durable', resolve: ready.occupy(row) })
-    state.keepKey(row)
+    state.running.keepKey(row)
   }
-  state.release(row, workerId)
-  ready.withdraw(row)
-  const next = ready.order.leave(row)
-  const key = state.tasks.orderKeys[row]
-  if (next !== NONE) state.hold(next)
-  else if (key?.head === NONE) ready.shelfWaits.onKeyEmpty(state.tasks.kinds[row]!, key.text)
+  state.running.release(row, workerId)
+  const next = ready.leave(row)
+  if (next !== NONE) state.unwritten.hold(next)
+}
+
+/** Ends an attempt, and lets its task wait for the next attempt. `error` is JSON. */
+export function requeue(
+  { tasks, log, running, unwritten }: WaitState,
+  row: Row,
+  retry: Extract<LogRecord, { 0: 'retry' }>[2],
+  { error, workerId }: Pick<Failure, 'error' | 'workerId'>,
+): void {
+  running.release(row, workerId)
+  log.write(['retry', tasks.ids[row]!, retry], error)
+  log.open.needsZxid = true
+  unwritten.hold(row)
+}
+
+/** Tells the watchers of a task its outcome when that is durable. Later watchers find it in the ledger. */
+export function announce(state: EndingState, id: TaskId, status: OutcomeStatus, value: string): void {
+  if (state.subscribers.isWatched(id)) state.log.open.ended.push({ id, status, value })
+}
+
+/**
+ * Whether a caller, a parent, a key or a limit may wait for the task's end. That includes each attempt that may be the last,
+ * because a worker's death would fail the task for good.
+ */
+export function isAwaited({ tasks, subscribers }: EndingState, row: Row): boolean {
+  const { ids, kinds, details, orderKeys } = tasks
+  const { parentId, dedupKey, ownId, attempts = 0 } = details[row] ?? {}
+  const { concurrency, keyConcurrency } = kinds[row]!.queue.settings
+  if ((orderKeys[row] ?? parentId ?? dedupKey ?? ownId ?? concurrency ?? keyConcurrency) !== undefined)
+    return true
+  return attempts + 1 >= tasks.optionsOf(row).attempts || subscribers.isWatched(ids[row]!)
 }
 
 function outcomeForParent(

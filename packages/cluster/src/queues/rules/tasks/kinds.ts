@@ -2,7 +2,7 @@ import { DEFAULT_ATTEMPTS, isAtMostOnce } from '../../../tasks/retry-rules.ts'
 import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
 import { kindIdOf, type Catalogue, type KindEntry } from '../../ledger/catalogue.ts'
 import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS } from '../../model/limits.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
 const MANY_KINDS = MAX_KINDS / 2
@@ -14,7 +14,7 @@ const CHEAP_KINDS = 1_000
  * Each kind is a backlog, and part of every fold. So options such as a timestamp for a priority must not make a kind each.
  * Returns the kind under which the ledger keeps such a task.
  */
-function storedKindOf(state: QueueState, given: TaskKind): TaskKind {
+function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
   if (!mayMix(state)) return given
   const { catalogue } = state.ledger
   const { queue, task, needs, attempts, priority, timeoutMs, backoff } = given
@@ -25,13 +25,13 @@ function storedKindOf(state: QueueState, given: TaskKind): TaskKind {
 }
 
 /** A mixed kind needs format version 2, and only saves time. */
-function mayMix({ oldNodes, isReturning, expectsOldNode, ledger }: QueueState): boolean {
+function mayMix({ format: { oldNodes, isReturning, expectsOldNode }, ledger }: AdmissionState): boolean {
   if (oldNodes.reason !== undefined || isReturning) return false
   return !expectsOldNode || ledger.catalogue.kinds.size >= CHEAP_KINDS
 }
 
 /** Returns the entry for tasks with these options, if it exists. */
-function findKind(state: QueueState, given: TaskKind): KindEntry | undefined {
+function findKind(state: AdmissionState, given: TaskKind): KindEntry | undefined {
   const { catalogue } = state.ledger
   return catalogue.findKind(kindIdOf(given)) ?? catalogue.findKind(kindIdOf(storedKindOf(state, given)))
 }
@@ -43,7 +43,7 @@ export function ownOptionsOf(entry: KindEntry, given: RunOptions): RunOptions | 
 }
 
 /** Returns the entry for tasks with these options, which it creates if necessary, or else why there is no room for it. */
-export function internKind(state: QueueState, given: TaskKind, isForced = false): KindEntry | string {
+export function internKind(state: AdmissionState, given: TaskKind, isForced = false): KindEntry | string {
   const known = findKind(state, given)
   if (known !== undefined) return known
   const { catalogue } = state.ledger
@@ -60,13 +60,13 @@ export function internKind(state: QueueState, given: TaskKind, isForced = false)
 }
 
 /** Returns why the cluster cannot have this queue. */
-export function queueProblem({ ledger: { catalogue } }: QueueState, name: string): string | undefined {
+export function queueProblem({ ledger: { catalogue } }: LedgerState, name: string): string | undefined {
   if (catalogue.queues.has(name) || catalogue.queues.size < MAX_QUEUES) return undefined
   return `the cluster has ${MAX_QUEUES} queues with tasks or settings`
 }
 
 /** Call this between groups of records. */
-export function makeRoomForKinds(state: QueueState, given: readonly TaskKind[]): void {
+export function makeRoomForKinds(state: AdmissionState, given: readonly TaskKind[]): void {
   if (isCrowded(state.ledger.catalogue) && given.some(kind => findKind(state, kind) === undefined))
     forgetUnusedKinds(state)
 }
@@ -76,7 +76,7 @@ function isCrowded({ kinds, queues }: Catalogue): boolean {
 }
 
 /** Call this between groups of records. */
-export function forgetUnusedKinds(state: QueueState): void {
+export function forgetUnusedKinds(state: AdmissionState): void {
   const { catalogue } = state.ledger
   if (!isCrowded(catalogue)) return
   const unused = [...catalogue.kinds.values()].filter(({ tasks }) => tasks === 0)

@@ -1,7 +1,7 @@
-import type { Ticket } from '../../../tasks/task-id.ts'
-import type { Row } from '../../ledger/columns.ts'
-import { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { Ticket } from '../../tasks/task-id.ts'
+import type { Row } from '../ledger/columns.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import type { EndingState } from '../state/queue-state.ts'
 
 /** More tasks share the cost of their dispatch, so it adds little to their wait. */
 const MAX_EARLY_TASKS = 16
@@ -11,10 +11,10 @@ const MAX_EARLY_TASKS = 16
  * write it. Their workers get them only when it is durable. Tasks for the leader's own node need no second commit, because this
  * commit records that they begin.
  */
-export function offerEarly(state: QueueState): void {
+export function offerEarly(state: EndingState): void {
   const { log, tasks, ready, ports } = state
   const { held } = log.open
-  if (held.length === 0 || held.length > MAX_EARLY_TASKS || !log.isOpenNext || state.isOnHold) return
+  if (held.length === 0 || held.length > MAX_EARLY_TASKS || !log.isOpenNext || state.load.isOnHold) return
   const kind = tasks.kinds[held[0]!]
   if (kind === undefined || !held.every(row => tasks.kinds[row] === kind && isPlain(state, row))) return
   // A limit must count a task from its true start.
@@ -31,7 +31,7 @@ export function offerEarly(state: QueueState): void {
   if (begun !== undefined) log.write(['begun', kind.number, begun])
 }
 
-function isPlain({ tasks, ready }: QueueState, row: Row): boolean {
+function isPlain({ tasks, ready }: EndingState, row: Row): boolean {
   const isNew = ready.phaseOf(row) === Phase.unwritten && tasks.dueAtMs[row] === 0
   return isNew && (tasks.details[row] ?? tasks.orderKeys[row]) === undefined
 }

@@ -7,7 +7,7 @@ import { NONE, type Row } from '../../ledger/columns.ts'
 import { nameFingerprint, type Names, type NameType } from '../../ledger/fingerprints.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { KnownNames, NameHolder } from '../../shelf/shelved-names.ts'
-import type { QueueState } from '../../state/queue-state.ts'
+import type { ColdState } from '../../state/queue-state.ts'
 
 export interface Lookup {
   readonly atMs: number
@@ -18,7 +18,7 @@ export interface Lookup {
 
 /** Returns the task of which an add with these names is a duplicate. */
 export function firstWithNames(
-  state: QueueState,
+  state: ColdState,
   queue: QueueEntry,
   { ownId, dedupKey }: Names,
   lookup: Lookup,
@@ -29,7 +29,7 @@ export function firstWithNames(
 
 /** Returns the id of the task with this own id. Without such a task, the text may be Conclave's id of a task in that queue. */
 export function resolveAddress(
-  state: QueueState,
+  state: ColdState,
   address: TaskAddress,
   lookup: Lookup,
 ): TaskId | Shelf | undefined {
@@ -44,7 +44,7 @@ export function resolveAddress(
 }
 
 function holderOf(
-  state: QueueState,
+  state: ColdState,
   queue: QueueEntry,
   type: NameType,
   name: string,
@@ -71,7 +71,7 @@ function holderOf(
 }
 
 /** Returns the row that holds this own id at that time, or `NONE`. The timer of a row may not have fired yet. */
-function ownerOf({ tasks }: QueueState, queue: QueueEntry, ownId: string, atMs: number): Row {
+function ownerOf({ tasks }: ColdState, queue: QueueEntry, ownId: string, atMs: number): Row {
   const row = queue.ownIds.get(ownId)
   if (row === undefined) return NONE
   const { state, ownIdUntilMs = tasks.dueAtMs[row]! } = tasks.details[row]!

@@ -1,0 +1,50 @@
+import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
+import { formatTaskId, type Ticket } from '../../tasks/task-id.ts'
+import { inlineBytesForChild } from '../rules/journals/journal-news.ts'
+import type { AdmissionState } from '../state/queue-state.ts'
+
+export interface WorkerInputs {
+  readonly lines: string[]
+  /** If false, the lines show changes that a crash could undo. Send them only after `whenDurable`. */
+  readonly isDurable: boolean
+}
+
+/** Encodes all that a worker needs to run these tasks. */
+export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): WorkerInputs {
+  const { tasks } = state
+  let isDurable = true
+  const leadMs = state.ready.leadMs()
+  let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
+  const lines = tickets.map(ticket => {
+    const row = tasks.rowOfTicket(ticket)
+    const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
+    const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]
+    const keepsLog = tasks.kinds[row]!.queue.settings.keepDetails === true || undefined
+    isDurable &&= !state.unwritten.has(row)
+    if ((tasks.details[row] ?? tasks.orderKeys[row] ?? keepsLog) === undefined) {
+      if (addedAtMs !== plain.addedAtMs || maxAttempts !== plain.maxAttempts)
+        plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
+      return `${taskId}\t${input}${plain.text}`
+    }
+    const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
+      tasks.details[row] ?? {}
+    const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(state, row, parentId)
+    const extras = {
+      addedAtMs,
+      maxAttempts,
+      key,
+      orderKey: tasks.orderKeys[row]?.text,
+      dedupKey,
+      debounceKey,
+      ownId,
+      restarts,
+      epoch,
+      trace,
+      journal: journal?.entries,
+      inlineBytes,
+      keepsLog,
+    }
+    return encodeQueuedInput({ taskId, input, extras })
+  })
+  return { lines, isDurable }
+}
