@@ -3,7 +3,7 @@ import type { Row } from '../ledger/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { EndingState } from '../state/queue-state.ts'
 
-/** More tasks share the cost of their dispatch, so it adds little to their wait. */
+/** Larger commits gain little from an early dispatch. */
 const MAX_EARLY_TASKS = 16
 
 /**

@@ -91,7 +91,7 @@ export class KindBacklog implements Backlog {
     return this.#state.ready.turns.sharesLimits(this.#track.kindQueue)
   }
 
-  /** The dispatcher learns of all kind queues that compete for a free place at once. Otherwise the kind queue that has freed it would win. */
+  /** Whether other kinds have yet to hear of free capacity. Otherwise the kind that freed it would always win. */
   get awaitsRivals(): boolean {
     return this.sharesLimits && this.#state.ready.turns.changed.has(this.#track.kindQueue)
   }
@@ -147,7 +147,7 @@ export class KindBacklog implements Backlog {
     return (details?.attempts ?? 0) + 1
   }
 
-  /** The machine keeps the times of its tasks. A limit that was just reached may have given it a new time. */
+  /** The machine owns all timers. Wake it, because a rate limit may just have set a timer. */
   advance(): number {
     this.#state.ports.onChange()
     return Infinity

@@ -40,7 +40,7 @@ export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Gen
   }
 }
 
-/** Waiting attempts may hold all slots, so that the backlog never reaches this shelf. */
+/** Requests the shelf of an awaited task. If waiting attempts hold all slots, nothing else would request it. */
 function fetch({ ready, ports }: QueueState, shelving: Shelving, shelf: Shelf | undefined): void {
   if (shelf?.summary.state !== 'waiting' || shelving.problemOf(shelf) !== undefined) return
   if (shelving.isAsked(shelf)) return

@@ -1,3 +1,7 @@
+// The front of all decisions about queues. `QueueMachine` passes frames, requests and time to the rules, and
+// decides when to commit and to fold. The dispatcher sees each kind as a `KindBacklog`. `needs.ts`,
+// `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to the format of 0.3.0.
+
 import type { Need } from '../../dispatch/waits.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
@@ -73,7 +77,7 @@ export interface FoldLimits {
 const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
 /** A fold writes the whole manifest, so the log must be this many times larger. */
 const LOG_PER_MANIFEST = 4
-/** How many times one call of `advance` handles, so that the leader stays responsive. */
+/** How many timers one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
 
@@ -137,7 +141,7 @@ export class QueueMachine {
     this.#state.ledger.hasOldReader = value.reason !== undefined
   }
 
-  /** When the next time of a task ends, such as a delay, a sleep or a timeout. */
+  /** When the next timer of a task fires, for a delay, a sleep or a timeout. */
   get taskDueAtMs(): number {
     return this.#state.ready.timers.nextAtMs
   }
@@ -299,7 +303,7 @@ export class QueueMachine {
     return stalledWaits(this.#state, this.shelving, link, stalls)
   }
 
-  /** Lets time pass. The times of tasks end only up to `untilMs`. `stalls` tells why no node can run the tasks of each backlog. */
+  /** Fires the timers, those of tasks only up to `untilMs`. `stalls` tells why no node can run a backlog. */
   advance(stalls: () => ReadonlyMap<string, string | undefined>, untilMs = Infinity): void {
     const state = this.#state
     const { timers, turns } = state.ready
@@ -380,7 +384,10 @@ export class QueueMachine {
     this.#state.ready.validate()
   }
 
-  /** While the servers' clock is behind, the next leader continues from the last record. So waits need recent records. */
+  /**
+   * When to log the time. If the servers' clock was set back, the next leader continues from the last logged
+   * time, and an old record would prolong all delays.
+   */
   get #stampAtMs(): number {
     const { ready, ledger } = this.#state
     return ready.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
@@ -397,7 +404,7 @@ export class QueueMachine {
     if (load.excessBytes > 0 || load.isFoldFull) return 0
     const { commits, bytes } = this.#limits
     const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
-    // With a backlog, a fold packs most of the log, and must not take long.
+    // With a backlog, a fold must copy most of the log into pages. So each byte counts fully.
     const logBytes = tasks.bytes < bytes ? log.replayBytes : log.bytes
     const isLong = log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes
     // The first outcomes after a takeover must not wait for a fold.

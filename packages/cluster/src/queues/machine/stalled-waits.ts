@@ -6,7 +6,7 @@ import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
-/** Bounds the answer. The producer learns of the other tasks when it has given these up. */
+/** Bounds the answer. Later answers have the further tasks. */
 const MAX_IDS = 10_000
 
 /** Returns the tasks that a link waits for, and that no node can run. A task behind such a task counts too. */

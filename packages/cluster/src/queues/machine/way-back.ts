@@ -1,5 +1,6 @@
-// Returns the queues to format version 1, so that a node of 0.3.0 can lead. Most records of version 2 leave a state that version 1
-// can describe, so one fold is enough. Tasks of mixed kinds first move to kinds of their own. A few other states must pass.
+// Returns the queues to format version 1, so that a node of 0.3.0 can lead. Version 1 can describe most
+// states, so one fold is usually enough. Tasks of mixed kinds first move to plain kinds. For the states in
+// `CAUSES`, the leader must wait.
 
 import { formatTaskId } from '../../tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
@@ -8,9 +9,9 @@ import { applyChanges } from '../admin/changing.ts'
 import { forgetUnusedKinds, internKind } from '../rules/tasks/kinds.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
-/** A look visits all tasks, so the next look waits for this long: beside an old node, and while it is away. */
+/** The pause between two scans of all tasks, while an old node is present or away. */
 const PAUSE_MS = { present: 500, away: 30_000 }
-/** How many tasks one look moves, so that the leader stays responsive. */
+/** How many tasks one scan moves, so that the leader stays responsive. */
 const MAX_MOVES = 50_000
 const MAX_NAMED_TASKS = 3
 
@@ -101,7 +102,7 @@ export class WayBack {
     let moves = 0
     for (const row of mixed.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))) {
       if (moves === MAX_MOVES || state.load.isCongested) break
-      // A worker knows its task by the kind.
+      // A running task cannot change its kind, because the worker reports its result under that kind.
       if (state.running.mayRun(row)) found.running.push(row)
       else if (this.#unmix(row)) moves++
       else found.crowded.push(row)
@@ -121,7 +122,7 @@ export class WayBack {
     return true
   }
 
-  /** Version 1 has no form for such a page, and a leader of 0.3.0 could not have written it either. */
+  /** Reports the pages that exceed one znode. Version 1 cannot store them. */
   #splitPages(): string[] {
     const { pages, outcomePages } = this.#state.ledger
     const split = pages.filter(({ storedBytes }) => storedBytes > MAX_RECORD_BYTES)

@@ -10,7 +10,7 @@ export interface KeyQueue<Owner> extends RowList, RowHeap {
   readonly roundRobin: RoundRobin<Owner>
   readonly owner: Owner
   length: number
-  /** That of `head`. It stays 0 unless the round robin is mixed. */
+  /** The priority of `head`. It stays 0 unless the kind is mixed. */
   priority: number
   /** Among key queues of equal priority, the lowest number goes first. Numbers of different round robins can be compared. */
   turn: number

@@ -7,7 +7,7 @@ import { RowLists } from './row-lists.ts'
 export class OrderKeys {
   readonly #tasks: TaskTable
   readonly #lists = new RowLists()
-  /** Until when an aborted attempt may run, by queue and key. The earliest time is first. A key may have no task meanwhile. */
+  /** The keys that are blocked because an aborted attempt may still run, sorted by the end of the block. */
   readonly #kept = new Map<string, number>()
 
   constructor(tasks: TaskTable) {
@@ -28,12 +28,12 @@ export class OrderKeys {
     return this.#tasks.orderKeys[row]?.head ?? row
   }
 
-  /** When the first kept key can pass. */
+  /** When the first of these blocks ends. */
   get passAtMs(): number {
     return this.#kept.size === 0 ? Infinity : this.#kept.values().next().value!
   }
 
-  /** No task with this key starts before this time. It must not be earlier than that of another key. */
+  /** Blocks the key until this time, which must not be before that of an earlier call. */
   keep(name: string, untilMs: number): void {
     this.#kept.delete(name)
     this.#kept.set(name, untilMs)

@@ -1,3 +1,8 @@
+// Decides which task is next. `ReadyTasks` gives each task a phase. A task is ready when `OrderKeys`,
+// `RowTimers` and `ShelfWaits` no longer hold it back. `Turns` then keeps it in one of the `KeyQueues`, and
+// lets the keys take turns within their limits. The other files are data structures without an object per
+// task.
+
 import { assert } from '@conclave/core'
 import { isSuspect } from '../../tasks/retry-rules.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
@@ -56,14 +61,14 @@ export class ReadyTasks {
   /** By this time, the workers have said which tasks they hold from earlier leaders. */
   readonly reportedAtMs: number
   readonly #tasks: TaskTable
-  /** Only in these queues does each order key have a key queue of its own. */
+  /** The queues with limits per key. In all others, the order keys share one key queue. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
   /** 1 if the task belongs in the key queue `NEW_ORDER_KEYS`. */
   #beginsKey: Uint8Array = new Uint8Array(0)
-  /** It grows only up to the rows that have run. */
+  /** Grows on demand, because most rows of a large backlog have never run. */
   #startedAtMs: Float64Array = new Float64Array(0)
-  /** A task needs its track about ten times, and its neighbours mostly have the same. */
+  /** Caches the last lookup. Consecutive calls nearly always concern the same kind. */
   #lastTrack: Track | undefined
 
   constructor(
@@ -184,7 +189,7 @@ export class ReadyTasks {
     this.reconsiderBehind(waiting.length === 0 ? rows : [...new Set([...rows, ...waiting])], nowMs)
   }
 
-  /** Places those of the rows again that are behind. */
+  /** Checks whether these rows can leave the phase `behind`. */
   reconsiderBehind(rows: readonly Row[], nowMs: number): void {
     const behind = rows.filter(row => this.phaseOf(row) === Phase.behind)
     for (const row of behind.sort((a, b) => this.#tasks.placeOf(a) - this.#tasks.placeOf(b)))
@@ -208,7 +213,7 @@ export class ReadyTasks {
     }
   }
 
-  /** The shelves that key queues must wait for have changed. */
+  /** Checks again which tasks must wait behind a shelf. Call this when shelves appear or become unreadable. */
   reviewKeyQueues(nowMs: number): void {
     for (const { awaitsInputs, kindQueue } of this.tracks.values())
       if (awaitsInputs) this.turns.changed.add(kindQueue)
@@ -242,7 +247,7 @@ export class ReadyTasks {
     return next
   }
 
-  /** Keeps a place within the limits of the task's queue and key, until the returned function is called. */
+  /** Counts the task towards the concurrency of its queue and key, until the returned function is called. */
   occupy(row: Row): () => void {
     const [{ kindQueue }, key] = [this.#trackOf(row), this.keyOf(row)]
     this.turns.occupy(kindQueue, key)
@@ -261,7 +266,7 @@ export class ReadyTasks {
     this.#set(row, Phase.roomless)
   }
 
-  /** The task is placed again at this time. Nothing records that. */
+  /** Delays the task without a record, so a new leader does not know of the delay. */
   delay(row: Row, untilMs: number): void {
     this.withdraw(row)
     this.#wait(row, Phase.delayed, untilMs)
@@ -293,7 +298,7 @@ export class ReadyTasks {
     this.turns.push(kindQueue, this.keyOf(row), row)
   }
 
-  /** Lets a task pass the shelves of its key queue, because others cannot go on without it. */
+  /** Lets a task overtake the shelves before it, because a running attempt or a flow waits for it. */
   passShelves(row: Row): void {
     const { orderKeys, details, loans } = this.#tasks
     if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return
@@ -313,7 +318,7 @@ export class ReadyTasks {
     this.watchJournal(row)
   }
 
-  /** Sleeps also end while their task runs. */
+  /** Sets the timer of a running flow, whose sleeps and waits may end during the attempt. */
   watchJournal(row: Row): void {
     const journal = this.#tasks.details[row]?.journal
     if (journal !== undefined) this.timers.set(row, nextDueAtMs(journal))
@@ -348,7 +353,7 @@ export class ReadyTasks {
     return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isDeferred
   }
 
-  /** Whether a later task has the same debounce key. It replaces this one, unless a worker reports that it has this one. */
+  /** Whether a later add with the same debounce key will replace this task, unless a worker reports it. */
   #isOutdated(row: Row): boolean {
     const tasks = this.#tasks
     const key = tasks.details[row]?.debounceKey

@@ -11,9 +11,9 @@ const INDEX_STEPS = 32
 
 /** Knows which tasks wait behind a shelf, and which shelves have a task that could go on. */
 export class ShelfWaits {
-  /** The shelves in which a key has its next task. */
+  /** The shelves that contain the next task of some key. */
   readonly wanted = new Map<KindEntry, Set<Shelf>>()
-  /** The keys whose key queues may have become short, and whether one of their tasks has started. Their owner clears this. */
+  /** The keys that may be running out of ready tasks, and whether a task has started. `Demand` clears this. */
   readonly touched = new Map<KindEntry, Map<string | undefined, boolean>>()
   /** While the store does not answer, only order keys wait for it. */
   isStoreDown = false
@@ -22,7 +22,7 @@ export class ShelfWaits {
   readonly #keyOf: (row: Row) => string | undefined
   /** For each row, the row of the shelf that it has last waited for, plus 1. */
   #awaited: Int32Array = new Int32Array(0)
-  /** The first place on the inherited shelves with order keys, until these keys are indexed. Any later task may be behind one. */
+  /** Set until the order keys on shelves are indexed. A task from this place on may be behind a shelf. */
   #unknownFrom: number | undefined
 
   /** `keyOf` returns the key of a task's key queue. */
@@ -34,18 +34,18 @@ export class ShelfWaits {
       if (mostKeys.orders > 0) this.#unknownFrom = Math.min(this.#unknownFrom ?? Infinity, summary.firstPlace)
   }
 
-  /** Indexing millions of order keys at once would block a new leader for seconds. */
+  /** A new leader indexes the order keys on shelves in slices, because millions would block it for seconds. */
   get isIndexing(): boolean {
     return this.#unknownFrom !== undefined
   }
 
-  /** Whether only that index can tell if a shelf has an earlier task with this task's order key. */
+  /** Whether the task must wait until the order keys on shelves are indexed. */
   isUndecided(row: Row): boolean {
     const tasks = this.#tasks
     return this.isIndexing && tasks.orderKeys[row] !== undefined && tasks.placeOf(row) >= this.#unknownFrom!
   }
 
-  /** Goes on with that index. After its end, the tasks with order keys that are behind need a new place, and a `review`. */
+  /** Indexes one slice. After the last slice, the caller must place the waiting tasks and call `review`. */
   index(): void {
     if (this.#shelves.indexOrders(INDEX_STEPS)) this.#unknownFrom = undefined
   }
@@ -88,12 +88,12 @@ export class ShelfWaits {
     return this.#hold(row, this.#shelves.indexes.keys.before(fingerprint, priority, tasks.placeOf(row)))
   }
 
-  /** The phase of this task changes. */
+  /** Notes the task's key in `touched`. Call this at each change of its phase. */
   touch(row: Row, isStart = false): void {
     const tasks = this.#tasks
     const kind = tasks.kinds[row]!
     const key = this.#keyOf(row)
-    // A task with an order key may share its key queue with other tasks, unless that key queue is only for order keys.
+    // `onKeyEmpty` requests the shelves of order keys.
     if (tasks.details[row]?.state !== undefined || key === ALL_ORDER_KEYS || key === NEW_ORDER_KEYS) return
     if (!this.touched.has(kind)) this.touched.set(kind, new Map())
     const keys = this.touched.get(kind)!
@@ -106,7 +106,7 @@ export class ShelfWaits {
       this.want(this.#shelves.orders.first(orderFingerprint(queue, orderKey)))
   }
 
-  /** Other shelves return at their time. */
+  /** Requests a shelf of waiting tasks. Timers bring the other shelves back. */
   want(row: Row): void {
     const shelf = this.#shelves.at(row)
     if (shelf?.summary.state === 'waiting') this.add(shelf)
@@ -117,7 +117,7 @@ export class ShelfWaits {
     this.wanted.get(shelf.kind)!.add(shelf)
   }
 
-  /** Wants the first shelf of each key that has no live task in the ledger. No change of a task would ask for it. */
+  /** Requests the first shelf of each key that has no live task in the ledger, since nothing else would. */
   review(): void {
     if (this.#shelves.size === 0) return
     const { kinds, details, orderKeys } = this.#tasks
@@ -136,7 +136,7 @@ export class ShelfWaits {
       index.visitFirsts((fingerprint, row) => void (present.has(fingerprint) || this.want(row)))
   }
 
-  /** Forgets a shelf. Returns the rows that have waited for it. Some may have other tasks by now. */
+  /** Forgets a shelf, and returns the rows that have waited for it. Some rows may have been reused since. */
   release(shelf: Shelf): Row[] {
     const wanted = this.wanted.get(shelf.kind)
     if (wanted?.delete(shelf) === true && wanted.size === 0) this.wanted.delete(shelf.kind)

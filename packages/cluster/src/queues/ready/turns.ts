@@ -11,7 +11,10 @@ import { KeyQueues, type KeyQueue, type RoundRobin } from './key-queues.ts'
  * saves several objects for each key. No user's key is empty.
  */
 export const ALL_ORDER_KEYS = ''
-/** While a queue has shelves, new order keys share this key queue, so they wait for no round of the old keys. No user's key is this long. */
+/**
+ * While a queue has shelves, new order keys share this key queue, so that they need not wait for millions of
+ * old keys. No user's key is this long.
+ */
 export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
 /** The tasks of one key in one queue, or all tasks without a key. */
@@ -24,7 +27,7 @@ interface Group {
   limiter: RateLimiter | undefined
   startedAtMs: number
   hasTimer: boolean
-  /** A task that is in no key queue waits for the limits of this key. */
+  /** A task outside the key queues, such as a suspect, waits for the limits of this key. */
   hasOutsider: boolean
 }
 
@@ -105,7 +108,7 @@ export class Turns {
     let keyQueue = keyQueueOf(group, kindQueue)
     if (keyQueue === undefined) {
       keyQueue = this.#keyQueues.open(kindQueue, group)
-      // `push` would reserve room for 17 key queues.
+      // `Array.push` would allocate 17 elements, and a queue can have a million keys.
       group.keyQueues = group.keyQueues.concat(keyQueue)
     }
     this.#keyQueues.push(keyQueue, row)
@@ -133,7 +136,7 @@ export class Turns {
     return (group && keyQueueOf(group, kindQueue)?.length) ?? 0
   }
 
-  /** Whether the ready tasks of a key have dropped out. */
+  /** Whether the key has left the round robin, because it has reached a limit. */
   isAtLimit(kindQueue: KindQueue, key: string | undefined): boolean {
     return this.#keyQueues.isOut(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!)
   }
@@ -161,7 +164,7 @@ export class Turns {
     return Math.max(0, Math.min(concurrency - gate.running, byRate))
   }
 
-  /** For a task that is in no key queue. If it cannot start, its kind queue is among `changed` when it can. */
+  /** Whether the limits of a key allow a start. If not, its kind queues join `changed` as soon as they do. */
   canStart({ gate }: KindQueue, key: string | undefined, nowMs: number): boolean {
     const isNew = !gate.groups.has(key)
     const group = this.#groupOf(gate, key)

@@ -2,7 +2,7 @@ import type { TaskId } from '../../tasks/task-id.ts'
 import type { Fingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 
-/** An add or a command that waits for a shelf. Its row has the rest: see `Details.command`. */
+/** An add or a command that waits for a shelf. The ledger stores its content in `Details.errand`. */
 export interface DeferredCommand {
   readonly id: TaskId
   /** Deferred commands run in this order. */

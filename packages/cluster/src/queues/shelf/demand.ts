@@ -1,3 +1,7 @@
+// The choices about shelves, without I/O or records. Each kind keeps its next tasks in the ledger: its front.
+// `surplus.ts` chooses the tasks beyond the front, except for `Pins`. `Demand` chooses the shelves that must
+// return to refill it. The other files count shelved tasks, and index their names and deferred commands.
+
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { keyFingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf, ShelfSummary } from '../ledger/shelf.ts'
@@ -5,16 +9,16 @@ import type { Shelves } from '../ledger/shelves.ts'
 import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
 
-/** A shelf with more key queues has too little for each of them to return while its kind has other work. */
+/** A shelf with more keys is never urgent, because it would bring each key only a few tasks. */
 const MAX_URGENT_KEYS = 32
-/** New order keys wait for no shelf. So that they cannot starve the old ones, a shelf returns after this many times its tasks. */
+/** New order keys overtake shelves. A shelf returns at the latest after this multiple of its tasks has run. */
 const MAX_OVERTAKING = 4
 /** How many shelves a key queue asks for at once. */
 const MAX_AHEAD = 4
 
 /** Decides which shelves must return, so that their kinds and keys do not run out of tasks. */
 export class Demand {
-  /** The shelves whose time has come, and those that a key needs to keep its turns. */
+  /** These return even if their kind has enough ready tasks: they are due, or a key is running out of tasks. */
   readonly urgent = new Set<Shelf>()
   readonly #shelves: Shelves
   readonly #ready: ReadyTasks
@@ -37,7 +41,7 @@ export class Demand {
     return (this.#frontBytes = Math.min(frontBytes, Math.max(frontBytes, ledgerBytes / 2) / kinds))
   }
 
-  /** Wants the next shelves of the key queues that have become short. */
+  /** Requests the next shelves of each key that has few ready tasks left. */
   update(): void {
     const { shelfWaits, tracks, turns } = this.#ready
     for (const [kind, keys] of shelfWaits.touched) {
@@ -51,7 +55,8 @@ export class Demand {
           const { count, lines } = shelf.summary
           if (length * averageOf(shelf.summary) >= stockBytes || ahead++ === MAX_AHEAD) break
           shelfWaits.add(shelf)
-          // Only progress makes a shelf urgent, and only if the front has room for each key. Otherwise it would leave again at once.
+          // Hurry only for a key whose tasks are starting, and whose share of the front fits a task. Any
+          // other shelf would go straight back to the store.
           const fits = lines <= MAX_URGENT_KEYS && averageOf(shelf.summary) <= stockBytes
           if (hasStarted && fits) this.urgent.add(shelf)
           length += count / lines

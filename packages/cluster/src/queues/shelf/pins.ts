@@ -33,7 +33,7 @@ export class Pins {
   has(row: Row, nowMs: number): boolean {
     const { ids, kinds, details } = this.#tasks
     if ((this.#untilMs.get(ids[row]!) ?? 0) > nowMs) return true
-    // A deferred command may need several shelves at once.
+    // A deferred command may need several shelves. The first must not leave again before the last is back.
     return (
       this.#deferred.size > 0 &&
       nameFingerprintsOf(kinds[row]!.queue, details[row] ?? {}).some(fingerprint =>

@@ -18,7 +18,7 @@ export function* shelvesOf(shelves: Shelves, queue: QueueEntry): Generator<Shelf
     for (const [kind, { all }] of shelves.byKind) if (kind.queue === queue) yield* all
 }
 
-/** A delayed shelf returns when its first task is due. If that takes a while, its further tasks count as due with its last. */
+/** A summary has only the first and the last due time. Between the two, one task counts as waiting. */
 export function countShelved(shelves: Shelves, kind: KindEntry, nowMs: number): ShelvedCounts {
   const counts = { waiting: 0, delayed: 0, dead: 0, dueAtMs: Infinity }
   for (const { summary } of shelves.byKind.get(kind)?.all ?? []) {

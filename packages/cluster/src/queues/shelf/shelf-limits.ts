@@ -4,7 +4,7 @@ const MIB = 1024 * 1024
 export interface ShelfLimits {
   /** Shelving begins when the tasks in the ledger exceed this. */
   readonly ledgerBytes: number
-  /** What a kind keeps of the tasks that it will run next. */
+  /** The size of a front: the next tasks of a kind, which stay in the ledger. */
   readonly frontBytes: number
   readonly shelfBytes: number
   /** A task that is due or expires sooner stays in the ledger. */

@@ -20,7 +20,7 @@ export function nameKeyOf(type: NameType, name: string): string {
 
 /** The own ids and dedup keys of one shelf. A map of objects would take ten times the memory. */
 export class ShelvedNames {
-  /** Each `nameKeyOf`, in order. */
+  /** All values of `nameKeyOf`, sorted and joined. */
   readonly #keys: string
   /** Where each key begins, and where the last key ends. */
   readonly #starts: Uint32Array

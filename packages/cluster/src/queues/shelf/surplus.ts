@@ -9,7 +9,7 @@ import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { Pins } from './pins.ts'
 import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
 
-/** The tasks of smaller keys stay in the order of their adds, in which they will be needed. */
+/** At most this many large keys get shelves of their own. The other tasks stay in the order of their adds. */
 const MAX_SORTED_KEYS = 512
 
 /** The rows for one shelf. They have one kind. */
@@ -40,8 +40,8 @@ export function shelfStateOf(
 }
 
 /**
- * Within each kind, the bundles that will be needed last come last. `frontOf` gets the kinds that have many tasks. Tasks before
- * `fromPlace` stay.
+ * Returns the tasks for new shelves, in the order in which each kind needs them. `frontOf` returns the size
+ * of a front, given the kinds with many tasks. Tasks before `fromPlace` stay.
  */
 export function findSurplus(
   view: LedgerView,
@@ -72,7 +72,10 @@ export function findSurplus(
   ])
 }
 
-/** Each key keeps an equal share of the front, and its first task unless the kind has enough other tasks to start. */
+/**
+ * Returns the waiting tasks that may leave. Each key keeps an equal share of the front. With very many keys,
+ * only as many keep a task as fit into the front.
+ */
 function beyondFront({ tasks, ready }: LedgerView, kind: KindEntry, rows: Row[], frontBytes: number): Row[] {
   const { kindQueue } = ready.tracks.get(kind)!
   const byPlace = (a: Row, b: Row): number => tasks.placeOf(a) - tasks.placeOf(b)
@@ -109,7 +112,7 @@ function beyondFront({ tasks, ready }: LedgerView, kind: KindEntry, rows: Row[],
   return surplus.sort((a, b) => byPriority(a, b) || rankOf(a) - rankOf(b))
 }
 
-/** A small rest is not worth an object. */
+/** Cuts the rows into shelves. A remainder below a quarter of a shelf stays in the ledger. */
 function bundle({ tasks, limits }: LedgerView, state: ShelfState, rows: readonly Row[]): Bundle[] {
   const bundles: Bundle[] = []
   for (let end = rows.length, start = end; end > 0; end = start) {

@@ -19,7 +19,7 @@ const TYPES: Readonly<Partial<Record<LogRecord[0], Change[0]>>> = {
   confirm: 'added',
 }
 
-/** What the feeds need of the `QueueState`. */
+/** The parts of the state that the feeds read. */
 export interface FeedSource {
   readonly ledger: Ledger
   readonly tasks: Ledger['tasks']

@@ -8,7 +8,7 @@ import { BATCH_BYTES } from '../model/limits.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { Commit, QueueEffect } from './effects.ts'
 
-/** An implied record counts like a written one, because a replay or a fold has the same work with it. */
+/** The size that counts for a record whose head is omitted. A replay has the same work with it. */
 const IMPLIED_BYTES = 24
 /** A replay parses only the head of a record, so the further bytes of a long one count a quarter. */
 const FULLY_COUNTED_BYTES = 192
@@ -28,7 +28,7 @@ export interface PendingCommit extends Commit {
   format: number | undefined
   /** The rows that wait for this commit. */
   readonly held: Row[]
-  /** The attempts that workers may forget. As objects, they would live long enough to fill the old generation of the heap. */
+  /** The attempts that workers may forget. Two arrays cost the garbage collector less than an object each. */
   readonly released: Map<KindEntry, { readonly tickets: Ticket[]; readonly workerIds: string[] }>
   /** The outcomes that somebody watches. */
   readonly ended: { readonly id: TaskId; readonly status: OutcomeStatus; readonly value: string }[]
@@ -110,7 +110,7 @@ export class CommitLog {
 
   /** Call this before each group of records that must be in one commit. */
   beginGroup(): void {
-    // The id of a child comes from the next ticket, before its record is written.
+    // Skip to this term's first ticket now, because a rule may derive a child's id from it before it writes.
     if (this.#ledger.nextTicket < this.#firstTicket) this.stamp()
     if (this.#open.bytes >= BATCH_BYTES) this.#seal(this.#open.generation)
   }

@@ -15,7 +15,7 @@ export interface Commit {
   /** Counts from 0 in each generation. */
   readonly index: number
   readonly lines: readonly string[]
-  /** The next ticket before its first record, and the names of the queues that it changes. Both limit the harm of a lost commit. */
+  /** The ledger's next ticket at its start, and the queues that it changes. A repair needs both if it is lost. */
   readonly ticket: number
   readonly queues: readonly string[]
   /** An attempt was given up. Later attempts need the zxid of this commit as their fencing token. */
@@ -27,7 +27,7 @@ export interface Commit {
 export type QueueEffect =
   /** Write it in a fenced transaction, and call `committed`. Only one is in flight at a time. */
   | { readonly type: 'commit'; readonly commit: Commit }
-  /** From now on, only the pages of this fold have its outcomes. */
+  /** The ledger has moved its recent outcomes into this fold. Look them up there. */
   | { readonly type: 'packed'; readonly fold: Fold }
   /** The log before the fold is durable. Write the fold, delete what it replaces, and call `folded`. */
   | { readonly type: 'fold'; readonly fold: Fold }
@@ -39,7 +39,7 @@ export type QueueEffect =
       readonly message: QueueLeaderMessage
       readonly lines?: readonly string[] | undefined
     }
-  /** Entries of its journal for a running attempt, as a JSON array. */
+  /** Send these entries, a JSON array, to the running attempt that owns the journal. */
   | {
       readonly type: 'news'
       readonly workerId: string

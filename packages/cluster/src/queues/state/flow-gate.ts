@@ -13,7 +13,7 @@ import { journalRoomOf, roomOf, slackOf, Tier } from './room.ts'
 const WISHES = ['resume', 'spawn', 'begin'] as const
 type Wish = (typeof WISHES)[number]
 
-/** Each call of `release` visits the released flows. */
+/** Bounds the work of `release`, which visits each released flow. */
 const MAX_RELEASED = 4_096
 
 interface GateState extends OverdraftState {
@@ -24,7 +24,7 @@ interface GateState extends OverdraftState {
 /** The flows that wait for room in one queue. */
 interface Shortage {
   readonly queue: QueueEntry
-  /** A wait list also has the tickets of flows that have left it. */
+  /** Stale tickets stay until they reach the head. */
   readonly waitLists: Record<Wish, Fifo<Ticket>>
   readonly overdraft: Overdraft
   /** How many flows have left the wait lists, and may still grow in that attempt. */
@@ -32,8 +32,8 @@ interface Shortage {
 }
 
 /**
- * Lets flows wait for room before an attempt, where they hold no slot and lose no work. Tasks of other kinds never wait
- * here: they only free room. Nothing of this is stored, so a new leader finds the waiting flows again.
+ * Holds flows back while their queue is full. They wait before an attempt, where they take no slot and lose
+ * no work. Plain tasks never wait here, because they only free room. A new leader rebuilds this state.
  */
 export class FlowGate {
   readonly #state: GateState
@@ -43,7 +43,7 @@ export class FlowGate {
   readonly #released = new Map<Ticket, Shortage>()
   /** The queues that had no room for the child of each task. */
   readonly #refusedBy = new Map<TaskId, QueueEntry>()
-  /** The queues whose flows have grown since the last `release`, and how many of their gates were closed before. */
+  /** The queues whose flows have grown since the last `release`, each with its earlier `#closedGates`. */
   readonly #grown = new Map<QueueEntry, number>()
 
   constructor(state: GateState) {
@@ -88,13 +88,13 @@ export class FlowGate {
     return queue
   }
 
-  /** A child may outlive its parent, so a child that has found no room is a debtor itself. */
+  /** Charges a child in a full queue to the overdraft, because it may outlive its parent. */
   onChild(row: Row): void {
     const { queue } = this.#state.tasks.kinds[row]!
     if (roomOf(this.#state.load, queue, Tier.record) < 0) this.#shortageOf(queue).overdraft.charge(row)
   }
 
-  /** Whether a task has room for an event. An event that ends a wait lets the flow go on, so it may go further. */
+  /** Whether a task has room for an event. An awaited event may exceed the limit, since it lets the flow end. */
   takesEvent(row: Row, event: string, value: string): boolean {
     const { kinds, details } = this.#state.tasks
     const { queue } = kinds[row]!
@@ -116,7 +116,7 @@ export class FlowGate {
     return Math.max(ALWAYS_INLINE_BYTES, Math.floor(room / Math.max(1, running)))
   }
 
-  /** Lets a waiting flow start without room. A running attempt waits for it, and cannot free its own room before. */
+  /** Starts a flow without room, because a running attempt waits for it and would never end otherwise. */
   urge(row: Row): void {
     this.#release(row, this.#shortageOf(this.#state.tasks.kinds[row]!.queue))
     this.#state.ports.onChange()
@@ -140,7 +140,7 @@ export class FlowGate {
     let isWaiting = false
     for (const shortage of this.#shortages.values()) isWaiting = this.#serve(shortage) || isWaiting
     if (!isWaiting) return
-    // A chain can lead into the wait list of another queue.
+    // A holder of an overdraft may wait for a flow in another full queue. Release that flow too.
     for (const shortage of this.#shortages.values())
       for (const last of shortage.overdraft.chains().map(chain => chain.at(-1)!)) {
         if (ready.phaseOf(last) !== Phase.roomless) continue
@@ -163,7 +163,7 @@ export class FlowGate {
         this.#release(this.#headOf(waitList), shortage)
       if (this.#headOf(waitList) === NONE) continue
       isWaiting = true
-      // A new flow may use only an idle overdraft.
+      // A flow that has not begun gets the overdraft only if no other flow holds it.
       if (room > 0 || !overdraft.hasVacancy(wish === 'begin' ? 0 : slackOf(queue))) continue
       overdraft.admit(this.#headOf(waitList))
       waitList.push(waitList.shift()!)
@@ -185,7 +185,7 @@ export class FlowGate {
     this.#state.effects.dispatch({ type: 'backlogsRestricted', backlogIds })
   }
 
-  /** Returns whether the task may grow without room. With `isLast`, it must wait for no other task. */
+  /** Returns whether an overdraft lets the task grow. With `isLast`, the task must be the end of its chain. */
   #overdraw(row: Row, isLast = false): boolean {
     for (const { overdraft } of this.#shortages.values()) {
       if (!overdraft.chains().some(chain => (isLast ? chain.at(-1) === row : chain.includes(row)))) continue

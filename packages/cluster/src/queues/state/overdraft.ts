@@ -6,7 +6,7 @@ import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import { liveChildrenOf } from './live-children.ts'
 import type { Sizes } from './room.ts'
 
-/** Several, because a holder may sleep for days. */
+/** How many flows may hold the overdraft. A single holder could sleep for days, and block the queue. */
 const MAX_HOLDERS = 8
 /** The share of the cluster's capacity that the debtors of one queue may have. */
 const DEBT_SHARE = 1 / 32

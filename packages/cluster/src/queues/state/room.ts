@@ -24,7 +24,7 @@ const MIN_JOURNAL_BYTES = 64 * 1024
 /** The share of the cluster's capacity that the running attempts of one queue may record beyond its slack. */
 const RECORD_SHARE = 1 / 16
 
-/** What the `QueueState` knows about the size of the cluster. */
+/** The part of `Load` that the limits depend on. */
 export interface Sizes {
   readonly ledger: Ledger
   readonly capacity: Capacity
@@ -38,10 +38,10 @@ export function roomOf(state: Sizes, queue: QueueEntry, tier: Tier): number {
   return Math.min(roomInQueue(state, queue, tier), roomInCluster(state, queue, tier))
 }
 
-/** Like `roomOf`, for journals. They get a part of the queue, or a queue that inputs have filled could not drain. */
+/** Like `roomOf`, for journals. They have a share of their own, so flows can run in a queue full of inputs. */
 export function journalRoomOf(state: Sizes, queue: QueueEntry, tier: Tier): number {
   const partBytes = Math.max(((2 + tier) / 16) * queue.bytes, (1 + tier) * MIN_JOURNAL_BYTES)
-  // Large inputs are not on the servers, so a part of their size can exceed any capacity.
+  // Cap that share: `queue.bytes` includes large inputs, and can be far more than the servers could hold.
   const lastBytes = (RESERVE + (5 + tier) / 32 - state.fill) * state.capacity.bytes
   return Math.max(roomOf(state, queue, tier), Math.min(partBytes - queue.journalBytes, lastBytes))
 }

@@ -33,10 +33,10 @@ export class RunningAttempts {
   /** Whether a worker has the task, or may have it from an earlier leader. */
   mayRun(row: Row): boolean {
     const phase = this.#ready.phaseOf(row)
-    // An earlier leader may have passed a kept key on.
+    // A due task is delayed only by a blocked order key, which an earlier leader may have unblocked.
     const isKept = phase === Phase.delayed && this.#ready.dueAtMsOf(row) <= this.#now()
     const isNext = phase === Phase.ready || phase === Phase.suspect || phase === Phase.roomless
-    // Only this leader lacks the input, or does not know the order keys in the store yet.
+    // The task may wait for the store only because this leader is new.
     const isLoading = this.#tasks.loans.isUnread(row) || this.#ready.shelfWaits.isUndecided(row)
     const isHeld = phase === Phase.behind && isLoading && this.#ready.order.firstBefore(row) === row
     if (!isNext && !isKept && !isHeld) return phase === Phase.running
@@ -48,7 +48,7 @@ export class RunningAttempts {
     return this.#tasks.tickets[row]! < this.#firstTicket
   }
 
-  /** The task's attempt will be aborted. No worker reports when it has stopped, so its order key waits for a time. */
+  /** Blocks the order key of an aborted attempt for a while, because no worker reports when it has stopped. */
   keepKey(row: Row): void {
     const name = this.#ready.order.nameOf(row)
     if (name === undefined) return
@@ -72,8 +72,8 @@ export class RunningAttempts {
   }
 
   /**
-   * The task's ticket is about to lose its meaning. When this group is durable, workers drop their attempts at it. `workerId`
-   * has reported the end of its attempt, and is empty otherwise.
+   * Call this before the record that ends an attempt. When that record is durable, workers drop the attempt.
+   * `workerId` has reported the end, and is empty if the leader has decided it.
    */
   release(row: Row, workerId: string): void {
     const isRunning = this.#ready.phaseOf(row) === Phase.running
@@ -88,7 +88,7 @@ export class RunningAttempts {
     if (this.listeners.size > 0) this.listeners.delete(ticket)
   }
 
-  /** A worker aborts the attempt when its end is durable, or when it links to this leader. */
+  /** The block counts from the abort: when the commit is durable, or when the worker links to this leader. */
   #keep(name: string): void {
     this.#ready.order.keep(name, Math.max(this.#now(), this.#ready.reportedAtMs) + 2 * ABORT_GRACE_MS)
   }

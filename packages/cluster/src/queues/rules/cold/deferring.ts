@@ -16,7 +16,7 @@ import { firstWithNames, resolveAddress, type Lookup } from './name-lookup.ts'
 /** What the leader has learned from the store for a frame. */
 export interface ShelfAdvice {
   readonly known: KnownNames
-  /** Whether an add that needs a further shelf goes back to its producer. Otherwise it becomes a deferred command. */
+  /** If set, an add that needs an unread shelf goes back to its producer. Otherwise it is deferred. */
   readonly isPatient: boolean
 }
 
@@ -57,11 +57,11 @@ export function shelfOfTask({ ledger, deferred }: ColdState, id: TaskId, only?: 
   return shelf.isLive || (only === undefined && shelf.summary.state === 'dead') ? shelf : undefined
 }
 
-/** The task takes its place at once, but cannot start before the shelf has shown that it is no duplicate. */
+/** Adds the task now, to keep its order. It cannot start until the shelf shows that it is no duplicate. */
 function deferAdd(state: ColdState, task: NewTask, shelf: Shelf): void {
   const { tasks, deferred } = state
   const [{ queue }, key] = [task.kind, task.placing!.dedupKey]
-  // A task in the ledger that holds the key now may have ended by then.
+  // Note the present holder of the dedup key, which may end before the shelf is back.
   const isSettled =
     key !== undefined && deferred.shelfOfName(nameFingerprint(queue, 'dedupKey', key)) === undefined
   const firstId = isSettled ? tasks.ids[queue.dedupKeys.holderOf(tasks, key, task.atMs)] : undefined

@@ -11,10 +11,10 @@ import type { ColdState } from '../../state/queue-state.ts'
 const MAX_WRITES = 4
 /** A shelf begins to return this long before its first task is due. */
 const LEAD_MS = 1_000
-/** Beside shelves, new tasks leave when the ledger has this many times the size of a front. */
+/** Once shelves exist, new tasks leave as soon as the ledger exceeds this multiple of `frontBytes`. */
 const TAIL_FRONTS = 3
 
-/** Tasks that are to leave together. Each change of a task gives it a new ticket or a new size. */
+/** The tasks for one shelf. Their tickets and sizes show whether they have changed during the write. */
 interface Departure {
   readonly state: ShelfState
   readonly rows: readonly Row[]
@@ -27,7 +27,7 @@ export class Departures {
   readonly #state: ColdState
   readonly #demand: Demand
   readonly #limits: ShelfLimits
-  /** The last goes first, so no task in the ledger overtakes those that have left. */
+  /** Written from the end. Otherwise a later task could start while an earlier task is already on a shelf. */
   #planned: Departure[] = []
   #writes = 0
   #hasShelved = false
@@ -53,7 +53,7 @@ export class Departures {
     return Math.max(ledgerBytes, 1.25 * this.#restBytes + frontBytes) - this.#bytes
   }
 
-  /** When `advance` must be called. Until then, a worker may still report a task from an earlier leader. */
+  /** When `advance` must be called. No task leaves before the workers have reported what they hold. */
   get wakeAtMs(): number {
     return this.#writes === 0 && (this.roomBytes < 0 || this.#hasLongTail)
       ? this.#state.ready.reportedAtMs
@@ -76,7 +76,7 @@ export class Departures {
     return this.#state.tasks.bytes - this.#state.ledger.shelves.rowBytes
   }
 
-  /** New tasks behind shelves wait for long, and would only prolong a takeover. */
+  /** Whether many new tasks wait behind shelves. They will not run soon, and would slow down a takeover. */
   get #hasLongTail(): boolean {
     const { ledger, tasks } = this.#state
     if (ledger.shelves.size === 0) return false
@@ -142,7 +142,7 @@ function shelve(state: ColdState, rows: readonly Row[], place: { object: string;
   const orderKeys = new Set<string>()
   for (const row of rows) {
     ready.withdraw(row)
-    // `ReadyTasks` does this only in a queue that has shelves already.
+    // `withdraw` omits this for the first shelf of a queue.
     ready.shelfWaits.touch(row)
     if (tasks.orderKeys[row] === undefined || tasks.details[row]?.state !== undefined) continue
     ready.order.leave(row)

@@ -14,7 +14,7 @@ export class LoanReader {
   /** When to read each loan. `Infinity` while its read is in flight. */
   readonly #unread = new Map<Loan, number>()
   readonly #problems = new Map<Loan, string>()
-  /** Their reads go on, and do not count in `reads`. */
+  /** The loans whose reads keep failing. They do not count in `reads`, so other reads can begin. */
   readonly #unreadable = new Set<Loan>()
   readonly #kinds = new Map<Loan, KindEntry>()
   readonly #waiting: (() => void)[] = []
@@ -31,7 +31,7 @@ export class LoanReader {
     this.#holdKinds()
   }
 
-  /** Whether some object is neither read nor known to have a problem. */
+  /** Whether the first read of any loan is still outstanding. */
   get isPending(): boolean {
     return this.#unread.size > 0 && this.#pending.length > 0
   }

@@ -1,4 +1,5 @@
-// Finds tasks by their own ids and dedup keys. A function that returns a shelf cannot tell before that shelf is read, or is back.
+// Finds tasks by their own ids and dedup keys. A function returns a shelf if the answer depends on its
+// content.
 
 import { splitAddress, type TaskAddress } from '../../../tasks/own-id.ts'
 import { parseTaskId, type TaskId } from '../../../tasks/task-id.ts'
@@ -12,7 +13,7 @@ import type { ColdState } from '../../state/queue-state.ts'
 export interface Lookup {
   readonly atMs: number
   readonly known?: KnownNames | undefined
-  /** A deferred command asks when it is its turn. Everybody else must wait for the deferred commands with the same name. */
+  /** Set when a deferred command runs. Any other lookup must wait for the deferred commands with its name. */
   readonly isDeferred?: boolean
 }
 

@@ -24,7 +24,7 @@ export class Reach {
     return shelfOfTask(this.#state, id, only)
   }
 
-  /** Whether deferred commands wait for the shelf. Its object may then be behind what callers have been promised. */
+  /** Whether deferred commands wait for the shelf. Its object then lacks changes that were acknowledged. */
   hasDeferred(shelf: Shelf): boolean {
     return this.#state.deferred.waitFor(shelf)
   }
@@ -38,7 +38,7 @@ export class Reach {
     return resolveAddress(this.#state, address, { atMs: this.#state.ports.now(), known })
   }
 
-  /** Returns the shelves that would make deferred commands of the frame's items. */
+  /** Returns the shelves that the leader must read, so that it need not defer any item of the frame. */
   shelvesOf({ kinds, items }: Frame, known: KnownNames): Set<Shelf> {
     const state = this.#state
     const lookup = { atMs: state.ports.now(), known }

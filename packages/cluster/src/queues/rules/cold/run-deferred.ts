@@ -1,4 +1,5 @@
-// Deferred commands run as soon as their shelves are back, before any task of these shelves starts. Each counts from the time of its row.
+// Deferred commands run as soon as their shelves are back, before any task of these shelves starts. Each
+// command takes effect as of the time at which it was logged.
 
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { Shelf } from '../../ledger/shelf.ts'
@@ -13,7 +14,7 @@ import { announce, cancelTask, endTask, leave } from '../tasks/endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
 import { firstWithNames, type Lookup } from './name-lookup.ts'
 
-/** The last leader may have died between the return of a shelf and its deferred commands. */
+/** Runs or indexes the deferred commands of the last leader, which may have died just after a shelf returned. */
 export function restoreDeferred(state: ColdState): void {
   const { tasks } = state
   const rows: Row[] = []

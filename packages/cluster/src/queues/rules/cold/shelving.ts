@@ -1,3 +1,8 @@
+// Moves tasks between the ledger and the store. `Departures` writes shelves, and `Shelving` reads them back.
+// After a takeover, `LoanReader` reads the inputs that returned tasks have left in the store.
+// `name-lookup.ts` and `reach.ts` find tasks on shelves. `deferring.ts` logs the commands for such tasks, and
+// `run-deferred.ts` applies them when the shelf is back.
+
 import type { Found } from '../../../store/term-objects.ts'
 import { CHANGED } from '../../../znodes/damage.ts'
 import type { ColdState } from '../../state/queue-state.ts'
@@ -36,7 +41,7 @@ export class Shelving {
   readonly #demand: Demand
   readonly #departures: Departures
   readonly #returning = new Set<Shelf>()
-  /** Their reads go on, but nothing waits for them besides their own tasks and order keys. */
+  /** The shelves whose reads keep failing. They block only their own tasks and order keys. */
   readonly #unreadable = new Set<Shelf>()
   readonly #asked = new Map<Shelf, Set<() => void>>()
   /** What is wrong with the object of a shelf. */
@@ -72,7 +77,10 @@ export class Shelving {
     return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
   }
 
-  /** Up to this fill, shelves return although nobody needs them. An old node may have joined by mistake, so adds keep room. */
+  /**
+   * When the store closes or an old node joins, shelves return until the ledger has this fill. An old node
+   * may have joined by mistake, so half of the room stays free for adds.
+   */
   get #returnFill(): number {
     if (this.#store.isClosing) return 1
     return this.#state.ledger.hasOldReader ? 1 / 2 : 0
@@ -83,7 +91,7 @@ export class Shelving {
     return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
   }
 
-  /** When a fold must close loans. They take memory, and a takeover must read them. */
+  /** When a fold must copy lent inputs into the pages. Loans take memory, and slow down a takeover. */
   get foldAtMs(): number {
     const { loans } = this.#state.tasks
     if (loans.size === 0) return Infinity
@@ -134,7 +142,7 @@ export class Shelving {
     const waiting = this.#unshelve(shelf)
     if (shelf.isLive) for (const id of shelf.ids()) announce(state, id, 'failed', lostError(id))
     state.ready.reconsiderBehind(waiting, state.ports.now())
-    // A review visits all rows and keys, and thousands of shelves of dead letters may go at once.
+    // A review is expensive, and dead letters block no task. So skip it for their shelves.
     if (shelf.isLive) state.ready.shelfWaits.review()
     state.effects.whenDurable({ type: 'removeObjects', names: [shelf.summary.object] })
     this.#finish(shelf)
@@ -164,7 +172,7 @@ export class Shelving {
     return this.#departures.roomBytes > -this.#limits.frontBytes
   }
 
-  /** A write that fails makes no room, so no read waits for it. */
+  /** Whether reads should wait for the writes in flight. Failing writes would block them for ever. */
   get #isMakingRoom(): boolean {
     return this.#departures.isMoving && this.#store.obstacle === undefined
   }
@@ -183,7 +191,7 @@ export class Shelving {
       for (const shelf of shelves) if (!isBusy(shelf)) return shelf
       return undefined
     }
-    // Further shelves wait while others make room for them.
+    // In a full ledger, even requested shelves wait until the writes in flight have made room.
     return (
       (this.#hasRoom || !this.#isMakingRoom
         ? (firstOf(this.#asked.keys()) ?? firstOf(deferred.shelves))
@@ -200,7 +208,7 @@ export class Shelving {
       this.#returning.delete(shelf)
       const wasUnreadable = this.#unreadable.delete(shelf)
       if (!this.#state.ledger.shelves.has(shelf)) return
-      // Thousands of objects may become readable at once.
+      // After an outage, thousands of reads may succeed at once. Those that do not fit are read again later.
       if (wasUnreadable && (!this.#mayGrow || this.#state.load.isCongested)) return this.onDue(shelf.row)
       const content = contentOf(shelf, found)
       if (typeof content === 'string') this.#lose(shelf, content)
@@ -246,7 +254,7 @@ export class Shelving {
     this.#answer(shelf)
   }
 
-  /** The key queues go on without the shelf. Its order keys wait, until it is back or an operator drops it. */
+  /** The object is missing or damaged. Only the shelf's order keys wait, until it is back or dropped. */
   #lose(shelf: Shelf, problem: string): void {
     const { ready, ports, effects } = this.#state
     this.#demand.urgent.delete(shelf)

@@ -37,7 +37,10 @@ export function restartTask(
   releaseJobs(state, id)
 }
 
-/** Returns the step, and all that the task has begun after its end. A sleep that has beaten the step in a race begins again, too. */
+/**
+ * Returns the entries that a retry from this step drops: the step, each sleep that won a race against it, and
+ * all that began afterwards.
+ */
 export function entriesFrom({ entries }: Journal, step: JournalEntry): JournalEntry[] {
   const stepOrder = step.end?.order ?? Infinity
   const rivals = entries.filter(
@@ -48,7 +51,7 @@ export function entriesFrom({ entries }: Journal, step: JournalEntry): JournalEn
   return entries.filter(entry => entry === step || rivals.includes(entry) || entry.after > order)
 }
 
-/** Drops these entries. Nobody would send an event again, so each wait but `step` gets its event a second time. */
+/** Drops these entries. Their events become unread, except that of `step`, because nobody sends them again. */
 export function writeRewind(state: AdmissionState, row: Row, names: ReadonlySet<string>, step: string): void {
   const entries = state.tasks.details[row]!.journal!.entries.filter(({ name }) => names.has(name))
   const unread = eventsAmong(entries.filter(({ name }) => name !== step))

@@ -6,7 +6,7 @@ import type { EndingState } from '../../state/queue-state.ts'
 import { endJob } from '../journals/child-jobs.ts'
 import { failTask } from '../tasks/endings.ts'
 
-/** Nodes with a rare label may be away for a night. */
+/** How long a child waits for a node. Nodes with a rare label may be off for a night. */
 const PATIENCE_MS = 24 * 3_600_000
 /** A stall counts when two checks in a row have seen it, so a deploy fails nothing. */
 const CHECK_MS = 30 * 60_000

@@ -10,7 +10,7 @@ import { settleEntry } from '../journals/journal-news.ts'
 
 type RunRequest = Extract<StepRequest, { readonly kind: 'step' }>
 
-/** Whether this request tells of a run that the entry of its step does not count yet. */
+/** Whether the request reports a new run of an open step, and is no repeated message. */
 export function isLaterRun(request: StepRequest, entry: JournalEntry): boolean {
   if (request.kind !== 'step' || entry.kind !== 'step' || entry.end !== undefined) return false
   return (request.attempts ?? Infinity) > entry.attempts!

@@ -1,3 +1,7 @@
+// What a flow asks of the leader. `steps.ts` records its steps, sleeps, waits and children, and parks it.
+// `step-runs.ts` counts the attempts of one step, and `rewinding.ts` lets a flow start again. `renames.ts`
+// and `stalled-children.ts` free the flows whose children no node can run.
+
 import {
   BYTES_LIMIT,
   ENTRIES_LIMIT,
@@ -28,12 +32,15 @@ import { noteRenames } from './renames.ts'
 import { restartTask } from './rewinding.ts'
 import { isLaterRun, recordRun } from './step-runs.ts'
 
-/** A task that an attempt waits for starts even without room. This keeps it from spinning. */
+/**
+ * The delay after an attempt that found its queue full. `FlowGate.urge` can start a task without room, and
+ * that task would otherwise fail and restart in a tight loop.
+ */
 const POSTPONE_MS = 100
 
 type ChildRequest = Extract<StepRequest, { readonly kind: 'child' }>
 
-/** Records what a running attempt has begun. The attempt gets these entries when they are durable, and all later ends. */
+/** Records the entries that a running attempt has begun. From now on, it gets each change of its journal. */
 export function recordSteps(
   state: AdmissionState,
   row: Row,
@@ -45,7 +52,7 @@ export function recordSteps(
   if (recordAll(state, row, requests, '')) wake(state, row, new Set(requests.map(({ name }) => name)))
 }
 
-/** The attempt has ended because it only waits. The task runs again when its journal has an end that it has not seen. */
+/** Parks a flow that has nothing to do but wait. It runs again when a further entry of its journal ends. */
 export function parkTask(
   state: AdmissionState,
   row: Row,
@@ -74,12 +81,12 @@ export function parkTask(
   state.unwritten.hold(row)
 }
 
-/** Whether the attempt has outlived a restore, and knows ends that the journal has lost. */
+/** Whether the attempt began before a restore, and has seen results that the restored journal lacks. */
 function isAhead(state: AdmissionState, row: Row, seen: number): boolean {
   return seen > (state.tasks.details[row]?.journal?.ends ?? 0) && state.running.isInherited(row)
 }
 
-/** The next attempt replays the journal as it is now. */
+/** Drops such an attempt. The next attempt replays the restored journal. */
 function giveUp(state: AdmissionState, row: Row, workerId: string): void {
   const error = {
     name: 'TaskAbortedError',
@@ -112,7 +119,8 @@ function recordAll(
       failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
       return false
     }
-    // Children keep their order. A step has run already, so it is recorded if possible.
+    // After one refusal, later children must wait too, to keep their order. A step has already run, so try to
+    // record it.
     if (full !== undefined && request.kind !== 'step') continue
     const refusing = state.flows.refuses(row, request)
     full ??= refusing
@@ -189,7 +197,8 @@ function record(state: AdmissionState, row: Row, request: StepRequest): void {
       const wait = { dueAtMs: startedAtMs + Math.ceil(request.timeoutMs), isAhead: request.isAhead }
       const holder = holderAmong(journal, request.losers)
       if (holder === undefined) return void begin(wait)
-      // `begin` takes an unread event, which is younger than that of the holder. A leader of 0.3.0 knows no other way.
+      // A `begin` record would take an unread event before the holder's older event. A `put` avoids that, but
+      // 0.3.0 cannot read it.
       const hasUnread = journal!.early.some(([event]) => event === request.event)
       if (hasUnread && state.format.oldNodes.reason !== undefined) return void begin(wait)
       begin(wait, hasUnread ? 'put' : 'begin')

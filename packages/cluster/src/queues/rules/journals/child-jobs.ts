@@ -5,7 +5,7 @@ import { FIRST_ROW, type Row } from '../../ledger/columns.ts'
 import type { LedgerState, WaitState } from '../../state/queue-state.ts'
 import { settleEntry, wake } from './journal-news.ts'
 
-/** Lets the queue leader wait for the end of the entry's job. After a durable write, the leader's server knows that job. */
+/** Follows the entry's job. It waits for a commit first, so that the leader's server has seen the job. */
 export function followJob(state: WaitState, row: Row, { jobId, allowFailures, end }: JournalEntry): void {
   if (jobId !== undefined && end === undefined)
     state.effects.whenDurable({
@@ -25,7 +25,7 @@ export function followAllJobs(state: WaitState): void {
   }
 }
 
-/** Yields the entries of the jobs whose end a live task has not got yet. */
+/** Yields the entries of the jobs that live tasks still wait for. */
 export function* openJobs({ tasks }: LedgerState): Generator<JournalEntry> {
   for (const details of tasks.details)
     if (details?.journal !== undefined && details.state === undefined)
@@ -51,7 +51,7 @@ export function adoptJob(state: WaitState, id: TaskId, jobId: string): void {
   if (!state.ledger.has(id)) releaseJobs(state, id)
 }
 
-/** The task has left the ledger in this group. */
+/** Removes the jobs of a task, as soon as the task's own removal is durable. */
 export function releaseJobs(state: WaitState, id: TaskId): void {
   if (state.jobsOfTasks.size === 0) return
   for (const jobId of state.jobsOfTasks.get(id) ?? []) state.effects.whenDurable({ type: 'removeJob', jobId })

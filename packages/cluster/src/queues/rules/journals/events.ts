@@ -40,7 +40,10 @@ export function deliverEvent(
   wake(state, row)
 }
 
-/** Returns the wait among these losers of races that has the earliest event, if the journal has room to pass that on. */
+/**
+ * A wait that has lost a race may still have consumed an event. Returns the loser with the earliest such
+ * event, if the journal has room for a copy.
+ */
 export function holderAmong(
   journal: Journal | undefined,
   losers: readonly string[] | undefined,
@@ -60,7 +63,7 @@ export function passEventOn(state: WaitState, row: Row, from: JournalEntry, to: 
   state.log.write(['settle', state.tasks.ids[row]!, to, 'succeeded', from.name], from.end!.value)
 }
 
-/** Returns the oldest open wait, unless a later wait is ahead of it. */
+/** Returns the open wait that gets this event: the newest with `isAhead`, or else the oldest. */
 function waitFor(journal: Journal | undefined, event: string): JournalEntry | undefined {
   const rankOf = ({ isAhead, after }: JournalEntry): number => (isAhead === true ? after : -1)
   let first: JournalEntry | undefined

@@ -1,3 +1,7 @@
+// Changes that reach the journal of a flow from outside: the end of a child or a sleep (here), of a job
+// (`child-jobs.ts`), or an event (`events.ts`). Each ends an entry and calls `wake`. `repeats.ts` drops the
+// entries that a retry repeats. These rules end no task, so the rules of tasks can call them.
+
 import {
   BYTES_LIMIT,
   inlineBytesOf,
@@ -13,7 +17,7 @@ import { recordedBytes } from '../../ledger/unread-events.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState, WaitState } from '../../state/queue-state.ts'
 
-/** Ends an entry of a task's journal. A value that does not fit makes it a failure. */
+/** Ends an entry of a task's journal. The entry fails if its value is too large for the journal. */
 export function settleEntry(
   state: WaitState,
   row: Row,
@@ -55,7 +59,10 @@ export function tellParent(state: WaitState, row: Row, outcome: [TaskEnd, string
   wake(state, parent)
 }
 
-/** The journal has changed. A parked task may go on, and a running attempt learns of new ends, of steps that may run again, and of `begun`. */
+/**
+ * Call this after a change of the journal. A parked task may then go on. A running attempt gets the entries
+ * that have ended, the steps that may run again, and the entries named in `begun`.
+ */
 export function wake(state: WaitState, row: Row, begun: ReadonlySet<string> = new Set()): void {
   const { ready, tasks } = state
   const phase = ready.phaseOf(row)
@@ -91,7 +98,7 @@ export function settleDue(state: WaitState, row: Row, nowMs: number): boolean {
       state.log.write(['put', state.tasks.ids[row]!, { ...entry, dueAtMs: undefined }])
       continue
     }
-    // No entry has reserved the room to repeat a long name.
+    // A journal that is nearly full has no room for a long name in the message.
     const event =
       recordedBytes(journal) < MAX_JOURNAL_BYTES / 2 ? `the event '${entry.subject}'` : 'the event'
     const message = `${event} did not arrive within ${entry.dueAtMs! - entry.startedAtMs} ms`

@@ -49,7 +49,7 @@ function repeatedByRetry({ tasks }: LedgerState, row: Row): JournalEntry[] {
   if (journal === undefined) return []
   if (journal.entries.some(({ isCause }) => isCause))
     return repeatedOf(journal, ({ isCause }) => isCause === true)
-  // A worker of an earlier release names no causes, so the error must tell.
+  // A worker of an earlier release names no causes. Find the entry that has the task's error.
   const { name, message } = JSON.parse(error!) as TaskError
   const thrown = journal.entries.findLast(({ end }) => {
     const own = end?.status === 'failed' ? (JSON.parse(end.value) as TaskError) : undefined

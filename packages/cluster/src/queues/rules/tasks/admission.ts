@@ -1,3 +1,7 @@
+// The life of a task. `admission.ts` turns the frames of producers into tasks, with `kinds.ts` and
+// `debouncing.ts`. `endings.ts` and `postponing.ts` decide what follows an attempt. `dead-letters.ts` expires
+// or revives the tasks that have failed. `attempt-notes.ts` and `actions.ts` write each task's history.
+
 import type { RunOptions, TaskPlacing } from '../../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
 import { decodeReference } from '../../../values/value-reference.ts'
@@ -33,9 +37,9 @@ export interface NewTask {
   readonly options: RunOptions
   readonly input: string
   readonly placing: TaskPlacing | undefined
-  /** Its delay counts from here. */
+  /** The start of the task's delay. */
   readonly atMs: number
-  /** Set if it comes from the inbox. Its add is then acknowledged, and must succeed. */
+  /** When the add reached the inbox. The producer already counts on such an add, so it must succeed. */
   readonly inboxAtMs?: number | undefined
   readonly parentId?: TaskId | undefined
   readonly errand?: Details['errand']
@@ -117,7 +121,7 @@ export function admitFrame(
   return notes
 }
 
-/** A tree of tasks may need several commits, so this happens before the frame's commit. Repeating it does no harm. */
+/** Cancels before the frame's commit, because a large tree needs several commits. A repeat is harmless. */
 function cancelTasksOf(state: EndingState, { firstId, items }: Frame, finder: TaskFinder): void {
   for (const [index, command] of items.entries()) {
     // Commands come first in a frame.
@@ -143,7 +147,7 @@ export function addTask(state: AdmissionState, task: NewTask): void {
     if (options !== undefined) details.options = options
     if (placing?.atMs !== undefined) details.hasFixedStart = state.log.open.needsServerTime = true
     if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
-    // A change waits behind the running task with its key.
+    // A debounced task must wait until the running task with its key has ended.
     const head = ['add', id, kind.number, dueAtMs, placing?.orderKey ?? debounceKey ?? null] as const
     const hasDetails = Object.values(details).some(value => value !== undefined)
     state.log.writeAt(inboxAtMs, hasDetails ? [...head, details] : head, input)
@@ -183,7 +187,10 @@ function admit(
   return undefined
 }
 
-/** `isInUse`: its producer gets no answer, and goes on using the id of the duplicate. */
+/**
+ * Records that an add is a duplicate. With `isInUse`, the producer never learns that, so the duplicate's id
+ * must lead to the original for as long as the original lives.
+ */
 export function addDuplicate(
   state: AdmissionState,
   task: Pick<NewTask, 'id' | 'kind' | 'atMs'>,

@@ -52,13 +52,13 @@ export function noteAttempt(
     codeVersion: codeVersion ?? running?.codeVersion,
     log,
   }
-  // A task that ends frees its room.
+  // The last note needs no room, because the task is about to leave the ledger.
   const isLast = end === 'succeeded' || end === 'cancelled'
   if (isLast || hasRoom(state, row)) write(state, row, note, error)
   else state.log.write(['note', state.tasks.ids[row]!, { type: 'omitted', count: 1 }])
 }
 
-/** Adds a failed run of a step to the history of its task. The journal forgets a step that the next attempt repeats. */
+/** Adds a failed run of a step to the history, because the journal drops a step that runs again. */
 export function noteFailedStep(
   state: EndingState,
   row: Row,
@@ -76,7 +76,7 @@ function numberOf({ tasks }: LedgerState, row: Row): number {
   return (tasks.details[row]?.attempts ?? 0) + 1
 }
 
-/** Histories may exceed `maxBytes` like the flows that have begun, because producers keep a busy queue at that limit. */
+/** A history may exceed `maxBytes`. Otherwise a queue that producers keep full would have no histories. */
 function hasRoom(state: EndingState, row: Row): boolean {
   return roomOf(state.load, state.tasks.kinds[row]!.queue, Tier.resume) > 0
 }

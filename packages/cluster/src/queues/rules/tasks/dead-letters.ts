@@ -8,10 +8,10 @@ import { noteAction } from './actions.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
 import { deadChildrenOf, writeRevival } from '../journals/repeats.ts'
 
-/** How often the leader looks whether the id of a duplicate is still needed. It then becomes an outcome. */
+/** How often the leader checks whether the original of a duplicate has ended. */
 export const DUPLICATE_CHECK_MS = 60_000
 
-/** The time of a dead letter or of a remembered row is over. */
+/** Removes an expired dead letter or remembered row. A dedup key with a longer period stays. */
 export function expireTask(state: WaitState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
@@ -24,7 +24,7 @@ export function expireTask(state: WaitState, row: Row): void {
   else if (dedupUntilMs > ports.now()) remember(state, { id, kind }, dedupUntilMs, { dedupKey, dedupUntilMs })
 }
 
-/** Keeps these details under the id of a task that will never run. */
+/** Adds a remembered row: it holds a key or an id, and never runs. */
 export function remember(
   state: WaitState,
   { id, kind }: { readonly id: TaskId; readonly kind: KindEntry },
@@ -55,7 +55,7 @@ export interface Revival {
   readonly except?: ReadonlySet<TaskId>
 }
 
-/** A task goes on from what has failed. Its failed children go on too, and go first, so that it never waits for a dead child. */
+/** Retries a dead letter with its dead children. Children go first, so no parent waits for a dead child. */
 export function revive(state: WaitState, root: Row, { by, detail, delayMs = 0, except }: Revival): void {
   const { tasks, log, ports } = state
   const rows = [root]

@@ -47,7 +47,7 @@ export function endTask(
   releaseJobs(state, id)
   const remembered = (details?.dedupKey ?? details?.ownId) === undefined ? NONE : tasks.rowOf(id)
   if (remembered === NONE) return
-  // A cancelled task has not done its work, so it must not keep another task from it.
+  // A cancelled task frees its dedup key, because its work is still to do.
   if (status === 'cancelled' && details!.ownId === undefined) log.write(['remove', id])
   else state.unwritten.hold(remembered)
 }
@@ -73,7 +73,7 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
       attempts: planned.attempts,
       dueAtMs: retryAtMs,
       doubts: planned.doubts,
-      // A lost attempt may have caught a failure, and acted on it without a record.
+      // A lost attempt repeats no failed step: it may have caught the failure, and acted on it.
       dropped: cause === 'thrown' ? dropForNextAttempt(state, row, causes) : [],
     }
     requeue(state, row, retry, { error, workerId })
@@ -96,8 +96,8 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
 }
 
 /**
- * Cancels a live task and its live descendants. The children go first, so a leader that dies in between leaves no orphans. With `by`,
- * their histories tell of it.
+ * Cancels a live task and its live descendants. The children go first, so a leader that dies in between
+ * leaves no orphans. With `by`, each history records who has cancelled the task.
  */
 export function cancelTask(state: EndingState, root: Row, by?: string): void {
   const rows = [root]
@@ -113,7 +113,7 @@ export function cancelTask(state: EndingState, root: Row, by?: string): void {
   }
 }
 
-/** Takes a task out of the schedule, and passes its order key on. */
+/** Withdraws a task that ends, aborts its attempt, and lets the next task of its order key go on. */
 export function leave(state: EndingState, row: Row, workerId: string): void {
   const { ready } = state
   if (workerId === '' && state.running.mayRun(row)) {

@@ -7,12 +7,12 @@ import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
 const MANY_KINDS = MAX_KINDS / 2
 const MANY_QUEUES = MAX_QUEUES / 2
-/** While an old node may return, the leader bears this many kinds before it mixes any. */
+/** While an old node may return, the leader creates no mixed kind until it has this many kinds. */
 const CHEAP_KINDS = 1_000
 
 /**
- * Each kind is a backlog, and part of every fold. So options such as a timestamp for a priority must not make a kind each.
- * Returns the kind under which the ledger keeps such a task.
+ * Returns the kind under which the ledger keeps such a task. Each kind slows down every dispatch and fold. So
+ * tasks with many different options, such as timestamps as priorities, share one mixed kind.
  */
 function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
   if (!mayMix(state)) return given
@@ -24,7 +24,7 @@ function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
   return { queue, task, needs, attempts: isAtMostOnce(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
 }
 
-/** A mixed kind needs format version 2, and only saves time. */
+/** A mixed kind needs format version 2. It is only an optimisation, so it must not lock out an old node. */
 function mayMix({ format: { oldNodes, isReturning, expectsOldNode }, ledger }: AdmissionState): boolean {
   if (oldNodes.reason !== undefined || isReturning) return false
   return !expectsOldNode || ledger.catalogue.kinds.size >= CHEAP_KINDS
@@ -42,7 +42,7 @@ export function ownOptionsOf(entry: KindEntry, given: RunOptions): RunOptions | 
   return entry.kind.isMixed ? { attempts, priority, timeoutMs, backoff } : undefined
 }
 
-/** Returns the entry for tasks with these options, which it creates if necessary, or else why there is no room for it. */
+/** Finds or creates the kind for these options. Returns the reason if the cluster has too many kinds. */
 export function internKind(state: AdmissionState, given: TaskKind, isForced = false): KindEntry | string {
   const known = findKind(state, given)
   if (known !== undefined) return known

@@ -6,7 +6,7 @@ import type { WaitState } from '../../state/queue-state.ts'
 import { requeue, shorten } from './endings.ts'
 import { dropForNextAttempt } from '../journals/repeats.ts'
 
-/** Records an attempt that has thrown `RetryLaterError`. The task keeps the attempt, and its key or its queue may wait with it. */
+/** Handles a `RetryLaterError`. The attempt does not count, and the task's key or queue may wait too. */
 export function postponeTask(
   state: WaitState,
   row: Row,
