@@ -16,6 +16,8 @@ import {
 import type { ClientMetrics } from './metrics.ts'
 import { Operations, type CreateOptions, type RequestOptions } from './operations.ts'
 import { resolveOptions, type ConnectOptions, type ResolvedOptions } from './options.ts'
+import { exitOnSignal } from './shutdown/exit-on-signal.ts'
+import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
 import { Session, type ClientEvents } from './session/session.ts'
 import { StateHistory } from './session/state-history.ts'
@@ -39,6 +41,7 @@ export class ZooKeeper extends Operations {
   readonly #options: ResolvedOptions
   readonly #history: StateHistory
   readonly #hosts: HostProvider
+  readonly #shutdown: Shutdown
 
   private constructor(target: ConnectTarget, options: ResolvedOptions) {
     const { hosts, chroot } = toHostProvider(target, options.platform)
@@ -49,6 +52,8 @@ export class ZooKeeper extends Operations {
     this.#options = options
     this.#hosts = hosts
     this.#session = session
+    const { platform, logger, drainTimeoutMs } = options
+    this.#shutdown = new Shutdown(platform, { clock: platform.clock, logger, drainTimeoutMs })
     this.#history = new StateHistory({ state: 'connecting' })
     this.#session.events.on('state', change => this.#history.add(change))
   }
@@ -67,6 +72,7 @@ export class ZooKeeper extends Operations {
   async #open(): Promise<void> {
     const { signal, establishTimeoutMs, waitForServer, platform } = this.#options
     if (signal?.aborted === true) throw new AbortedError({ operation: 'connect', cause: signal.reason })
+    if (this.#options.closeOnSignal !== false) this.#closeOnSignal(this.#options.closeOnSignal)
     if (!waitForServer) return this.#session.start()
     await new Promise<void>((resolve, reject) => {
       const finish = (error?: Error): void => {
@@ -97,6 +103,15 @@ export class ZooKeeper extends Operations {
     await this.#session.authenticated()
   }
 
+  #closeOnSignal(ownShutdown: true | (() => unknown)): void {
+    const forget = exitOnSignal(async () => {
+      await this.#shutdown.beginExit()
+      if (ownShutdown !== true) await this.#shutdown.within("the program's own shutdown", ownShutdown)
+      await this.close()
+    })
+    this.on('state', ({ state }) => state === 'closed' && forget())
+  }
+
   /** The present state. `states` and the event `state` report changes. */
   get state(): ConnectionState {
     return this.#session.machine.state
@@ -107,6 +122,11 @@ export class ZooKeeper extends Operations {
     const { session } = this.#session.machine
     if (session === undefined) throw new UsageError('there is no session yet')
     return session
+  }
+
+  /** The id of `session`, or `undefined` before the first session. */
+  get sessionId(): bigint | undefined {
+    return this.#session.machine.session?.sessionId
   }
 
   /** The address of the connected server, or `undefined` without a connection. */
@@ -238,9 +258,14 @@ export class ZooKeeper extends Operations {
   /**
    * Ends the session after all earlier requests. Its ephemeral znodes disappear. Resolves when a server has confirmed the
    * end, or after `closeTimeoutMs` without a server. In that case the session expires later.
+   *
+   * Before that, registered instances leave, and their servers finish their requests. Then the functions that hold a right,
+   * as in `lead` and `withLock`, are told to stop. Each keeps its right until it has returned, for up to `drainTimeoutMs`, and
+   * can still send requests. So such a function should not await `close`.
    */
   close(): Promise<void> {
-    return this.#session.close()
+    if (this.#shutdown.isNeedless) return this.#session.close()
+    return this.#shutdown.runThrough('end').then(() => this.#session.close())
   }
 
   /** Ends the connection, but not the session. Until it expires, `ConnectOptions.session` can attach to it. */

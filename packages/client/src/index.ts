@@ -51,6 +51,8 @@ export type {
 export type { ClientEvents, Stall } from './session/session.ts'
 export type { SaslCredentials } from './session/sasl-digest-md5.ts'
 export * from './server-errors.ts'
+export { exitOnSignal } from './shutdown/exit-on-signal.ts'
+export { checkDuration, shutdownOf } from './shutdown/shutdown.ts'
 export * from './transfer/export-tree.ts'
 export * from './transfer/import-tree.ts'
 export type { WalkedZnode, WalkOptions } from './helpers/walk.ts'

@@ -12,6 +12,7 @@ import {
 import { DEFAULT_MAX_FRAME_BYTES, OPEN_ACL, type Acl } from '@conclave/protocol'
 import type { SessionCredentials } from './session/connection-state.ts'
 import type { SaslCredentials } from './session/sasl-digest-md5.ts'
+import { checkDuration } from './shutdown/shutdown.ts'
 
 /** An identity of the client. For the scheme `digest`, `auth` is `user:password`. */
 export interface AuthInfo {
@@ -33,6 +34,17 @@ export interface ConnectOptions {
   readonly waitForServer?: boolean | undefined
   /** How long `close` waits for a server, in milliseconds. Default a third of the session timeout, at most 3,000. */
   readonly closeTimeoutMs?: number | undefined
+  /**
+   * How long `close` waits for the program in each of its steps, in milliseconds: for the requests of a registered server, and
+   * for the functions that hold a right. Default 10,000.
+   */
+  readonly drainTimeoutMs?: number | undefined
+  /**
+   * On SIGTERM, SIGHUP and Ctrl-C, the client closes, and then the process exits with 0. A second signal ends the process at
+   * once. A function runs after the instances have left the registry, and before the rights are handed over. The client waits
+   * for it for up to `drainTimeoutMs`. Default `false`.
+   */
+  readonly closeOnSignal?: boolean | (() => unknown) | undefined
   /** A prefix for every path, after the chroot of the connect string. Default none. */
   readonly chroot?: string | undefined
   /** The identities of the client. Default none. */
@@ -114,6 +126,8 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     establishTimeoutMs: sessionTimeoutMs,
     waitForServer: true,
     closeTimeoutMs: shortMs,
+    drainTimeoutMs: 10_000,
+    closeOnSignal: false,
     chroot: '/',
     auth: [],
     acl: OPEN_ACL,
@@ -137,6 +151,10 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     if (!(value > 0 && value <= MAX_DURATION_MS)) {
       throw new UsageError(`${name} must be a number of milliseconds above 0, it is ${value}`)
     }
+  }
+  checkDuration('drainTimeoutMs', resolved.drainTimeoutMs)
+  if (!['boolean', 'function'].includes(typeof resolved.closeOnSignal)) {
+    throw new UsageError('closeOnSignal must be true, false or a function')
   }
   const network = tls === undefined ? nodePlatform.network : tlsNetwork(tls)
   return {

@@ -8,23 +8,30 @@ import { encodeInstance, type ServiceInstance } from './service-instance.ts'
  */
 export async function importOnce(
   zk: ZooKeeper,
-  { servicePath, markerPath }: { readonly servicePath: string; readonly markerPath: string },
+  {
+    servicePath,
+    markerPath,
+    signal,
+  }: { readonly servicePath: string; readonly markerPath: string; readonly signal: AbortSignal },
   instances: readonly ServiceInstance[],
 ): Promise<boolean> {
-  if ((await zk.exists(markerPath)) !== null) return false
+  if ((await zk.exists(markerPath, { signal })) !== null) return false
   await Promise.all([
-    zk.ensurePath(servicePath),
-    zk.ensurePath(markerPath.slice(0, markerPath.lastIndexOf('/'))),
+    zk.ensurePath(servicePath, { signal }),
+    zk.ensurePath(markerPath.slice(0, markerPath.lastIndexOf('/')), { signal }),
   ])
   try {
-    await zk.multi([
-      { op: 'create', path: markerPath },
-      ...instances.map(instance => ({
-        op: 'create' as const,
-        path: childPath(servicePath, instance.id),
-        data: encodeInstance(instance, { serviceType: 'STATIC' }),
-      })),
-    ])
+    await zk.multi(
+      [
+        { op: 'create', path: markerPath },
+        ...instances.map(instance => ({
+          op: 'create' as const,
+          path: childPath(servicePath, instance.id),
+          data: encodeInstance(instance, { serviceType: 'STATIC' }),
+        })),
+      ],
+      { signal },
+    )
     return true
   } catch (error) {
     const isMarkerThere = error instanceof MultiError && error.index === 0 && error.code === 'NODE_EXISTS'

@@ -18,6 +18,7 @@ export * from './health/checks.ts'
 export type { HealthCheck, HealthCheckPlatform, HealthResult } from './health/health-check.ts'
 export type { HealthThresholds } from './health/health-machine.ts'
 export { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
+export type { ClosableServer, RegisterOptions } from './leave-on-close.ts'
 export type { ServiceRequestInit } from './provider/service-fetch.ts'
 export * from './provider/service-provider.ts'
 export {

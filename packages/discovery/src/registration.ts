@@ -1,9 +1,18 @@
-import type { ZooKeeper } from '@conclave/client'
-import { Lifecycle, TypedEmitter } from '@conclave/core'
+import { ClientClosedError, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { checkOptions, Lifecycle, orAborted, TypedEmitter, type OptionNames } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
-import { lend, PersistentNode, type WaitOptions } from '@conclave/recipes'
+import {
+  awaitBriefly,
+  awaitCleanUp,
+  lend,
+  limited,
+  limitsOf,
+  PersistentNode,
+  type WaitOptions,
+} from '@conclave/recipes'
 import { announceDeparture } from './departures.ts'
 import { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
+import { leaveOnClose, type RegisterOptions } from './leave-on-close.ts'
 import {
   encodeInstance,
   isInMaintenance,
@@ -21,8 +30,10 @@ interface Registered<Payload> {
   readonly hasProviders?: boolean | undefined
 }
 
+const OPTIONS: OptionNames<RegisterOptions> = { server: true, noticeMs: true, signal: true, timeoutMs: true }
+
 /**
- * Keeps an instance registered until `unregister`, also in new sessions. With health checks, the instance is
+ * Keeps an instance registered until `unregister` or the client's `close`, also in new sessions. With health checks, the instance is
  * listed only while it is healthy.
  */
 export class Registration<Payload = unknown> {
@@ -42,6 +53,7 @@ export class Registration<Payload = unknown> {
   #standIn: PersistentNode | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
+  #cancelLeaveOnClose = (): void => {}
 
   /** Use `ServiceRegistry.register` instead. */
   constructor(zk: ZooKeeper, path: string, options: Registered<Payload>)
@@ -79,13 +91,25 @@ export class Registration<Payload = unknown> {
    * Resolves when the instance is listed, or when its first health check has failed. Rejects when the server
    * refuses the instance.
    */
-  async start(options: WaitOptions = {}): Promise<void> {
+  async start(options: RegisterOptions = {}): Promise<void> {
+    checkOptions('register', options, OPTIONS)
+    const zk = this.#zk
     this.#lifecycle.start()
+    this.#refuseWhileClosing()
+    if (this.#hasProviders) this.#cancelLeaveOnClose = leaveOnClose(zk, () => this.unregister(), options)
     try {
-      await this.#monitor?.start()
-      await this.#follow(options)
+      await limited(
+        zk.platform.clock,
+        `the registration of ${this.#path}`,
+        limitsOf(options),
+        async signal => {
+          if (this.#monitor !== undefined) await orAborted(this.#monitor.start(), signal)
+          await this.#follow({ signal })
+        },
+      )
+      this.#refuseWhileClosing()
     } catch (error) {
-      await this.unregister().catch(() => {})
+      await awaitBriefly(zk, this.unregister()).catch(() => {})
       throw error
     }
     let { isHealthy } = this.health
@@ -98,31 +122,47 @@ export class Registration<Payload = unknown> {
     })
   }
 
-  /** Publishes a new payload. */
-  update(payload: Payload): Promise<void> {
-    return this.#change({ ...this.#instance, payload })
+  #refuseWhileClosing(): void {
+    if (this.#hasProviders && shutdownOf(this.#zk).hasBegun('leave')) {
+      throw new ClientClosedError({ operation: 'register', path: this.#path })
+    }
+  }
+
+  /** Publishes a new payload. If the wait ends first, the payload is published later. */
+  update(payload: Payload, options: WaitOptions = {}): Promise<void> {
+    return this.#change({ ...this.#instance, payload }, options)
   }
 
   /** Asks the users of the service to avoid this instance (`outOfService`) or to use it again (`up`). */
-  setStatus(status: ServiceInstance['status']): Promise<void> {
-    return this.#change({ ...this.#instance, status })
+  setStatus(status: ServiceInstance['status'], options: WaitOptions = {}): Promise<void> {
+    return this.#change({ ...this.#instance, status }, options)
   }
 
-  async #change(instance: ServiceInstance<Payload>): Promise<void> {
+  async #change(instance: ServiceInstance<Payload>, options: WaitOptions): Promise<void> {
     this.#lifecycle.assertOpen()
-    this.#instance = instance
-    await this.#node?.setData(this.#data)
+    await limited(this.#zk.platform.clock, `changing ${this.#path}`, limitsOf(options), async signal => {
+      signal.throwIfAborted()
+      this.#instance = instance
+      await this.#node?.setData(this.#data, { signal })
+    })
   }
 
-  /** Ends the registration. Resolves when the znode is gone. Idempotent. */
+  /**
+   * Ends the registration. Resolves when the znode is gone, or after three seconds without a server. The deletion then goes
+   * on in the background. Idempotent.
+   */
   unregister(): Promise<void> {
-    return this.#lifecycle.close(async () => {
-      this.#monitor?.close()
-      if (!this.#hasProviders) return this.#follow()
-      const announcing = announceDeparture(this.#zk, parentPath(this.#path), this.#instance)
-      if (this.#zk.state === 'connected') await announcing
-      return this.#follow()
-    })
+    return this.#lifecycle.close(() =>
+      awaitCleanUp(this.#zk, this.#leave()).finally(this.#cancelLeaveOnClose),
+    )
+  }
+
+  async #leave(): Promise<void> {
+    this.#monitor?.close()
+    if (!this.#hasProviders) return this.#follow()
+    const announcing = announceDeparture(this.#zk, parentPath(this.#path), this.#instance)
+    if (this.#zk.state === 'connected') await announcing
+    return this.#follow()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

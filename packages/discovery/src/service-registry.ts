@@ -1,13 +1,14 @@
 import { MultiError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
-import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
-import { childPath } from '@conclave/protocol'
-import { NodeCache, type WaitOptions } from '@conclave/recipes'
+import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
+import { baseName, childPath } from '@conclave/protocol'
+import { limited, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
 import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts'
 import { SharedList } from './cache/shared-list.ts'
 import { WatchedInstances } from './cache/watched-instances.ts'
 import { znodeNameOf } from './durable/durable-record.ts'
 import { RecordStore } from './durable/record-store.ts'
 import { importOnce } from './import-once.ts'
+import type { RegisterOptions } from './leave-on-close.ts'
 import { Registration } from './registration.ts'
 import { ServiceProvider, type ServiceProviderOptions } from './provider/service-provider.ts'
 import { describeInstance, instancesByService, type ServiceDescription } from './service-description.ts'
@@ -67,7 +68,7 @@ export class ServiceRegistry {
    */
   async register<Payload = null>(
     description: ServiceDescription<Payload>,
-    options: WaitOptions = {},
+    options: RegisterOptions = {},
   ): Promise<Registration<Payload>> {
     const instance = describeInstance(description, this.#zk.platform)
     const path = childPath(this.#servicePath(instance.serviceName), instance.id)
@@ -108,27 +109,35 @@ export class ServiceRegistry {
   }
 
   /** The present instances of a service. `ids` selects some of them. */
-  async list(serviceName: string, ids?: readonly string[]): Promise<ServiceInstance[]> {
-    const path = this.#servicePath(serviceName)
-    const wanted = ids ?? (await this.instanceIds(serviceName))
-    const reads = await Promise.all(
-      wanted.map(id => this.#zk.getData(childPath(path, id)).catch(nullIfUnreadable)),
-    )
-    return reads
-      .map((read, i) => decodeInstance(read?.data ?? null, wanted[i]!))
-      .filter(found => found !== undefined)
+  list(serviceName: string, ids?: readonly string[], options: WaitOptions = {}): Promise<ServiceInstance[]> {
+    return this.#limited(`listing ${serviceName}`, options, async signal => {
+      const path = this.#servicePath(serviceName)
+      const wanted = ids ?? (await this.#childrenOf(path, signal))
+      const reading = wanted.map(id => this.#zk.getData(childPath(path, id)).catch(nullIfUnreadable))
+      return (await orAborted(Promise.all(reading), signal))
+        .map((read, i) => decodeInstance(read?.data ?? null, wanted[i]!))
+        .filter(found => found !== undefined)
+    })
   }
 
   /** The ids of all instances of a service. Takes a single read for any number of instances. */
-  async instanceIds(serviceName: string): Promise<readonly string[]> {
-    const { children } = await this.#zk.getChildren(this.#servicePath(serviceName)).catch(emptyIfNoNode)
-    return children
+  instanceIds(serviceName: string, options: WaitOptions = {}): Promise<readonly string[]> {
+    return this.#limited(`listing ${serviceName}`, options, signal =>
+      this.#childrenOf(this.#servicePath(serviceName), signal),
+    )
   }
 
   /** The names of all services. A service without instances disappears after a while. */
-  async serviceNames(): Promise<readonly string[]> {
-    const { children } = await this.#zk.getChildren(this.#basePath).catch(emptyIfNoNode)
-    return children
+  serviceNames(options: WaitOptions = {}): Promise<readonly string[]> {
+    return this.#limited('listing the services', options, signal => this.#childrenOf(this.#basePath, signal))
+  }
+
+  async #childrenOf(path: string, signal: AbortSignal): Promise<readonly string[]> {
+    return (await this.#zk.getChildren(path, { signal }).catch(emptyIfNoNode)).children
+  }
+
+  #limited<T>(what: string, options: WaitOptions, wait: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return limited(this.#zk.platform.clock, what, limitsOf(options), wait)
   }
 
   /**
@@ -136,33 +145,43 @@ export class ServiceRegistry {
    * instance goes on running. This lasts until its registration ends, even across sessions. Returns `false` if there is
    * no such instance.
    */
-  async setMaintenance(serviceName: string, id: string, isInMaintenance: boolean): Promise<boolean> {
+  async setMaintenance(
+    serviceName: string,
+    id: string,
+    isInMaintenance: boolean,
+    options: WaitOptions = {},
+  ): Promise<boolean> {
     // Only a durable instance can have a slash in its id.
     const name = id.includes('/') ? znodeNameOf(id) : id
     const path = childPath(this.#servicePath(serviceName), name)
-    // The instance can recover between the first two attempts.
-    for (const each of [path, this.#failingPath(serviceName, name), path]) {
-      if (await this.#setMaintenanceAt(each, name, isInMaintenance)) return true
-    }
-    return false
+    return this.#limited(`changing the maintenance of ${id}`, options, async signal => {
+      // The instance can recover between the first two attempts.
+      for (const each of [path, this.#failingPath(serviceName, name), path]) {
+        if (await this.#setMaintenanceAt(each, isInMaintenance, signal)) return true
+      }
+      return false
+    })
   }
 
   #failingPath(serviceName: string, id: string): string {
     return `${this.#basePath}.failing/${serviceName}/${id}`
   }
 
-  async #setMaintenanceAt(path: string, name: string, isInMaintenance: boolean): Promise<boolean> {
+  async #setMaintenanceAt(path: string, isInMaintenance: boolean, signal: AbortSignal): Promise<boolean> {
     for (;;) {
       try {
-        const { data, stat } = await this.#zk.getData(path)
-        const changed = withMaintenance(data, name, isInMaintenance)
+        const { data, stat } = await this.#zk.getData(path, { signal })
+        const changed = withMaintenance(data, baseName(path), isInMaintenance)
         if (changed === undefined) return false
-        const identity = await new RecordStore(this.#zk, this.#basePath).identityOf(path, data)
-        if ((await this.#zk.exists(path))?.mzxid !== stat.mzxid) continue
-        await this.#zk.multi([
-          ...identity,
-          { op: 'setData', path, data: changed, expectedVersion: stat.version },
-        ])
+        const identity = await orAborted(
+          new RecordStore(this.#zk, this.#basePath).identityOf(path, data),
+          signal,
+        )
+        if ((await this.#zk.exists(path, { signal }))?.mzxid !== stat.mzxid) continue
+        await this.#zk.multi(
+          [...identity, { op: 'setData', path, data: changed, expectedVersion: stat.version }],
+          { signal },
+        )
         return true
       } catch (error) {
         if (error instanceof NoNodeError) return false
@@ -179,16 +198,22 @@ export class ServiceRegistry {
    * Returns the names of the services that this call has imported. A wrong entry rejects with `UsageError` before
    * anything is written.
    */
-  async importOnce(descriptions: readonly ServiceDescription<unknown>[]): Promise<readonly string[]> {
+  async importOnce(
+    descriptions: readonly ServiceDescription<unknown>[],
+    options: WaitOptions = {},
+  ): Promise<readonly string[]> {
     const services = instancesByService(descriptions, this.#zk.platform)
-    const imported: string[] = []
-    for (const [serviceName, instances] of services) {
-      const servicePath = this.#servicePath(serviceName)
-      // Java programs treat every child of the base path as a service.
-      const markerPath = `${this.#basePath}.imported/${serviceName}`
-      if (await importOnce(this.#zk, { servicePath, markerPath }, instances)) imported.push(serviceName)
-    }
-    return imported
+    return this.#limited('the import of instances', options, async signal => {
+      const imported: string[] = []
+      for (const [serviceName, instances] of services) {
+        const servicePath = this.#servicePath(serviceName)
+        // Java programs treat every child of the base path as a service.
+        const markerPath = `${this.#basePath}.imported/${serviceName}`
+        if (await importOnce(this.#zk, { servicePath, markerPath, signal }, instances))
+          imported.push(serviceName)
+      }
+      return imported
+    })
   }
 
   #servicePath(serviceName: string): string {

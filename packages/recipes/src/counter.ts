@@ -113,9 +113,10 @@ export class Counter {
   #change(apply: Change['apply'], options: WaitOptions): Promise<Changed> {
     checkOptions('changing a counter', options, WAIT_OPTIONS)
     const change: Change = { apply, done: deferred(), isInWrite: false }
-    this.#waiting.add(change)
-    void this.#work()
     return limited(this.#zk.platform.clock, `changing ${this.#path}`, options, async signal => {
+      signal.throwIfAborted()
+      this.#waiting.add(change)
+      void this.#work()
       try {
         return await orGivenUp(change.done.promise, signal, () => change.isInWrite)
       } finally {

@@ -56,6 +56,7 @@ export class DoubleBarrier {
     try {
       await limited(this.#zk.platform.clock, `entering ${this.#path}`, options, async signal => {
         await until(this.#zk, signal, watch => this.#awaitEarlierUse(watch, signal))
+        this.#sessionId ??= this.#zk.sessionId
         let isReady = false
         await until(this.#zk, signal, async watch => {
           // Members of kazoo remove `ready` as soon as they leave.
@@ -67,7 +68,8 @@ export class DoubleBarrier {
         })
       })
     } catch (error) {
-      guaranteedDelete(this.#zk, childPath(this.#path, this.#member!)).catch(() => {})
+      if (this.#sessionId !== undefined)
+        guaranteedDelete(this.#zk, childPath(this.#path, this.#member!)).catch(() => {})
       this.#member = undefined
       throw error
     }
@@ -76,7 +78,7 @@ export class DoubleBarrier {
   /** Others may still wait for the old name to leave, so this member never enters twice with the same name. */
   #rename(): void {
     this.#member = uuid(this.#zk.platform.random)
-    this.#sessionId = this.#zk.session.sessionId
+    this.#sessionId = this.#zk.sessionId
   }
 
   /**
@@ -124,7 +126,7 @@ export class DoubleBarrier {
 
   /** Whether the barrier has opened since this member began to enter. If so, the others counted this member's znode. */
   async #haveStarted(signal: AbortSignal): Promise<boolean> {
-    await ensureContainer(this.#zk, this.#path)
+    await ensureContainer(this.#zk, this.#path, signal)
     const { stat } = await this.#zk.getData(this.#path, { level: 'fresh', signal })
     this.#before ??= stat
     return stat.czxid === this.#before.czxid && stat.version > this.#before.version

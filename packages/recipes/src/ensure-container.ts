@@ -7,11 +7,11 @@ import { parentPath } from '@conclave/protocol'
  *
  * @internal
  */
-export async function ensureContainer(zk: ZooKeeper, path: string): Promise<void> {
-  if ((await zk.exists(path)) !== null) return
-  await zk.ensurePath(parentPath(path))
+export async function ensureContainer(zk: ZooKeeper, path: string, signal?: AbortSignal): Promise<void> {
+  if ((await zk.exists(path, { signal })) !== null) return
+  await zk.ensurePath(parentPath(path), { signal })
   try {
-    await zk.create(path, null, { mode: 'container' })
+    await zk.create(path, null, { mode: 'container', signal })
   } catch (error) {
     if (!(error instanceof NodeExistsError)) throw error
   }

@@ -1,5 +1,5 @@
 import { isTransient, type Watcher, type ZooKeeper } from '@conclave/client'
-import { Backoff, deferred, sleep } from '@conclave/core'
+import { Backoff, deferred, orAborted, sleep } from '@conclave/core'
 import { lend } from './lend.ts'
 
 /** How to read a state that consists of several znodes. */
@@ -26,11 +26,11 @@ export async function* follow<T>(
     for (let last: { readonly state: T } | undefined; !isOver(); changed = deferred()) {
       let state: T | 'again'
       try {
-        state = await read(wake)
+        state = await orAborted(read(wake), signal)
       } catch (error) {
         if (isOver()) return
         if (!isTransient(error)) throw error
-        await sleep(zk.platform.clock, backoff.nextDelayMs())
+        await sleep(zk.platform.clock, backoff.nextDelayMs(), signal).catch(() => {})
         continue
       }
       backoff.reset()

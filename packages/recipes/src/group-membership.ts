@@ -97,9 +97,9 @@ export class GroupMembership {
   }
 
   /** Changes the data that this member publishes to the group. */
-  async setData(data: Data): Promise<void> {
+  async setData(data: Data, options: WaitOptions = {}): Promise<void> {
     if (this.#node === undefined) throw new UsageError('an observer of a group has no data')
-    await this.#node.setData(data)
+    await this.#node.setData(data, options)
   }
 
   /** Leaves the group. Resolves when the others can see that this member has left. */

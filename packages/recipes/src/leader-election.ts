@@ -1,8 +1,9 @@
-import type { Data, ZooKeeper } from '@conclave/client'
-import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
+import { checkDuration, type Data, type ZooKeeper } from '@conclave/client'
+import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { candidateName, electionRule } from './election-rule.ts'
 import { expel } from './expel.ts'
 import { handOver } from './hand-over.ts'
+import { lead, type LeadOptions } from './lead.ts'
 import type { Lease } from './lease.ts'
 import {
   currentLeader,
@@ -13,7 +14,7 @@ import {
   type Leader,
 } from './observe-election.ts'
 import { Contender, type Queue } from './queue/contender.ts'
-import { SIGNAL_ONLY, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
+import { limited, limitsOf, SIGNAL_ONLY, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 export interface LeaderElectionOptions {
   /**
@@ -63,6 +64,8 @@ const OPTIONS: OptionNames<LeaderElectionOptions> = {
   watch: true,
   onPredecessor: true,
 }
+
+const LEAD_OPTIONS: OptionNames<LeadOptions> = { signal: true, drainTimeoutMs: true }
 
 /**
  * Elects one leader among the candidates at a path.
@@ -126,40 +129,28 @@ export class LeaderElection {
     checkOptions('campaign', options, WAIT_OPTIONS)
     const contender = new Contender(this.#zk, this.#queue)
     const lease = await contender.acquire(options)
-    return {
-      ...lease,
-      handOver: (to, limits = {}) => handOver(this.#zk, { contender, lease }, to, limits),
-    }
+    return Object.assign(lease, {
+      handOver: (to: string, limits: WaitOptions = {}) =>
+        handOver(this.#zk, { contender, lease }, to, limits),
+    })
   }
 
   /**
    * Campaigns, calls the function while this candidate leads, and then campaigns again. The function must stop when
-   * `leadership.signal` aborts. If it returns earlier, it gives the leadership away. Resolves after the signal has aborted and
-   * the function has ended. Rejects if the function fails while it leads, or if the client is closed.
+   * `leadership.signal` aborts. If it returns earlier, it gives the leadership away. At an orderly stop, the next leader
+   * begins only after the function has returned.
+   *
+   * Resolves after a stop through `options.signal` or `closeOnSignal`. Rejects if the function fails while it leads, and with
+   * `LeaseEndedError` if the client is closed in another way.
    */
   async lead(
     work: (leadership: Leadership) => void | Promise<void>,
-    options: Pick<WaitOptions, 'signal'> = {},
+    options: LeadOptions = {},
   ): Promise<void> {
-    checkOptions('lead', options, SIGNAL_ONLY)
-    const { signal } = options
-    while (signal?.aborted !== true) {
-      const leadership = await this.campaign({ signal }).catch((error: unknown) => {
-        if (signal?.aborted === true) return undefined
-        throw error
-      })
-      if (leadership === undefined) return
-      const release = (): void => void leadership.release()
-      signal?.addEventListener('abort', release)
-      try {
-        await work(leadership)
-      } catch (error) {
-        if (leadership.isHeld()) throw error
-      } finally {
-        signal?.removeEventListener('abort', release)
-        await leadership.release()
-      }
-    }
+    checkOptions('lead', options, LEAD_OPTIONS)
+    checkDuration('drainTimeoutMs', options.drainTimeoutMs)
+    const campaign = (signal: AbortSignal): Promise<Leadership> => this.campaign({ signal })
+    await lead(this.#zk, { what: this.#queue.what, campaign, work }, options)
   }
 
   /**
@@ -167,14 +158,18 @@ export class LeaderElection {
    * session. If the process lives, its leadership ends, or it enters again at the end of the line. Does nothing if there is no
    * candidate at this path.
    */
-  expel(path: string): Promise<void> {
-    return expel(this.#zk, path)
+  expel(path: string, options: WaitOptions = {}): Promise<void> {
+    return limited(this.#zk.platform.clock, `expelling ${path}`, limitsOf(options), signal =>
+      expel(this.#zk, path, signal),
+    )
   }
 
   /** The present leader, or `null` if nobody leads. */
-  async current(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<Leader | null> {
-    checkOptions('current', options, SIGNAL_ONLY)
-    return currentLeader(this.#zk, this.#path, options.signal)
+  async current(options: WaitOptions = {}): Promise<Leader | null> {
+    checkOptions('current', options, WAIT_OPTIONS)
+    return limited(this.#zk.platform.clock, `reading the leader of ${this.#path}`, options, signal =>
+      orAborted(currentLeader(this.#zk, this.#path, signal), signal),
+    )
   }
 
   /**

@@ -17,10 +17,16 @@ export interface Lease extends AsyncDisposable, DeprecatedLeaseMembers {
   readonly path: string
   /** An operation for `multi` that fails after the end of this lease. */
   readonly check: TransactionOp
-  /** Aborts when the lease ends. The reason is a `LeaseEndedError`. */
+  /**
+   * Aborts when the lease ends. At an orderly stop of `lead`, `withLock` or `withPermit` it aborts earlier, and the lease lasts
+   * until the function has returned. The reason is a `LeaseEndedError`.
+   */
   readonly signal: AbortSignal
   /** Whether the lease is valid now, by the clock. Use it after a blocked event loop, when `signal` can be late. */
   isHeld(): boolean
-  /** Gives the right back. Retries until the znode is gone or the session is over, and then resolves. */
+  /**
+   * Gives the right back. Resolves when the znode is gone, or after three seconds without a server. The deletion then goes on
+   * in the background.
+   */
   release(): Promise<void>
 }

@@ -1,5 +1,6 @@
 import { checkOptions, UsageError } from '@conclave/core'
 import type { Lease } from './lease.ts'
+import { releaseBriefly } from './queue/contender.ts'
 import type { QueuedRight } from './queue/queued-right.ts'
 import { WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
@@ -41,7 +42,7 @@ export async function lockAll(
       if (ended !== undefined) throw ended.signal.reason
     }
   } catch (error) {
-    await release()
+    await Promise.all([...acquired.values()].map(releaseBriefly))
     throw error
   }
   const leases = locks.map(({ path }) => acquired.get(path)!)

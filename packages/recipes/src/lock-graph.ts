@@ -1,8 +1,9 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
-import { checkOptions, type OptionNames } from '@conclave/core'
+import { checkOptions, orAborted, type OptionNames } from '@conclave/core'
 import { childPath, parentPath } from '@conclave/protocol'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
+import { limited, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 /** A holder of a lock, or a waiter. */
 export interface LockContender {
@@ -53,7 +54,7 @@ export interface LockGraph {
 }
 
 /** Limits the load on the servers. Default: no limits. */
-export interface LockGraphOptions {
+export interface LockGraphOptions extends WaitOptions {
   /** How many znodes to search at most. */
   readonly maxZnodes?: number | undefined
   /** How many contenders of each lock to read at most. The first in the queue come first. */
@@ -67,7 +68,12 @@ const CONTENDER_NAME = /(?:-lock-|-lease-|-__READ__|-__WRIT__|__lock__|__rlock__
 /** The names below `<semaphore>/leases`. The semaphore of kazoo has another layout. */
 const PERMIT_NAME = /-lease-\d+$/
 
-const OPTIONS: OptionNames<LockGraphOptions> = { maxZnodes: true, maxContenders: true, skip: true }
+const OPTIONS: OptionNames<LockGraphOptions> = {
+  maxZnodes: true,
+  maxContenders: true,
+  skip: true,
+  ...WAIT_OPTIONS,
+}
 
 /**
  * Finds all `Lock`s, `ReadWriteLock`s and `Semaphore`s in use at a path and below it, including those of Apache
@@ -81,13 +87,20 @@ export async function lockGraph(
   options: LockGraphOptions = {},
 ): Promise<LockGraph> {
   checkOptions('lockGraph', options, OPTIONS)
-  const { maxZnodes, skip, maxContenders = Infinity } = options
+  return limited(zk.platform.clock, `reading the locks below ${root}`, limitsOf(options), signal =>
+    orAborted(readGraph(zk, root, { ...options, signal }), signal),
+  )
+}
+
+async function readGraph(zk: ZooKeeper, root: string, options: LockGraphOptions): Promise<LockGraph> {
+  const { signal, maxZnodes, skip, maxContenders = Infinity } = options
   const found = new Map<string, LockState>()
   const hidden: string[] = []
   let isComplete = true
   const walk = zk.walk(root, {
     maxZnodes,
     skip,
+    signal,
     onLimit: () => (isComplete = false),
     onHidden: path => hidden.push(path),
   })

@@ -18,9 +18,10 @@ import {
   type OptionNames,
 } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
+import { awaitCleanUp } from './clean-up.ts'
 import { ensureContainer } from './ensure-container.ts'
 import { lend } from './lend.ts'
-import { limited, type WaitOptions } from './wait.ts'
+import { limited, limitsOf, orGivenUp, type WaitOptions } from './wait.ts'
 
 export interface PersistentNodeOptions {
   /** The initial data of the znode. Default `null`. */
@@ -122,14 +123,23 @@ export class PersistentNode {
     }
   }
 
-  /** Changes the data. Resolves when the znode has it. Before `start`, it only sets the initial data. */
-  async setData(data: Data): Promise<void> {
+  /**
+   * Changes the data. Resolves when the znode has it. If the wait ends earlier, the znode gets the data later. Before `start`,
+   * it only sets the initial data.
+   */
+  async setData(data: Data, options: WaitOptions = {}): Promise<void> {
     this.#lifecycle.assertOpen()
-    this.#data = data
-    if (this.#lifecycle.state === 'started') await this.#refresh()
+    await limited(this.#zk.platform.clock, `changing ${this.path}`, limitsOf(options), async signal => {
+      signal.throwIfAborted()
+      this.#data = data
+      if (this.#isWanted) await orGivenUp(this.#refresh(), signal)
+    })
   }
 
-  /** Deletes the znode. Resolves when it is gone. Rejects if the server refuses the deletion. */
+  /**
+   * Deletes the znode. Resolves when it is gone, or after three seconds without a server. The deletion then goes on in the
+   * background. Rejects if the server refuses the deletion.
+   */
   close(): Promise<void> {
     return this.#lifecycle.close(this.#lifecycle.state === 'latent' ? async () => {} : () => this.#remove())
   }
@@ -140,7 +150,7 @@ export class PersistentNode {
 
   #remove(): Promise<void> {
     this.#offState()
-    return this.#refresh()
+    return awaitCleanUp(this.#zk, this.#refresh())
   }
 
   get #isWanted(): boolean {
@@ -193,8 +203,8 @@ export class PersistentNode {
   /** Does one step towards the wanted state. After each write it looks again, because the write has triggered the watch. */
   async #reconcile(): Promise<void> {
     const zk = this.#zk
-    const { sessionId } = zk.session
     const stat = await zk.exists(this.path, { watch: this.#isWanted ? this.#onChange : undefined })
+    const { sessionId } = zk.session
     const isOwn = stat?.ephemeralOwner === sessionId
     if (!this.#isWanted) {
       if (isOwn) await zk.delete(this.path)

@@ -1,6 +1,7 @@
 import type { Data, ZooKeeper } from '@conclave/client'
 import { checkOptions, processName, type OptionNames } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
+import { awaitBriefly } from './clean-up.ts'
 import { guaranteedDelete } from './guaranteed-delete.ts'
 import type { Lease } from './lease.ts'
 import type { LockOptions } from './lock.ts'
@@ -88,7 +89,7 @@ async function downgrade(
         { op: 'delete', path: own },
       ])
     } catch (error) {
-      await Promise.all([own, path].map(each => guaranteedDelete(zk, each)))
+      await awaitBriefly(zk, Promise.all([own, path].map(each => guaranteedDelete(zk, each))))
       throw error
     }
   })

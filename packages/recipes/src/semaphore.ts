@@ -1,9 +1,11 @@
-import { NodeExistsError, type ZooKeeper } from '@conclave/client'
-import { checkOptions, processName, UsageError, type OptionNames } from '@conclave/core'
+import { AbortedError, NodeExistsError, type Watcher, type ZooKeeper } from '@conclave/client'
+import { checkOptions, processName, UsageError, type OptionNames, type Timer } from '@conclave/core'
 import { childPath, parentPath } from '@conclave/protocol'
+import { ensureContainer } from './ensure-container.ts'
 import type { Lease } from './lease.ts'
 import { Lock, type LockOptions } from './lock.ts'
 import { Contender, type Queue } from './queue/contender.ts'
+import { inOrder } from './queue/contenders.ts'
 import { orNull } from './queue/queued-right.ts'
 import { SharedValue } from './shared-value.ts'
 import { until } from './until.ts'
@@ -14,6 +16,9 @@ export interface SemaphoreOptions extends LockOptions {
   /** How many holders there can be. Only the first user of the semaphore sets it. Change it with `setPermits`. */
   readonly permits: number
 }
+
+/** `tryAcquire` takes a contender for dead if its turn lasts this long although a permit is free. */
+const MAX_TURN_MS = 2_000
 
 const OPTIONS: OptionNames<SemaphoreOptions> = { permits: true, owner: true }
 
@@ -86,22 +91,30 @@ export class Semaphore {
     })
   }
 
-  /** Resolves with `null` if there is no free permit, or if others wait for one. Waits only for the replies of the server. */
-  async tryAcquire(options: WaitOptions = {}): Promise<Lease | null> {
-    const turn = await this.#turns.tryAcquire(options)
-    if (turn === null) return null
-    try {
-      const permits = await this.permits(options)
-      const queue = { ...this.#leases, rule: ruleFor(permits), leavesIfOccupied: true }
-      return await orNull(new Contender(this.#zk, queue).acquire(options))
-    } finally {
-      void turn.release()
-    }
+  /**
+   * Resolves with `null` if no permit is left after those who came earlier. Waits for the replies of the server and for
+   * simultaneous callers, but never for a holder.
+   */
+  tryAcquire(options: WaitOptions = {}): Promise<Lease | null> {
+    return limited(this.#zk.platform.clock, `the wait for ${this.#what}`, options, async signal => {
+      const turn = (await this.#turns.tryAcquire({ signal })) ?? (await this.#turnWhilePermitsAreFree(signal))
+      if (turn === null) return null
+      try {
+        const queue = {
+          ...this.#leases,
+          rule: ruleFor(await this.#readPermits(signal)),
+          leavesIfOccupied: true,
+        }
+        return await orNull(new Contender(this.#zk, queue).acquire({ signal }))
+      } finally {
+        void turn.release()
+      }
+    })
   }
 
   /** Like `Lock.withLock`: calls the function with a permit, and gives the permit back. */
   async withPermit<T>(work: (lease: Lease) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
-    return whileHeld(await this.acquire(options), work)
+    return whileHeld(this.#zk, await this.acquire(options), work)
   }
 
   /** How many holders there can be now. */
@@ -114,6 +127,34 @@ export class Semaphore {
   /** Changes how many holders there can be. A waiter enters at once if there is a new permit for it. */
   async setPermits(permits: number, options: WaitOptions = {}): Promise<void> {
     await new SharedValue(this.#zk, this.#permitsPath).set(toBytes(checked(permits)), options)
+  }
+
+  /** While permits are free, each contender ahead needs its turn only for a moment, unless its process has died. */
+  async #turnWhilePermitsAreFree(signal: AbortSignal): Promise<Lease | null> {
+    const zk = this.#zk
+    const { path } = this.#leases
+    const over = new AbortController()
+    const waiting = AbortSignal.any([signal, over.signal])
+    const giveUp = (): void => over.abort()
+    let timer: Timer | undefined
+    const isFull = async (watch: Watcher): Promise<true | undefined> => {
+      timer?.cancel()
+      timer = zk.platform.clock.setTimer(MAX_TURN_MS, giveUp)
+      const permits = await this.#readPermits(waiting)
+      await ensureContainer(zk, path, waiting)
+      const { children } = await zk.getChildren(path, { watch, signal: waiting })
+      return inOrder(children).length >= permits || undefined
+    }
+    until(zk, waiting, isFull, path).then(giveUp, giveUp)
+    try {
+      return await this.#turns.acquire({ signal: waiting })
+    } catch (error) {
+      if (signal.aborted || !(error instanceof AbortedError)) throw error
+      return null
+    } finally {
+      giveUp()
+      timer?.cancel()
+    }
   }
 
   async #acquireInTurn(signal: AbortSignal): Promise<Lease> {
@@ -133,17 +174,17 @@ export class Semaphore {
   /** Creates the znode if this is the first use. */
   #readPermits(signal?: AbortSignal, watch?: () => void): Promise<number> {
     return until(this.#zk, signal, async () => {
-      const isNew = (await this.#zk.exists(this.#permitsPath)) === null
-      if (isNew) await this.#createPermits()
+      const isNew = (await this.#zk.exists(this.#permitsPath, { signal })) === null
+      if (isNew) await this.#createPermits(signal)
       const { data } = await this.#zk.getData(this.#permitsPath, { watch, signal })
       return data?.length === 4 ? data.readInt32BE() : this.#initialPermits
     })
   }
 
-  async #createPermits(): Promise<void> {
-    await this.#zk.ensurePath(parentPath(this.#permitsPath))
+  async #createPermits(signal?: AbortSignal): Promise<void> {
+    await this.#zk.ensurePath(parentPath(this.#permitsPath), { signal })
     try {
-      await this.#zk.create(this.#permitsPath, toBytes(this.#initialPermits))
+      await this.#zk.create(this.#permitsPath, toBytes(this.#initialPermits), { signal })
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error
     }

@@ -74,6 +74,8 @@ export class VersionedZnode {
   async write(data: Data, expectedVersion: Version, signal?: AbortSignal): Promise<boolean> {
     const zk = this.#zk
     const backoff = new Backoff(zk.platform.random)
+    // The proof needs a session, and a read waits for the first one.
+    if (zk.sessionId === undefined) await this.read(signal)
     for (;;) {
       signal?.throwIfAborted()
       const { sessionId } = zk.session

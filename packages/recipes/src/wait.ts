@@ -20,6 +20,11 @@ export interface WaitOptions {
 export const WAIT_OPTIONS: OptionNames<WaitOptions> = { signal: true, timeoutMs: true }
 export const SIGNAL_ONLY = { signal: true } as const
 
+/** Picks the limits from further options. @internal */
+export function limitsOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
+  return { signal, timeoutMs }
+}
+
 /**
  * Runs `wait` with a signal that aborts when the caller aborts or the time is over. If `wait` then rejects, the caller gets
  * the reason, with the outcome of the interrupted request. `what` names the wait in errors.

@@ -16,6 +16,7 @@ import { NoAuthError, NoNodeError } from '../server-errors.ts'
 
 interface Client extends Pick<Operations, 'create' | 'exists' | 'getAcl' | 'getChildren' | 'sync'> {
   readonly session: SessionInfo
+  readonly sessionId: bigint | undefined
   readonly state: ConnectionState
   readonly platform: Platform
 }
@@ -48,6 +49,8 @@ export async function createProtected(
   const guid = uuid(zk.platform.random)
   const parent = parentPath(path)
   const name = protectedName(guid, baseName(path))
+  // Any request waits for the first session.
+  if (zk.sessionId === undefined) await zk.sync(parent, { signal: options.signal })
   const { sessionId } = zk.session
   // An ephemeral znode of an old session will disappear, so it does not count. The caller must decide whether to create the
   // znode in the next session.

@@ -39,7 +39,7 @@ export interface ClientEvents {
    * can rely on `sessionDeadlineMs` again.
    */
   stalled: Stall
-  /** `close` was called. The server can end the session from now on, before this client learns of it. */
+  /** `close` ends the session. The server can end the session from now on, before this client learns of it. */
   closing: void
 }
 

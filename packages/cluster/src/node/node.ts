@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { ZooKeeper } from '@conclave/client'
+import { shutdownOf, ZooKeeper } from '@conclave/client'
 import {
   deferred,
   Lifecycle,
@@ -190,7 +190,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     this.#folderCheck = usableFolder(platform.disk, this.#options.valuesFolder)
     const folder = await this.#folderCheck
     this.#folderCheck = undefined
-    const zk = await ZooKeeper.connect(connect, session)
+    const zk = await ZooKeeper.connect(connect, { ...session, drainTimeoutMs: this.#options.drainTimeoutMs })
     this.#zk = zk
     this.#cluster = new ConnectedCluster<Tasks>(
       zk,
@@ -348,7 +348,11 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#health.close()
+      // The program's requests and the functions that hold a right may still need the cluster.
+      const recipes = this.#zk && shutdownOf(this.#zk)
+      if (recipes?.has('leave') === true) await this.#unlessHurried(recipes.runThrough('finish'))
       if (this.#worker !== undefined) await this.#leave(this.#worker)
+      if (recipes?.has('handOver') === true) await this.#unlessHurried(recipes.runThrough('handOver'))
       this.#deathWatch?.close()
       this.#values?.close()
       await Promise.all([
@@ -376,6 +380,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   /** The program's own shutdown comes first, because its last requests may still need the cluster. */
   async closeAfter(shutdown: JoinOptions['closeOnSignal']): Promise<void> {
     this.#isMember = false
+    if (this.#zk !== undefined) await shutdownOf(this.#zk).beginExit()
     if (typeof shutdown === 'function')
       await this.#within("the program's own shutdown", async () => shutdown())
     await this.close()
@@ -421,10 +426,14 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
   /** Resolves when no work is left on this node, or after the drain timeout, and other hosts have its large values. */
   async #leave(worker: Worker): Promise<void> {
     const given = this.#within('the end of all partitions', async () => this.#partitions?.close())
-    const left = orAborted(worker.leave(this.#options.drainTimeoutMs), this.#hurry.signal).catch(() => {})
+    const left = this.#unlessHurried(worker.leave(this.#options.drainTimeoutMs))
     const handedOver = this.#values!.leave(left, this.#hurry.signal)
     await (this.#campaign?.leave(left) ?? left)
     await Promise.all([given, handedOver])
+  }
+
+  #unlessHurried(work: Promise<void>): Promise<void> {
+    return orAborted(work, this.#hurry.signal).catch(() => {})
   }
 
   #closeAtOnce(): Promise<void> {

@@ -29,6 +29,7 @@ export {
   LeaderElection,
   type LeaderElectionOptions,
   type Leadership,
+  type LeadOptions,
   type Lease,
   LeaseEndedError,
   type LeaseGroup,

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { BadVersionError, type ZooKeeper } from '@conclave/client'
-import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
+import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
 import { limited, type WaitOptions } from '../wait.ts'
 import { ConfigHistory } from './config-history.ts'
@@ -204,7 +204,7 @@ export class Config<T = unknown, Input = T> {
         if (expectedVersion !== undefined && expectedVersion !== (current?.version ?? null)) {
           throw new BadVersionError({ operation, path: this.path })
         }
-        const text = await decide(current, signal)
+        const text = await orAborted(Promise.resolve(decide(current, signal)), signal)
         return text.trim() === current?.text?.trim()
           ? undefined
           : { value: JSON.parse(text) as unknown, text }

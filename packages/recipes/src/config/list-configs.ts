@@ -1,5 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { checkOptions } from '@conclave/core'
+import { limited, limitsOf, type WaitOptions } from '../wait.ts'
 import { CONFIG_ROOT } from './config.ts'
 
 /** A configuration in a list, without its value. */
@@ -23,14 +24,20 @@ export interface ConfigList {
 /** Lists the configurations below `/config` that this client may read. Reads `maxZnodes` znodes at most. Default: no limit. */
 export async function listConfigs(
   zk: ZooKeeper,
-  options: { readonly maxZnodes?: number | undefined } = {},
+  options: WaitOptions & { readonly maxZnodes?: number | undefined } = {},
 ): Promise<ConfigList> {
   checkOptions('listConfigs', options, { maxZnodes: true })
-  const { maxZnodes } = options
+  return limited(zk.platform.clock, 'listing the configurations', limitsOf(options), signal =>
+    list(zk, options.maxZnodes, signal),
+  )
+}
+
+async function list(zk: ZooKeeper, maxZnodes: number | undefined, signal: AbortSignal): Promise<ConfigList> {
   const configs: ListedConfig[] = []
   let isComplete = true
   const walk = zk.walk(CONFIG_ROOT, {
     maxZnodes,
+    signal,
     onLimit: () => (isComplete = false),
     onHidden: () => {},
   })

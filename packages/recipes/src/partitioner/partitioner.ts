@@ -1,8 +1,9 @@
-import { isTransient, type Watcher, type ZooKeeper } from '@conclave/client'
+import { checkDuration, isTransient, type Watcher, type ZooKeeper } from '@conclave/client'
 import {
   Backoff,
   checkOptions,
   Lifecycle,
+  orAborted,
   processName,
   sleep,
   TypedEmitter,
@@ -16,6 +17,7 @@ import { Lock } from '../lock.ts'
 import { decodeRecord } from '../record-format.ts'
 import { PersistentNode } from '../persistent-node.ts'
 import type { WaitOptions } from '../wait.ts'
+import { keepUntilReturned } from '../while-held.ts'
 import { assign, type Assignment } from './assign.ts'
 
 /** A partition that this member owns. */
@@ -38,6 +40,11 @@ export interface PartitionerOptions {
   readonly work: (owned: OwnedPartition) => unknown
   /** The name of this member, unique among all members. Default: a random one with the host and the process id. */
   readonly member?: string | undefined
+  /**
+   * How long `work` may take to return after `close`, or when its partition moves, in milliseconds. After that, the next owner
+   * begins anyway. Default: no limit, but a closing client waits only for its own `drainTimeoutMs`.
+   */
+  readonly drainTimeoutMs?: number | undefined
 }
 
 /** The events of a `Partitioner`. */
@@ -51,7 +58,12 @@ export interface PartitionerEvents {
 /** Members often join or leave together, so rebalancing is delayed by this time. */
 const SETTLE_MS = 500
 
-const OPTIONS: OptionNames<PartitionerOptions> = { partitions: true, work: true, member: true }
+const OPTIONS: OptionNames<PartitionerOptions> = {
+  partitions: true,
+  work: true,
+  member: true,
+  drainTimeoutMs: true,
+}
 
 /**
  * Distributes partitions among the members that have started.
@@ -83,6 +95,7 @@ export class Partitioner implements AsyncDisposable {
 
   constructor(zk: ZooKeeper, path: string, options: PartitionerOptions) {
     checkOptions('Partitioner', options, OPTIONS)
+    checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     this.#zk = zk
     this.#path = path
     this.#options = options
@@ -120,14 +133,18 @@ export class Partitioner implements AsyncDisposable {
   /** Aborts the signals of all partitions, waits for their work, and leaves the partitions to the other members. */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
-      this.#closing.abort()
-      for (const controller of this.#assigned.values()) controller.abort()
+      this.#stop()
       await Promise.all([this.#membership.close(), ...this.#working])
     })
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #stop(): void {
+    this.#closing.abort()
+    for (const controller of this.#assigned.values()) controller.abort()
   }
 
   /** Lets `close` wait for this work. */
@@ -185,7 +202,12 @@ export class Partitioner implements AsyncDisposable {
     const signal = AbortSignal.any([assigned, lease.signal])
     this.#owned.set(partition, lease)
     try {
-      await this.#options.work({ partition, lease, signal })
+      await keepUntilReturned(this.#zk, lease, {
+        work: () => this.#options.work({ partition, lease, signal }),
+        onClose: () => this.#stop(),
+        stopping: assigned,
+        drainTimeoutMs: this.#options.drainTimeoutMs,
+      })
       if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve))
     } catch (error) {
       // A function may end with an error when its signal aborts.
@@ -208,13 +230,16 @@ export class Partitioner implements AsyncDisposable {
       before.toSorted().join('/') === now.toSorted().join('/')
     for await (const _ of follow(this.#zk, signal, { read: watch => this.#readMembers(watch), isSame })) {
       await sleep(this.#zk.platform.clock, SETTLE_MS, signal)
-      const before = await this.#readAssignment()
-      const after = assign(before, await this.#readMembers(), this.#options.partitions)
-      const data = JSON.stringify(after)
-      if (data === JSON.stringify(before)) continue
-      await this.#zk.multi([lease.check, { op: 'setData', path: this.#path, data }])
+      await orAborted(this.#reassign(lease), signal)
     }
     return 'ended'
+  }
+
+  async #reassign(lease: Lease): Promise<void> {
+    const before = await this.#readAssignment()
+    const data = JSON.stringify(assign(before, await this.#readMembers(), this.#options.partitions))
+    if (data === JSON.stringify(before)) return
+    await this.#zk.multi([lease.check, { op: 'setData', path: this.#path, data }])
   }
 
   async #readMembers(watch?: Watcher): Promise<readonly string[]> {

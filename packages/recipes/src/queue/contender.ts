@@ -9,6 +9,7 @@ import {
 } from '@conclave/client'
 import { Backoff, codeOf, deferred, MachineRunner } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
+import { awaitBriefly, awaitCleanUp } from '../clean-up.ts'
 import { DEPRECATED_LEASE_MEMBERS, notifyLateListeners } from '../deprecated.ts'
 import { LeaseEndedError } from '../errors.ts'
 import { ensureContainer } from '../ensure-container.ts'
@@ -64,6 +65,18 @@ export interface Queue {
   readonly onPredecessor?: ((path: string) => void) | undefined
 }
 
+const holders = new WeakMap<Lease, Contender>()
+
+/** Aborts the signal of a lease, but keeps the right, so that the holder can finish. */
+export function askToStop(lease: Lease, reason: EndReason): void {
+  holders.get(lease)?.abortSignal(reason)
+}
+
+/** Releases a lease for a caller that has given up. See `awaitBriefly`. */
+export function releaseBriefly(lease: Lease): Promise<void> {
+  return holders.get(lease)?.releaseBriefly() ?? lease.release()
+}
+
 /** Executes what a contender machine decides, from the place in the queue to the end of the lease. */
 export class Contender {
   readonly #zk: ZooKeeper
@@ -101,8 +114,14 @@ export class Contender {
     this.#backoff = new Backoff(zk.platform.random)
     this.#remove = path => guaranteedDelete(zk, path)
     const { rule, takesOffice = false } = queue
-    const marginMs = Math.min(zk.session.negotiatedTimeoutMs, zk.maxStallMs ?? Infinity) * MARGIN_PART
-    this.#machine = new ContenderMachine({ rule, takesOffice, marginMs })
+    this.#machine = new ContenderMachine({
+      rule,
+      takesOffice,
+      // The machine needs the margin only in a session, and there may be none yet.
+      get marginMs() {
+        return Math.min(zk.session.negotiatedTimeoutMs, zk.maxStallMs ?? Infinity) * MARGIN_PART
+      },
+    })
     this.#runner = new MachineRunner(this.#machine, zk.platform.clock, {
       run: effect => this.#run(effect),
       wakeEvent: () => ({ type: 'wake', deadlineMs: zk.sessionDeadlineMs }),
@@ -137,10 +156,19 @@ export class Contender {
     return this.#granted.promise
   }
 
+  /** See `askToStop`. */
+  abortSignal(reason: EndReason): void {
+    if (!this.#signal.aborted) this.#over!.abort(this.#endedError(reason))
+  }
+
   /** Ends the wait or the lease. Resolves when the znode is gone. */
   release(): Promise<void> {
     this.#runner.step({ type: 'release' })
     return this.#removal
+  }
+
+  releaseBriefly(): Promise<void> {
+    return awaitBriefly(this.#zk, this.release())
   }
 
   /**
@@ -339,9 +367,9 @@ export class Contender {
 
   #lease({ name, fencingToken }: ContenderEffect & { type: 'granted' }): Lease {
     const path = this.#pathOf(name)
-    const release = (): Promise<void> => this.release()
+    const release = (): Promise<void> => awaitCleanUp(this.#zk, this.release())
     const signal = (): AbortSignal => this.#signal
-    return {
+    const lease: Lease = {
       fencingToken,
       path,
       check: { op: 'check', path },
@@ -353,6 +381,8 @@ export class Contender {
       [Symbol.asyncDispose]: release,
       ...DEPRECATED_LEASE_MEMBERS,
     }
+    holders.set(lease, this)
+    return lease
   }
 
   #isHeld(): boolean {

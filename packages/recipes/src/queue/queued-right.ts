@@ -38,13 +38,14 @@ export class QueuedRight<L extends Lease = Lease> {
   /**
    * Waits for the right, calls the function with the lease, releases the lease, and resolves with the function's result.
    * If the lease ends before the function does, it waits for the function and then rejects with the `LeaseEndedError`. The
-   * function should therefore stop when `lease.signal` aborts.
+   * function should therefore stop when `lease.signal` aborts. When the client closes, the signal aborts, too, but the
+   * right lasts until the function has returned.
    *
    * It does not wait for the reply to the release. To tell another process that the right is free, use `acquire` and
    * `release`.
    */
   async withLock<T>(work: (lease: L) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
-    return whileHeld(await this.acquire(options), work)
+    return whileHeld(this.#zk, await this.acquire(options), work)
   }
 
   async #contend(queue: Queue, options: WaitOptions): Promise<L> {

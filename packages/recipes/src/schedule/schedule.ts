@@ -1,4 +1,4 @@
-import { isTransient, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { checkDuration, isTransient, NoNodeError, type ZooKeeper } from '@conclave/client'
 import {
   Backoff,
   checkOptions,
@@ -16,6 +16,8 @@ import { LeaseEndedError } from '../errors.ts'
 import type { Lease } from '../lease.ts'
 import { Lock } from '../lock.ts'
 import { decodeRecord, encodeRecord } from '../record-format.ts'
+import { limited, limitsOf, type WaitOptions } from '../wait.ts'
+import { keepUntilReturned } from '../while-held.ts'
 import { nextTimeOf, planNext, type SchedulePlan, type ScheduleRecord, type ScheduleTimes } from './plan.ts'
 
 /** One run of a schedule. */
@@ -45,6 +47,11 @@ export interface ScheduleOptions {
    * once. With more, it runs at least once, unless every attempt ends like this. Default 1.
    */
   readonly attempts?: number | undefined
+  /**
+   * How long a run may take to end after `close`, in milliseconds. After that, the next holder
+   * begins anyway. Default: no limit, but a closing client waits only for its own `drainTimeoutMs`.
+   */
+  readonly drainTimeoutMs?: number | undefined
 }
 
 /** The events of a `Schedule`. */
@@ -58,7 +65,13 @@ export interface ScheduleEvents {
 /** The wall clock can jump while the schedule waits, so the schedule checks the clock at least this often. */
 const MAX_SLEEP_MS = 30_000
 
-const OPTIONS: OptionNames<ScheduleOptions> = { times: true, run: true, maxMissed: true, attempts: true }
+const OPTIONS: OptionNames<ScheduleOptions> = {
+  times: true,
+  run: true,
+  maxMissed: true,
+  attempts: true,
+  drainTimeoutMs: true,
+}
 
 /**
  * Runs a function once per cluster at each time of a schedule. Start it with the same options in every process.
@@ -87,6 +100,7 @@ export class Schedule implements AsyncDisposable {
 
   constructor(zk: ZooKeeper, path: string, options: ScheduleOptions) {
     checkOptions('Schedule', options, OPTIONS)
+    checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     this.#zk = zk
     this.#path = path
     this.#lock = new Lock(zk, childPath(path, 'lock'))
@@ -130,7 +144,12 @@ export class Schedule implements AsyncDisposable {
     while (!this.#isOver) {
       try {
         await using lease = await this.#lock.acquire({ signal: this.#closing.signal })
-        await this.#hold(lease, AbortSignal.any([lease.signal, this.#closing.signal]))
+        await keepUntilReturned(this.#zk, lease, {
+          work: () => this.#hold(lease, AbortSignal.any([lease.signal, this.#closing.signal])),
+          onClose: () => this.#closing.abort(),
+          stopping: this.#closing.signal,
+          drainTimeoutMs: this.#options.drainTimeoutMs,
+        })
       } catch (error) {
         if (this.#isOver) return
         const isLeaseOver = error instanceof LeaseEndedError && error.reason !== 'failed'
@@ -198,7 +217,7 @@ export class Schedule implements AsyncDisposable {
 
   async #write(lease: Lease, record: ScheduleRecord): Promise<void> {
     await this.#store(lease, record)
-    this.#events.emit('record', record)
+    this.#events.emit('record', { ...record })
   }
 
   /** Only the holder writes, so repeating a write without a reply does no harm. */
@@ -227,9 +246,15 @@ export class Schedule implements AsyncDisposable {
  * Reads the newest run of a schedule. Resolves with `null` if the schedule has never started, or if the data of the
  * znode are not a valid record. The schedule then begins anew. Throws `NewerFormatError`.
  */
-export async function readSchedule(zk: ZooKeeper, path: string): Promise<ScheduleRecord | null> {
+export async function readSchedule(
+  zk: ZooKeeper,
+  path: string,
+  options: WaitOptions = {},
+): Promise<ScheduleRecord | null> {
   try {
-    const { data } = await zk.getData(path)
+    const { data } = await limited(zk.platform.clock, `reading ${path}`, limitsOf(options), signal =>
+      zk.getData(path, { signal }),
+    )
     const json = decodeRecord(data, path)
     const isValid = isRecord(json) && !Number.isNaN(Date.parse(String(json['time'])))
     return isValid ? (json as unknown as ScheduleRecord) : null

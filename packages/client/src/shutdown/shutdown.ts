@@ -1,0 +1,111 @@
+import { inspect } from 'node:util'
+import { deferred, messageOf, TimeoutError, UsageError, type Clock, type Logger } from '@conclave/core'
+
+/**
+ * - `leave`: instances leave their registries, and providers get the time to notice it.
+ * - `finish`: servers answer their last requests.
+ * - `handOver`: the functions that hold a right return.
+ * - `end`: so do the functions that have got a right during the hand-over. No further function begins.
+ */
+const STEPS = ['leave', 'finish', 'handOver', 'end'] as const
+
+type Step = (typeof STEPS)[number]
+
+/** Must limit its own duration, and must not reject. */
+type Action = () => Promise<void> | void
+
+interface Settings {
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly drainTimeoutMs: number
+}
+
+/** By the `platform` of the client, which each client has for itself. So a proxy of the client finds it, too. */
+const shutdowns = new WeakMap<object, Shutdown>()
+
+/** What happens before a client ends its session. Recipes add their actions, so the client knows no recipe. */
+export class Shutdown {
+  readonly settings: Settings
+  readonly #actions = new Map<Action, Step>()
+  readonly #runs = new Map<Step, Promise<unknown>>()
+  #endsProcess = false
+
+  constructor(platform: object, settings: Settings) {
+    this.settings = settings
+    shutdowns.set(platform, this)
+  }
+
+  /** Whether the session can end at once. */
+  get isNeedless(): boolean {
+    return this.#actions.size === 0 && this.#runs.size === 0
+  }
+
+  /** A signal has asked the process to end, and it exits after this shutdown. */
+  get endsProcess(): boolean {
+    return this.#endsProcess
+  }
+
+  /** Whether an action waits for this step. */
+  has(step: Step): boolean {
+    return [...this.#actions.values()].includes(step)
+  }
+
+  hasBegun(step: Step): boolean {
+    return this.#runs.has(step)
+  }
+
+  /** An action that is too late for its step runs in the next step. The returned function removes the action. */
+  add(step: Step, action: Action): () => void {
+    this.#actions.set(action, step)
+    return () => void this.#actions.delete(action)
+  }
+
+  /** Runs the steps that come before the program's own function for `closeOnSignal`. */
+  beginExit(): Promise<void> {
+    this.#endsProcess = true
+    return this.runThrough('finish')
+  }
+
+  /** Runs the steps up to `last`. Each step runs once, however many callers there are. */
+  async runThrough(last: Step): Promise<void> {
+    for (const step of STEPS.slice(0, STEPS.indexOf(last) + 1)) {
+      // An action can call `close` again, so the step counts as begun before its actions run.
+      if (!this.#runs.has(step))
+        this.#runs.set(
+          step,
+          Promise.resolve().then(() => this.#run(step)),
+        )
+      await this.#runs.get(step)
+    }
+  }
+
+  /** Waits for the user's code for at most `drainTimeoutMs`. Logs a failure, because the shutdown must go on. */
+  async within(what: string, work: () => unknown): Promise<void> {
+    const { clock, logger, drainTimeoutMs } = this.settings
+    const late = deferred()
+    const timer = clock.setTimer(drainTimeoutMs, () => late.reject(new TimeoutError(what, drainTimeoutMs)))
+    try {
+      await Promise.race([work(), late.promise])
+    } catch (error) {
+      logger.log('warn', `the client closes without ${what}`, { reason: messageOf(error) })
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #run(step: Step): Promise<unknown> {
+    const due = [...this.#actions].filter(([, own]) => STEPS.indexOf(own) <= STEPS.indexOf(step))
+    return Promise.all(due.map(async ([action]) => this.#actions.delete(action) && action()))
+  }
+}
+
+/** The shutdown of a `ZooKeeper`. It is no member, because users would see a member. @internal */
+export function shutdownOf(client: { readonly platform: object }): Shutdown {
+  return shutdowns.get(client.platform)!
+}
+
+/** Throws `UsageError` unless the option is absent or a duration. @internal */
+export function checkDuration(name: string, value: number | undefined): void {
+  if (value === undefined || (typeof value === 'number' && value >= 0)) return
+  throw new UsageError(`${name} must be a number of milliseconds from 0, it is ${inspect(value)}`)
+}
