@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { ZooKeeper } from '@conclave/client'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Barrier, LeaderElection, Lock } from '@conclave/recipes'
-import { eventually, startInMemoryServer } from '@conclave/testing'
+import { eventually, inMemoryServer } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 
 const SERVICE = fileURLToPath(new URL('stopping-service.mjs', import.meta.url))
@@ -17,7 +17,7 @@ test.for([
 ] as const)(
   'closeOnSignal - a %s service leaves, answers, hands over, and exits with %i',
   async ([kind, code]) => {
-    await using server = await startInMemoryServer()
+    await using server = await inMemoryServer()
     await using zk = await ZooKeeper.connect(server.connectString)
     const [request, leadership] = [new Barrier(zk, '/request'), new Barrier(zk, '/leadership')]
     await using provider = new ServiceRegistry(zk, '/services').provider('web')
