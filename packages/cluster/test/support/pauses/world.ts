@@ -65,14 +65,14 @@ export class World implements AsyncDisposable {
   }
 
   async connect(name: string) {
-    const cluster = await connectCluster(this.#optionsOf(name))
+    const cluster = await connectCluster(this.optionsOf(name))
     this.#members.push(cluster)
     return cluster
   }
 
   /** `tasksOf` gets the clock of the node's process. */
   async join(nodeId: string, tasksOf) {
-    const options = this.#optionsOf(nodeId)
+    const options = this.optionsOf(nodeId)
     hosts.set(nodeId, { process: this.processes.get(nodeId)!, tasks: tasksOf(options.platform.clock) })
     const place = { nodeId, host: nodeId, port: 1, valuesFolder: `/${nodeId}` }
     // `joinCluster` would load the node's code in real time.
@@ -112,7 +112,8 @@ export class World implements AsyncDisposable {
     })
   }
 
-  #optionsOf(name: string) {
+  /** Starts a process, and returns the options with which it connects. */
+  optionsOf(name: string) {
     const outside = { disk: this.disk, openS3: this.store.open }
     const process = new PausableProcess(new SimulatedProcess(this), outside, (request, send) =>
       this.onRequest(name)(request, send),
