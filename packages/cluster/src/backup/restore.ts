@@ -65,13 +65,16 @@ export async function restore(
   const url = await storeForRestore(source, backup, signal)
   await using objects = url === undefined ? undefined : await RestoredObjects.prepare(source, url, signal)
   await objects?.write(backup)
+  // The clock of these servers may be behind the clock of those that went on after the backup.
+  const savedFloor = Math.max(backup.moment.nextNumber, numberAt(clock.wallMs()))
+  // A running leader takes the tokens of its next term as soon as the rewrite begins.
+  await ask(() => reserveNumbers(zk, layout, { count: 1, floor: savedFloor }))
   const rewrite = new ClusterRewrite(zk, layout, signal)
   // A task may have arrived since the first look, or another restore may have finished.
   const serverTimeMs = await rewrite.begin(
     options.force === true ? undefined : () => ask(() => refuseData(source)),
   )
-  // The clock of these servers may be behind the clock of those that went on after the backup.
-  const floor = Math.max(backup.moment.nextNumber, numberAt(Math.max(serverTimeMs, clock.wallMs())))
+  const floor = Math.max(savedFloor, numberAt(serverTimeMs))
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
   const lockTokens = await ask(() => keepLockTokensRising(source, backup.moment, signal))
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
