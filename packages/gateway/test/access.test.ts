@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { identify, policyOf, type Tokens } from '../src/http/access.ts'
 import type { HttpError } from '../src/http/problem.ts'
 import { RateLimit } from '../src/http/rate-limit.ts'
-import { authorize } from '../src/http/scopes.ts'
+import { authorize, mayReadData, needsToken } from '../src/http/scopes.ts'
 
 const HOST = 'localhost:7400'
 
@@ -60,6 +60,7 @@ describe('with tokens', () => {
     [{ authorization: 'Bearer r' }, 'write', 403],
     [{ authorization: 'bearer w' }, 'write', 200],
     [{ authorization: 'Bearer x' }, 'read', 401],
+    [{ authorization: 'NoBearer w' }, 'read', 401],
     [{ cookie: 'a=b; conclave_token=w' }, 'write', 200],
     [{ cookie: 'conclave_token=w', origin: 'https://evil.example' }, 'write', 403],
   ] as const)('access - headers %j may %s: %i', async (headers, needed, status) => {
@@ -69,6 +70,43 @@ describe('with tokens', () => {
 
 test('access - an empty cookie does not match an empty token', async () => {
   expect(await check({ read: 'r', write: '' }, { host: HOST, cookie: 'conclave_token=' })).toBe(401)
+})
+
+const ONLY_ADDS = "this token may only add tasks to 'mails', 'bills'"
+
+test.each([
+  ['add', 'POST /queues/{name}/tasks', 'bills', 'whole'],
+  ['add', 'POST /queues/{name}/tasks/bulk', 'mails', 'whole'],
+  ['add', 'POST /queues/{name}/tasks', 'news', ONLY_ADDS],
+  ['add', 'GET /queues/{name}/tasks', 'mails', ONLY_ADDS],
+  ['add', 'GET /access', '', 'whole'],
+  ['add', 'GET /openapi.json', '', 'whole'],
+  ['add', 'GET /health/live', '', 'whole'],
+  ['add', 'GET /health/ready', '', 'whole'],
+  ['figures', 'GET /metrics', '', 'whole'],
+  ['figures', 'GET /tasks/{id}', '1-2', 'reduced'],
+  ['figures', 'GET /tasks/{id}', 'mails/ann', 'may not use own ids'],
+  [
+    'figures',
+    'GET /queues/{name}/tasks waitMs spanMs state task since until order after limit',
+    'a/b',
+    'reduced',
+  ],
+  ['figures', 'GET /queues/{name}/tasks limit key', 'mails', "may not use 'key'"],
+  ['figures', 'GET /znodes', '', 'no inputs, results'],
+  ['figures', 'DELETE /tasks/{id}', '1-2', 'may only read'],
+  ['read', 'GET /tasks/{id}', 'mails/ann', 'whole'],
+  ['operate', 'DELETE /tasks/{id}', '1-2', 'whole'],
+] as const)('scopes - %s, at %s of "%s": %s', async (scope, request, name, expected) => {
+  const [method, path, ...query] = request.split(' ') as ['GET', string]
+  const grant = { name: 'ada', scope, queues: ['mails', 'bills'] }
+  const ask = async () =>
+    authorize(grant, { method, path }, { params: { name, id: name }, query }) === undefined
+      ? 'whole'
+      : 'reduced'
+  expect(await ask().catch(String)).toContain(expected)
+  expect(needsToken({ method, path })).toBe(!path.startsWith('/health'))
+  expect(mayReadData(grant)).toBe(['read', 'operate'].includes(scope))
 })
 
 test('rate limit - an address gets its rate after a burst, and others are not concerned', () => {

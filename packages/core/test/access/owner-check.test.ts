@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { endianness } from 'node:os'
 import { silentLogger } from '@conclave/core'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { OwnerCheck } from '../../src/platform/access/owner-check.ts'
 import {
   parseLsof,
@@ -92,4 +92,55 @@ test('socket table - lsof names the user once for all sockets of a process', () 
     { local: server, remote: client, uid: 501 },
     { local: client, remote: server, uid: 502 },
   ])
+})
+
+const [SERVER, CLIENT] = [7400, 40_000].map(port => ({ host: '127.0.0.1', port }))
+const OWN = { local: CLIENT, remote: SERVER, uid: 501 }
+
+test.each([
+  ['this user', [OWN], {}, true],
+  ['root', [{ ...OWN, uid: 0 }], {}, true],
+  ['another user', [{ ...OWN, uid: 502 }], {}, false],
+  ['two users', [OWN, { ...OWN, uid: 502 }], {}, false],
+  ['another port', [OWN], { remotePort: 40_001 }, false],
+  ['another address', [OWN], { remoteAddress: '127.0.0.2' }, false],
+  ['another server', [OWN], { localAddress: '127.0.0.2' }, false],
+  ['a listener', [{ local: CLIENT, uid: 501 }], {}, false],
+  [
+    'another host',
+    [{ ...OWN, local: { ...CLIENT, host: '192.0.2.1' } }],
+    { remoteAddress: '192.0.2.1' },
+    false,
+  ],
+  ['a connection that was reset', [OWN], { destroyed: true }, false],
+])('owner - a socket of %s', async (_, rows, change, isOwner) => {
+  using _user = vi.spyOn(process, 'geteuid').mockReturnValue(501)
+  // A table can miss a socket, so the check reads it three times.
+  const reads = [
+    [
+      { local: SERVER, uid: 502 },
+      { local: SERVER, uid: 501 },
+    ],
+    [],
+    [],
+    rows,
+  ]
+  const check = await OwnerCheck.open(async () => reads.shift() ?? [OWN], 7400, silentLogger)
+  const socket = {
+    remoteAddress: '::ffff:127.0.0.1',
+    remotePort: 40_000,
+    localAddress: '127.0.0.1',
+    ...change,
+  }
+  expect(await check!.isOwner(socket as Socket)).toBe(isOwner)
+})
+
+test('owner - a table that does not show the own listener is not trusted', async () => {
+  const uid = process.geteuid!()
+  const rows = [
+    { local: SERVER, uid: uid + 1 },
+    { local: CLIENT, uid },
+    { local: SERVER, remote: CLIENT, uid },
+  ]
+  expect(await OwnerCheck.open(async () => rows, 7400, silentLogger)).toBeUndefined()
 })

@@ -1,0 +1,148 @@
+// What an operator asks of the queues of a whole node, through the public API.
+
+import { expect, test } from 'vitest'
+import { DAY_MS, layout, refusalOf, withApplications } from '../support/applications.ts'
+import { die, startScene } from '../support/queues/control-scene.ts'
+
+const ONCE = { attempts: 1 }
+
+test('retryAll - retries a task once, although it dies again before the request is repeated', async () => {
+  await using scene = await startScene(die)
+  const { queue, does, world, producer } = scene
+  await scene.endOf(await does(queue.add('work', 1)))
+  await world.advance(3_000)
+  // The leader applies the request, but its answer is lost.
+  world.onWrite = () => (producer.toPeers.hold('in'), 'pass')
+  const retrying = queue.retryAll({})
+  await world.advance(1_000)
+  expect(scene.begun).toEqual([1, 1])
+  world.onWrite = () => 'pass'
+  producer.toPeers.cut()
+  producer.toPeers.heal()
+  expect(await does(retrying)).toBe(1)
+  await world.advance(1_000)
+  expect(scene.begun).toEqual([1, 1])
+})
+
+test.each([
+  ['dead', DAY_MS],
+  ['failed', 0],
+] as const)(
+  'filter - finds %s tasks by the code, the causes and the parts of their errors',
+  (state, deadLetterMs) =>
+    withApplications(async ({ connect }) => {
+      const { work, queue } = await connect('app')
+      const socket = Object.assign(new RangeError('Socket hung up'), { code: 'ECONNRESET' })
+      const errors = {
+        plain: new Error('failed'),
+        caused: new Error('failed', { cause: new Error('fetch', { cause: socket }) }),
+        parts: new AggregateError([new Error('other'), socket], 'failed'),
+      }
+      await work((_, { task }) => Promise.reject(errors[task]))
+      await queue.configure({ deadLetterMs })
+      await queue.addMany(Object.keys(errors).map(task => ({ task, input: null, ...ONCE })))
+      await queue.drained()
+      const found = async (error: string) =>
+        (await queue.list({ state, error })).tasks.map(({ task }) => task).sort()
+      for (const text of ['rangeerror: socket', 'ECONNRESET'])
+        expect(await found(text)).toEqual(['caused', 'parts'])
+      expect([
+        await found('fetch'),
+        await found('undefined'),
+        await queue.count({ state, error: 'failed' }),
+      ]).toEqual([['caused'], [], 3])
+      expect(await queue.failureGroups({ state, error: 'fetch' })).toMatchObject([
+        { task: 'caused', count: 1 },
+      ])
+    }),
+)
+
+test('history - keeps the root cause of a large error, and the logs of a worker that is gone', () =>
+  withApplications(async ({ connect, world }) => {
+    const [a, b] = [await connect('a'), await connect('b')]
+    const error = Object.assign(
+      new Error('x'.repeat(5_000), { cause: new Error('fetch', { cause: new Error('reset') }) }),
+      { code: 'E' },
+    )
+    const { id: workerId } = await a.work(
+      (_, { log, progress }) => (log('first'), progress(7), Promise.reject(error)),
+    )
+    const task = await b.queue.add('work', null, { backoff: { delayMs: 15_000 } })
+    const eventsOf = async (options?: object) => {
+      const events: unknown[] = []
+      for await (const event of task.events(options)) events.push(event)
+      return events
+    }
+    await world.sleep(2_000)
+    const first = [
+      { type: 'log', text: 'first', attempt: 1, workerId },
+      { type: 'progress', value: 7 },
+    ]
+    expect(await eventsOf({ follow: false })).toMatchObject(first)
+    expect((await task.info()).history).toMatchObject([
+      { error: { code: 'E', cause: { message: 'fetch, caused by Error: reset' } } },
+    ])
+    await a.cluster.close()
+    await b.work((_, { log }) => (log('second'), world.sleep(DAY_MS)))
+    const cancelling = world.sleep(40_000).then(() => task.cancel())
+    expect(await eventsOf()).toMatchObject([...first, { text: 'second', attempt: 2 }])
+    await cancelling
+  }))
+
+test('old node - keeps out each call whose records it could not read, until it has left', () =>
+  withApplications(async ({ connect, world }) => {
+    const { work, queue, zk } = await connect('app')
+    await work({
+      restarts: (_, { restart }) => restart(1),
+      retries: (_, { step }) => step('pay', die, { attempts: 2 }),
+    })
+    const [dead, task] = [
+      await queue.add('retries', null, ONCE),
+      await queue.add('later', null, { delayMs: DAY_MS }),
+    ]
+    await refusalOf(dead.result())
+    const old = { nodeId: 'old', pid: 1, endpoint: { host: 'old', port: 1 }, incarnation: 'i', entries: 0 }
+    await zk.create(`${layout.election}/old`, JSON.stringify(old), { mode: 'ephemeral' })
+    await world.sleep(1_000)
+    for (const [call, refusal] of [
+      [() => task.change({ priority: 1 }), 'tasks cannot be changed'],
+      [() => queue.runAllNow({}), 'tasks cannot be changed'],
+      [() => queue.retryAll({}, { spreadMs: 1 }), 'retries cannot be spread'],
+      [() => queue.remove(), 'a queue cannot be removed'],
+      [() => queue.add('later', null, { id: 'own' }), 'own ids cannot be used'],
+      [async () => (await queue.add('restarts')).result(), 'a task cannot restart'],
+      [
+        async () => (await queue.add('retries')).result(),
+        "'pay' cannot be recorded: it has failed, and a step cannot have attempts of its own",
+      ],
+    ] as const)
+      expect(await refusalOf(call())).toContain(`${refusal} while node old runs Conclave`)
+    expect([await queue.count({ error: 'UsageError: ' }), await queue.discardAll({})]).toEqual([2, 3])
+    await zk.delete(`${layout.election}/old`)
+    await world.sleep(1_000)
+    expect([await task.runNow(), (await zk.exists(layout.oldNodes))!.version]).toEqual([true, 1])
+  }))
+
+test('remove - refuses the queue of a schedule, and no other', () =>
+  withApplications(async ({ connect }) => {
+    const { work, queue, cluster } = await connect('app')
+    await work(String)
+    await cluster.schedule('nightly', String(DAY_MS), 'any', 1, { queue: 'q' })
+    await expect(queue.remove()).rejects.toThrow("the schedule 'nightly' adds to the queue 'q'")
+    expect(await cluster.queue('r').remove()).toBe(0)
+  }))
+
+test('result - a timeout names a leader that this process cannot reach', () =>
+  withApplications(async ({ connect, world }) => {
+    const app = await connect('app')
+    await app.work(String)
+    const task = await app.queue.add('any', 1, { delayMs: DAY_MS })
+    expect(await refusalOf(task.result({ timeoutMs: 100 }))).toMatch(
+      /^TIMEOUT: [^;]*the result of task[^;]*$/,
+    )
+    world.network.serve('app', 'silent')
+    const { cluster } = await connect('far')
+    expect(await refusalOf(cluster.task(task.id).result({ timeoutMs: 15_000 }))).toMatch(
+      /^TIMEOUT: .*; .*the leader .*app:1/,
+    )
+  }))
