@@ -1,8 +1,9 @@
-// Plants small bugs in queues and steps, and counts how many the tests find: `npm run test:mutants`.
+// Plants small bugs in the code that keeps and guards tasks, and counts how many the tests find: `npm run test:mutants`.
 // Stryker makes the mutants. Its own runner needs the JavaScript API of the compiler, and cannot see which tests cover the
 // threads of a node. So this script runs the tests, in a copy of the clone. You can go on working meanwhile.
 //
 //   --seed 1, --count 200   choose the sample
+//   --areas store,backup    draws it only from these areas of `mutants/sample.mjs`
 //   --only TEXT             runs only the mutants whose id or file contains the text
 //   --tests PATTERN         runs only the test files that match this regular expression
 //   --fresh                 also repeats the mutants that an earlier run has found
@@ -10,7 +11,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { instrument, sampleMutants } from './mutants/sample.mjs'
+import { AREAS, instrument, sampleMutants } from './mutants/sample.mjs'
 import { findTests, huntInNewProcesses, huntInProcess } from './mutants/tests.mjs'
 import { cache, copyClone, replaceSources } from './mutants/tree.mjs'
 
@@ -19,6 +20,7 @@ const { values } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     count: { type: 'string', default: '200' },
+    areas: { type: 'string', default: Object.keys(AREAS).join() },
     only: { type: 'string', default: '' },
     tests: { type: 'string', default: '' },
     fresh: { type: 'boolean', default: false },
@@ -29,6 +31,11 @@ const [seed, count] = ['seed', 'count'].map(name => {
   console.error(`--${name} must be a whole number, not '${values[name]}'`)
   return process.exit(2)
 })
+const areas = [...new Set(values.areas.split(','))]
+if (!areas.every(area => Object.hasOwn(AREAS, area))) {
+  console.error(`--areas must list some of ${Object.keys(AREAS).join()}, not '${values.areas}'`)
+  process.exit(2)
+}
 
 /** The reason why each of these mutants changes nothing that a user can see, by id. */
 const equivalent = JSON.parse(readFileSync(new URL('mutants/equivalent.json', import.meta.url), 'utf8'))
@@ -37,7 +44,7 @@ const foundPath = join(cache, 'found.json')
 const found = !values.fresh && existsSync(foundPath) ? JSON.parse(readFileSync(foundPath, 'utf8')) : {}
 
 copyClone()
-const sample = await sampleMutants(seed, count)
+const sample = await sampleMutants(seed, count, areas)
 const isOpen = ({ id }) => found[id] === undefined && equivalent[id] === undefined
 const chosen = sample.filter(mutant => isOpen(mutant) && `${mutant.id} ${mutant.file}`.includes(values.only))
 const open = new Set(chosen.map(({ id }) => id))
@@ -49,7 +56,7 @@ const onFound = (id, test) => {
 }
 const pattern = new RegExp(values.tests)
 if (open.size > 0) {
-  replaceSources(await instrument(chosen))
+  replaceSources(await instrument(chosen, areas))
   const { tests, constants } = await findTests('unit', pattern)
   const only = isWanted => tests.map(test => ({ ...test, ids: test.ids.filter(isWanted) }))
   await huntInProcess(

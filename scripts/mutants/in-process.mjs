@@ -18,11 +18,11 @@ beforeEach(async ({ task, skip }) => {
   const test = process.env.CONCLAVE_TEST
   if (plan[test] === undefined || journal.has(test)) skip()
   const { ids, cpuMs } = plan[test]
-  const fails = async group => {
-    const key = `${test}\t${group.join()}`
+  const fails = async (group, round = 1) => {
+    const key = `${test}\t${group.join()}\t${round}`
     if (typeof journal.get(key) !== 'boolean') {
       // A group that is only slow costs further runs. A single mutant would count as found, so it gets more time.
-      const limitMs = group.length === 1 ? 1_000 + 4 * cpuMs : 200 + 2 * cpuMs
+      const limitMs = group.length <= 1 ? 1_000 + 4 * cpuMs : 200 + 2 * cpuMs
       note(key, true)
       note(key, await failsWith(group, TestRunner.getTestFn(task), limitMs))
     }
@@ -30,9 +30,17 @@ beforeEach(async ({ task, skip }) => {
   }
   const open = ids.filter(id => !journal.has(id))
   for await (const id of search(open, fails)) {
-    // A test that now fails without a mutant proves nothing.
-    if (await failsWith([], TestRunner.getTestFn(task), 1_000 + 4 * cpuMs)) break
-    note(id, test)
+    // The test must pass without the mutant, and then fail again. So a busy machine finds no mutant.
+    if (await fails([], id)) {
+      // A failed run may have left a global variable changed, so a new process gets one more try.
+      if (!journal.has(`${test}\trestart`)) {
+        note(`${test}\trestart`, true)
+        process.kill(process.ppid, 'SIGKILL')
+        process.kill(process.pid, 'SIGKILL')
+      }
+      if (await fails([], `${id} again`)) break
+    }
+    if (await fails([id], 2)) note(id, test)
   }
   note(test, true)
   skip()

@@ -2,13 +2,20 @@
 
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { guardLoops } from './guard-loops.mjs'
 import { install, tree } from './tree.mjs'
 
-const SOURCES = 'packages/cluster/src'
-const FOLDERS = ['queues', 'run/steps']
+/** The folders and files of each area, below `packages`. */
+export const AREAS = {
+  queues: ['cluster/src/queues'],
+  steps: ['cluster/src/run/steps'],
+  handlers: ['cluster/src/node/handlers'],
+  store: ['cluster/src/store'],
+  backup: ['cluster/src/backup'],
+  access: ['core/src/platform/access', 'gateway/src/http/access.ts', 'gateway/src/http/scopes.ts'],
+}
 const STRYKER = '@stryker-mutator/instrumenter'
 /** The last version that runs on Node.js 20. */
 const VERSION = '9.6.1'
@@ -32,9 +39,9 @@ function coverMutants(...numbers) {
 }
 `
 
-/** A mutant keeps its id and its rank when other code changes. So a sample changes only as much as the code. */
-export async function sampleMutants(seed, count) {
-  const files = sourceNames().map(name => ({ name, content: read(name), mutate: true }))
+/** A mutant keeps its id and its rank when other code changes, or its file moves. So a sample changes only as much as the code. */
+export async function sampleMutants(seed, count, areas) {
+  const files = sourceNames(areas).map(name => ({ name, content: read(name), mutate: true }))
   const linesOf = new Map(files.map(({ name, content }) => [name, content.split('\n')]))
   const repeats = new Map()
   const mutants = (await stryker(files)).mutants.map(({ fileName: name, location, replacement }) => {
@@ -42,8 +49,8 @@ export async function sampleMutants(seed, count) {
     const lines = linesOf.get(name).slice(start.line, end.line + 1)
     const text = lines.join('\n')
     const original = text.slice(start.column, text.length - lines.at(-1).length + end.column)
-    const file = name.slice(SOURCES.length + 1)
-    const what = [file, lines[0].trim(), original, replacement].join('\n')
+    const file = name.slice('packages/'.length)
+    const what = [basename(file), lines[0].trim(), original, replacement].join('\n')
     repeats.set(what, (repeats.get(what) ?? 0) + 1)
     const id = hash(`${what}\n${repeats.get(what)}`)
     return { id, rank: hash(`${seed} ${id}`), name, file, location, original, replacement }
@@ -53,11 +60,11 @@ export async function sampleMutants(seed, count) {
 }
 
 /** Returns the sources with these mutants. The variable `CONCLAVE_MUTANTS` lists those that are switched on. */
-export async function instrument(mutants) {
+export async function instrument(mutants, areas) {
   const placeOf = (name, { location, replacement }) => JSON.stringify([name, location, replacement])
   const ids = new Map(mutants.map(mutant => [placeOf(mutant.name, mutant), mutant.id]))
   const result = await stryker(
-    sourceNames().map(name => ({
+    sourceNames(areas).map(name => ({
       name,
       content: read(name),
       mutate: mutants.filter(mutant => mutant.name === name).map(({ location }) => location),
@@ -73,12 +80,16 @@ export async function instrument(mutants) {
   })
 }
 
-function sourceNames() {
-  return FOLDERS.flatMap(folder =>
-    readdirSync(join(tree, SOURCES, folder), { recursive: true, encoding: 'utf8' })
-      .filter(name => name.endsWith('.ts'))
-      .map(name => `${SOURCES}/${folder}/${name}`),
-  )
+function sourceNames(areas) {
+  return areas
+    .flatMap(area => AREAS[area])
+    .flatMap(path =>
+      path.endsWith('.ts')
+        ? `packages/${path}`
+        : readdirSync(join(tree, 'packages', path), { recursive: true, encoding: 'utf8' })
+            .filter(name => name.endsWith('.ts'))
+            .map(name => `packages/${path}/${name}`),
+    )
 }
 
 async function stryker(files) {

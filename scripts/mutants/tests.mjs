@@ -4,22 +4,26 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { search } from './search.mjs'
 import { tree } from './tree.mjs'
-import { vitest } from './vitest.mjs'
+import { vitest, WORKERS } from './vitest.mjs'
 
-/** The files of long tests do not count, because they would take hours. */
-const FOLDERS = { unit: 'packages/cluster/test', system: 'test' }
-const CANDIDATES = /(cluster|queue).*(?<!\.long)\.test\.ts$/
+const FOLDERS = {
+  unit: ['packages/cluster/test', 'packages/core/test/access', 'packages/gateway/test'],
+  system: ['test'],
+}
+/** The tests of an area, by their paths. Other tests of the cluster count if they use queues. */
+const OF_AREA =
+  /queue|backup|handlers|\/store\b|\/access[/.]|block-watch|port-calls|work-options|gateway\/(scopes|other-users|tls)/
 const USES_QUEUES = /\.queues?\b|\/queues\/|\/steps\/|\/model\/|durable: true/
 /** The unit tests run in rounds, up to these CPU times. So the slow tests get only the mutants that the fast tests miss. */
-const ROUNDS_MS = [300, 1_500, Infinity]
-/** System tests wait for most of their time. */
-const PARALLEL_FILES = 3
+const ROUNDS_MS = [100, 400, 1_500, Infinity]
 
 /** Runs the tests once. Returns those that pass, with the `ids` of the mutants that each covers. */
 export async function findTests(project, pattern) {
-  const files = readdirSync(join(tree, FOLDERS[project]), { recursive: true, encoding: 'utf8' })
-    .map(name => `${FOLDERS[project]}/${name}`)
-    .filter(file => CANDIDATES.test(file) && pattern.test(file) && USES_QUEUES.test(read(file)))
+  const files = FOLDERS[project]
+    .flatMap(folder =>
+      readdirSync(join(tree, folder), { recursive: true, encoding: 'utf8' }).map(name => `${folder}/${name}`),
+    )
+    .filter(file => pattern.test(file) && isCandidate(file))
   if (files.length === 0) return { tests: [], constants: [] }
   console.error(`Running ${files.length} files of ${project} tests, to see what they cover ...`)
   const results = await vitest(project, files, { env: { CONCLAVE_COVERAGE: write('coverage.txt', '') } })
@@ -42,7 +46,10 @@ export async function findTests(project, pattern) {
 export async function huntInProcess(tests, open, onFound) {
   const env = { CONCLAVE_JOURNAL: write('journal.txt', ''), CONCLAVE_TEST_TIMEOUT_MS: String(2 ** 31 - 1) }
   for (const [round, maxMs] of ROUNDS_MS.entries()) {
-    const own = tests.filter(({ cpuMs }) => cpuMs <= maxMs && cpuMs > (ROUNDS_MS[round - 1] ?? -1))
+    const own = tests.filter(
+      ({ ids, cpuMs }) =>
+        ids.some(id => open.has(id)) && cpuMs <= maxMs && cpuMs > (ROUNDS_MS[round - 1] ?? -1),
+    )
     const plan = own.map(({ title, ids, cpuMs }) => [title, { ids: ids.filter(id => open.has(id)), cpuMs }])
     env.CONCLAVE_PLAN = write('plan.json', JSON.stringify(Object.fromEntries(plan)))
     for (let left = own; left.length > 0;) {
@@ -79,13 +86,19 @@ export async function huntInNewProcesses(project, tests, open, onFound) {
         const test = left.find(each => statusOf(each) === 'failed') ?? left[0]
         if (test === undefined) break
         const fails = async group => hasFailed(await run([test], group))
-        // A test that fails by itself proves nothing.
+        // The test must pass without the mutant, and then fail again. So a busy machine finds no mutant.
         for await (const id of search(openOf([test]), fails))
-          if (open.has(id) && !(await fails([]))) onFound(id, test.title)
+          if (open.has(id) && !(await fails([])) && (await fails([id]))) onFound(id, test.title)
         left = left.filter(each => each !== test)
       }
   }
-  await Promise.all(Array.from({ length: PARALLEL_FILES }, work))
+  await Promise.all(Array.from({ length: WORKERS }, work))
+}
+
+/** Long tests do not count, because they would take hours. */
+function isCandidate(file) {
+  if (!/(?<!\.long)\.test\.ts$/.test(file)) return false
+  return OF_AREA.test(file) || (file.includes('cluster') && USES_QUEUES.test(read(file)))
 }
 
 /** The fastest first. */

@@ -3,7 +3,7 @@
 import { BaseSequencer } from 'vitest/node'
 import base from '../../vitest.config.ts'
 
-const { CONCLAVE_FILES, CONCLAVE_PLAN, CONCLAVE_TEST_TIMEOUT_MS } = process.env
+const { CONCLAVE_FILES, CONCLAVE_PLAN, CONCLAVE_TEST_TIMEOUT_MS, CONCLAVE_WORKERS } = process.env
 const limitMs = Number(CONCLAVE_TEST_TIMEOUT_MS)
 
 class GivenOrder extends BaseSequencer {
@@ -19,7 +19,7 @@ const projects = base.test.projects.map(({ test, resolve, ssr }) => ({
   test: {
     ...test,
     ...(limitMs > 0 && { testTimeout: limitMs, hookTimeout: limitMs }),
-    ...(test.name === 'unit' && { maxWorkers: 1 }),
+    maxWorkers: test.name === 'unit' ? 1 : Number(CONCLAVE_WORKERS),
     // The bundles contain all mutants already.
     globalSetup: [],
     setupFiles: ['name-tests', ...(CONCLAVE_PLAN ? ['in-process'] : [])].map(

@@ -1,8 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
 import { tree } from './tree.mjs'
+
+/** How many files of system tests run at once. Each starts several processes. */
+export const WORKERS = Math.ceil(availableParallelism() / 2)
 
 /** A mutant may leave processes behind. They end with their group. */
 const groups = new Set()
@@ -19,6 +23,7 @@ export async function vitest(project, files, { names, env, limitMs }) {
   const report = join(tree, `report-${++runs}.json`)
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--config=scripts/mutants/vitest.config.mjs']
   args.push(`--project=${project}`, '--reporter=json', `--outputFile=${report}`, ...files)
+  args.push('--tagsFilter=!apache-zookeeper')
   if (names !== undefined)
     args.push(
       '--bail=1',
@@ -26,7 +31,13 @@ export async function vitest(project, files, { names, env, limitMs }) {
     )
   const child = spawn(process.execPath, args, {
     cwd: tree,
-    env: { ...process.env, ...env, CONCLAVE_FILES: files.join(), CONCLAVE_NO_SHRINKING: '1' },
+    env: {
+      ...process.env,
+      ...env,
+      CONCLAVE_FILES: files.join(),
+      CONCLAVE_WORKERS: String(WORKERS),
+      CONCLAVE_NO_SHRINKING: '1',
+    },
     detached: true,
     stdio: 'ignore',
   })
