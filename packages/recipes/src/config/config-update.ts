@@ -1,10 +1,11 @@
 import { messageOf } from '@conclave/core'
 import { InvalidConfigError } from './config-errors.ts'
 import { validate } from './config-value.ts'
+import { findDoubleConversion } from './double-conversion.ts'
 import { spelledAs } from './json-members.ts'
 import { JsonPatch } from './json-patch.ts'
 import type { StandardSchemaV1 } from './standard-schema.ts'
-import { isSame, snapshotOf, type Snapshot } from './value-snapshot.ts'
+import { isSame, partAt, snapshotOf, type Snapshot } from './value-snapshot.ts'
 
 /** Returns the stored JSON with only the changes of `change`. Rejects with `InvalidConfigError` if that is impossible. */
 export async function updatedText<T>(
@@ -32,7 +33,20 @@ export async function updatedText<T>(
     throw new InvalidConfigError(path, [{ message, path: field }])
   }
   // The default of a whole object no longer applies once a field of it is stored.
-  return attempt('omit').catch(() => attempt('write'))
+  const written = await attempt('omit').catch(() => attempt('write'))
+  if (schema === undefined) return written
+  const field = await findDoubleConversion({
+    stored,
+    written,
+    known,
+    next: snapshotOf(next),
+    read,
+    change: value => change(value as T),
+  })
+  if (field === undefined) return written
+  const message =
+    "the new value stems from the schema's output, and the schema would convert it again: assign it in the stored unit or form"
+  throw new InvalidConfigError(path, [{ message, path: field }])
 }
 
 /** Writes an edited copy of the stored JSON. Unchanged numbers keep their digits. */
@@ -62,8 +76,4 @@ async function findHarmedField(
     if (isSame(await read(probe.value).catch(() => undefined), after)) return path
   }
   return patch.untraceable[0]
-}
-
-function partAt(whole: Snapshot, path: readonly string[]): Snapshot | undefined {
-  return path.reduce<Snapshot | undefined>((part, key) => part?.children.get(key), whole)
 }

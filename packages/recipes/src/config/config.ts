@@ -113,6 +113,7 @@ export class Config<T = unknown, Input = T> {
    * Replaces the value by the result of `change`, which gets the present value, or `null` if there is none. Calls
    * `change` again after a concurrent write. Whatever `change` does not touch keeps its stored text. If that is
    * impossible, rejects with `InvalidConfigError`. A changed field is stored as `change` returns it, as input of the schema.
+   * If the schema converts a changed number, further calls of `change` check that its result is in the stored unit.
    */
   update(
     change: (value: T | null) => Input | Promise<Input>,

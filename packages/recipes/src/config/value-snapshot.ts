@@ -29,6 +29,10 @@ export function snapshotOf(value: unknown): Snapshot {
   return { value, kind, fingerprint: `${kind}(${parts.sort().join()})`, children }
 }
 
+export function partAt(whole: Snapshot, path: readonly string[]): Snapshot | undefined {
+  return path.reduce<Snapshot | undefined>((part, key) => part?.children.get(key), whole)
+}
+
 export function isSame(a: Snapshot | undefined, b: Snapshot | undefined): boolean {
   return a?.fingerprint === b?.fingerprint
 }

@@ -91,6 +91,51 @@ test.each<[string, z.ZodType, string, unknown]>([
   await expect(updatedText('/c', schema, stored, () => next)).rejects.toThrow('cannot trace')
 })
 
+const converting = z.object({
+  wait: seconds,
+  other: seconds,
+  absent: seconds.default(3_000),
+  list: z.array(seconds),
+  count: z.number(),
+  capped: z.number().transform(n => Math.min(n, 10)),
+  kelvin: z.number().transform(celsius => celsius + 273),
+  url: z.string().transform(host => `https://${host}`),
+})
+const unconverted = { wait: 5, other: 0, list: [1], count: 2, capped: 9, kelvin: 20, url: 'a' }
+type Edit = (value: z.output<typeof converting>) => unknown
+const edited = (edit: Edit): Promise<string> =>
+  updatedText('/c', converting, JSON.stringify(unconverted), value => (edit(value), value))
+
+test.for<[string, Edit]>([
+  ['a sum', v => (v.wait += 1_000)],
+  ['a small difference', v => (v.wait -= 4_990)],
+  ['a half', v => (v.wait /= 2)],
+  ['a limited product', v => (v.wait = Math.min(2 * v.wait, 60_000))],
+  ['a sum with zero', v => (v.other += 1_000)],
+  ['a copy of another field', v => (v.other = v.wait)],
+  ['a sum with a default', v => (v.absent += 1_000)],
+  ['a new element', v => v.list.push(2 * v.list[0]!)],
+  ['a sum with an offset', v => v.kelvin++],
+  ['a longer text', v => (v.url += '/path')],
+])('a converted field - refuses %s in the unit of the output', async ([, edit]) => {
+  await expect(edited(edit)).rejects.toThrow('would convert it again')
+})
+
+test.for<[object, Edit]>([
+  [{ wait: 6 }, v => (v.wait = 6)],
+  [{ wait: 6_000 }, v => (v.wait = 6_000)],
+  [{ wait: 6 }, v => (v.wait = v.wait / 1_000 + 1)],
+  [{ wait: 50 }, v => (v.wait = Math.round(v.wait / 1_000) * 10)],
+  [{ wait: 9 }, v => v.wait === 5_000 && (v.wait = 9)],
+  [{ wait: 9 }, v => (v.wait = v.wait > 5_000 ? 900 : 9)],
+  [{ wait: 4 }, v => (v.wait = 2 * v.count)],
+  [{ capped: 14 }, v => (v.capped += 5)],
+  [{ kelvin: 21 }, v => (v.kelvin -= 272)],
+  [{ url: 'b' }, v => (v.url = 'b')],
+])('a converted field - stores the input %j', async ([changed, edit]) => {
+  expect(JSON.parse(await edited(edit))).toEqual({ ...unconverted, ...changed })
+})
+
 test('update, edit and rollback keep digits, and a watch survives a modified value', async () => {
   const simulated = await SimulatedServer.start()
   onTestFinished(() => simulated.close())
