@@ -6,21 +6,20 @@ import { die, startScene } from '../support/queues/control-scene.ts'
 
 const ONCE = { attempts: 1 }
 
-test('retryAll - retries a task once, although it dies again before the request is repeated', async () => {
+test('retryAll - skips a task that has been retried and has died again since its selection', async () => {
   await using scene = await startScene(die)
-  const { queue, does, world, producer } = scene
-  await scene.endOf(await does(queue.add('work', 1)))
+  const { queue, does, world } = scene
+  const slow = await world.addProducer()
+  await scene.endOf(await does(slow.queue().add('work', 1)))
   await world.advance(3_000)
-  // The leader applies the request, but its answer is lost.
-  world.onWrite = () => (producer.toPeers.hold('in'), 'pass')
-  const retrying = queue.retryAll({})
-  await world.advance(1_000)
-  expect(scene.begun).toEqual([1, 1])
-  world.onWrite = () => 'pass'
-  producer.toPeers.cut()
-  producer.toPeers.heal()
+  slow.toPeers.hold('in')
+  const retrying = slow.queue().retryAll({})
+  await world.advance(100)
+  await does(queue.retryAll({}))
+  await does(queue.drained())
+  slow.toPeers.heal()
   expect(await does(retrying)).toBe(1)
-  await world.advance(1_000)
+  await does(queue.drained())
   expect(scene.begun).toEqual([1, 1])
 })
 

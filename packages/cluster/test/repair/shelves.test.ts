@@ -21,8 +21,8 @@ function history() {
   }
   const rowsOf = (some: TaskId[]): Row[] => some.map(id => ledger.tasks.rowOf(id))
   const shelve = (id: number, object: string, some: TaskId[]): Commit => {
-    const { summary, label } = describeShelved(ledger.tasks, rowsOf(some), { object, state: 'waiting' })
-    return commit([[['shelve', id as TaskId, 0, 0, summary], label]])
+    const { summary, header } = describeShelved(ledger.tasks, rowsOf(some), { object, state: 'waiting' })
+    return commit([[['shelve', id as TaskId, 0, 0, summary], header]])
   }
   const adds = commit([[['kind', 0, KIND], ''], ...ids.map((id): Commit[0] => [['add', id, 0], '1'])])
   const data = ShelfObject.encode(ledger.tasks, rowsOf(ids))
