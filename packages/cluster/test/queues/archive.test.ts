@@ -193,30 +193,25 @@ test('archive - a key and a count need no search of the bundles', async () => {
   reads.length = 0
   await rig.ended.count({ queue: 'q', filter: { state: 'succeeded' } })
   expect(reads).toHaveLength(volumes)
-  const { views } = await rig.ended.list({
-    queue: undefined,
-    filter: { key: 'own-99' },
-    isNewestFirst: true,
-    limit: 9,
-  })
+  const views = await rig.ended.findByKey('own-99', 9)
   expect(views).toMatchObject([{ id: rig.outcomes[99]!.id, queue: 'other' }])
   expect(reads.length).toBeLessThanOrEqual(2 * volumes + 1)
 })
 
-test('archive - a survey reads up to its limit of bytes', async () => {
+test('archive - an aggregate reads up to its limit of bytes', async () => {
   const bytesOf = ({ ledger, objects }: ArchiveRig): number =>
     ledger.archive.volumes
       .flatMap(({ contents }) => decodeContents(objects.data.get(contents[0])!, '').bundles)
       .reduce((sum, { bytes }) => sum + bytes, 0)
-  const needed = bytesOf(await filled())
-  const survey = async (scanBytes: number): Promise<number> => {
-    let count = 0
-    const { ended } = await filled(plain(3_000), { ...SMALL, scanBytes })
-    await ended.visit({ queue: 'q', filter: { state: 'succeeded' } }, () => count++)
-    return count
+  const value = JSON.stringify({ name: 'Error', message: 'declined' })
+  const failed = plain(3_000).map(each => ({ ...each, status: 'failed' as const, value }))
+  const needed = bytesOf(await filled(failed))
+  const group = async (scanBytes: number): Promise<unknown> => {
+    const { ended } = await filled(failed, { ...SMALL, scanBytes })
+    return ended.failureGroups({ queue: 'q', filter: { state: 'failed' } })
   }
-  expect(await survey(needed)).toBe(3_000)
-  await expect(survey(needed - 1)).rejects.toThrow('choose a shorter period with since and until')
+  expect(await group(needed)).toMatchObject([{ count: 3_000 }])
+  await expect(group(needed - 1)).rejects.toThrow('choose a shorter period with since and until')
 })
 
 test('archive - a store that is down fails only the questions that need it, and loses nothing', async () => {

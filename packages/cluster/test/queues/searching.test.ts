@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { FEED_LENGTH } from '../../src/queues/state/change-feeds.ts'
-import { SLICE_ROWS } from '../../src/queues/admin/search/task-search.ts'
-import { MAX_CANDIDATES } from '../../src/queues/leader/admin/aggregates.ts'
+import { RowSource, SLICE_ROWS } from '../../src/queues/admin/search/row-source.ts'
+import { MAX_CANDIDATES } from '../../src/queues/admin/search/aggregate.ts'
 import { errorPatternOf } from '../../src/queues/model/error-pattern.ts'
 import type { QueueEvent } from '../../src/queues/model/insights.ts'
 import type { FrameItem } from '../../src/queues/model/messages.ts'
@@ -31,9 +31,11 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
     ...{ task: maybe('work', 'other'), key: maybe('k0', 'k1'), error: maybe('REASON 1', 'error: ') },
     ...{ since: maybe(START_MS + 8), until: maybe(START_MS + 20) },
   })
-  const searches = fc.array(fc.tuple(filters, fc.boolean(), fc.integer({ min: 1, max: 5 })), { minLength: 8 })
-  const property = fc.asyncProperty(moves, searches, async (all, asked) => {
-    const { add, start, machine, flush, fold, clock, responder, info } = bareMachine()
+  const questions = fc.array(fc.tuple(filters, fc.boolean(), fc.integer({ min: 1, max: 5 })), {
+    minLength: 8,
+  })
+  const property = fc.asyncProperty(moves, questions, async (all, asked) => {
+    const { add, start, machine, flush, fold, clock, responder, searches, info } = bareMachine()
     const known = new Map<TaskId, ReturnType<typeof info> | undefined>()
     for (const [move, n] of all) {
       clock.nowMs += n % 2
@@ -65,7 +67,7 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
       if (isNewestFirst && isEnded) matching.sort((a, b) => b!.endedAtMs! - a!.endedAtMs!)
       const listed: string[] = []
       for (let from: Partial<Search> | undefined = {}; from !== undefined;) {
-        const { views, next, nextAtMs } = await responder.search({
+        const { views, next, nextAtMs } = await searches.list({
           queue: 'q',
           filter,
           isNewestFirst,
@@ -87,31 +89,32 @@ test('search - finds exactly the matching tasks, in order, wherever the folds ha
 test(
   'search - visits about as many tasks as the page has, and looks for a rare task in slices',
   { tags: ['slow'] },
-  () => {
-    const { add, fold, machine, ledger } = bareMachine()
+  async () => {
+    const { add, fold, searches, ledger } = bareMachine()
     const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
     const ids = add(many)
     fold()
-    let visits = 0
+    let slices: number[] = []
     const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
-    ledger.tasks.placeOf = row => (visits++, placeOf(row))
-    const list = (search: Partial<Search>) => {
-      const work = machine.searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
-      const slices: number[] = []
-      for (;;) {
-        visits = 0
-        const { done, value } = work.next([])
-        slices.push(visits)
-        if (done) return { slices, found: value.views.map(({ id }) => id) }
-      }
+    ledger.tasks.placeOf = row => {
+      const at = scan.mock.calls.length - 1
+      slices[at] = (slices[at] ?? 0) + 1
+      return placeOf(row)
+    }
+    const scan = vi.spyOn(RowSource.prototype, 'scan')
+    const list = async (search: Partial<Search>) => {
+      scan.mockClear()
+      slices = []
+      const { views } = await searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
+      return { slices: scan.mock.calls.map((_, at) => slices[at] ?? 0), found: views.map(({ id }) => id) }
     }
     for (const [search, found] of [
       [{}, ids.slice(0, 10)],
       [{ isNewestFirst: true }, ids.slice(-10).reverse()],
       [{ after: 30_000 }, ids.slice(30_000, 30_010)],
     ] as const)
-      expect(list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
-    const rare = list({ filter: { key: `k${ids.length - 1}` } })
+      expect(await list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
+    const rare = await list({ filter: { key: `k${ids.length - 1}` } })
     expect(rare.found).toEqual([ids.at(-1)])
     expect(Math.max(...rare.slices)).toBeLessThan(SLICE_ROWS + 600)
     for (const search of [
@@ -119,12 +122,12 @@ test(
       { filter: { state: 'dead' } },
       { filter: { error: 'x' } },
     ] as const)
-      expect(list(search)).toEqual({ slices: [0], found: [] })
+      expect(await list(search)).toEqual({ slices: [0], found: [] })
   },
 )
 
 test('search - reads only the pages of outcomes that a list needs', async () => {
-  const { add, start, fold, clock, responder, archive } = bareMachine()
+  const { add, start, fold, clock, searches, archive } = bareMachine()
   for (let page = 0; page < 20; page++) {
     for (const _ of add(Array(10).fill(0))) {
       clock.nowMs++
@@ -134,7 +137,7 @@ test('search - reads only the pages of outcomes that a list needs', async () => 
   }
   const read = vi.spyOn(archive, 'read')
   for (const isNewestFirst of [false, true]) {
-    await responder.search({ queue: 'q', filter: { state: 'succeeded' }, isNewestFirst, limit: 5 })
+    await searches.list({ queue: 'q', filter: { state: 'succeeded' }, isNewestFirst, limit: 5 })
     expect(read).toHaveBeenCalledOnce()
     read.mockClear()
   }

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
-import { MAX_READS } from '../../src/queues/admin/search/merged-search.ts'
-import { MAX_SURVEYED_BYTES } from '../../src/queues/admin/search/shelf-aggregate.ts'
+import { MAX_READS } from '../../src/queues/admin/search/merge.ts'
+import { MAX_AGGREGATED_BYTES } from '../../src/queues/admin/search/shelf-aggregate.ts'
 import { orderFingerprint } from '../../src/queues/ledger/fingerprints.ts'
 import { QueueEntry } from '../../src/queues/ledger/catalogue.ts'
 import { encodeKeyFilter, mayContain } from '../../src/queues/ledger/key-filter.ts'
@@ -147,7 +147,7 @@ test('shelved tasks - of too many small keys are estimated, without a read', asy
       await does(queue.addMany(range(32).map(at => ({ task: 'work', input, orderKey: `o${at % 16}` }))))
     await scene.settle()
   }
-  await add(MAX_SURVEYED_BYTES / shelfBytes - 2)
+  await add(MAX_AGGREGATED_BYTES / shelfBytes - 2)
   expect(await does(queue.backlogByKey({ limit: 1 }))).toEqual([
     { key: 'o0', waiting: 60, delayed: 0, running: 0, oldestAddedAtMs: expect.any(Number) },
   ])

@@ -1,6 +1,7 @@
 // An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices. The leader keeps
 // nothing between two requests. So each request is short, and the next leader can go on.
 
+import type { TaskId } from '../../tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type {
@@ -10,39 +11,61 @@ import type {
   ControlRequest,
   DiscardShelvesRequest,
   Removal,
+  ShelfTarget,
   Target,
 } from '../model/control.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
+import { releaseJobs } from '../rules/journals/child-jobs.ts'
 import { audit, noteAction } from '../rules/tasks/actions.ts'
 import { applyChanges, isDelayed } from './changing.ts'
 import { expireTask, removeTask, revive } from '../rules/tasks/dead-letters.ts'
-import { discardShelf, MAX_DROPPED } from './dead-sweeps.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { shelvesOf } from '../shelf/shelf-counts.ts'
 import { shortenBackoffs } from '../rules/flows/step-runs.ts'
-import { matcherOf } from './search/task-search.ts'
-import { dueAtMsOf, fieldsOf, type FoundTask } from './search/task-views.ts'
+import { matcherOf } from './search/task-matching.ts'
+import { dueAtMsOf, fieldsOf, type LiveTask, type SearchState } from './search/task-views.ts'
 
 /** How many remembered keys one request removes. */
 const SLICE_TASKS = 5_000
 /** One request ends when it has logged this much, or has changed tasks of this size. */
 const SLICE_BYTES = 4 * BATCH_BYTES
+/** A request stops dropping whole shelves when they have this many tasks. */
+const MAX_DROPPED = 100_000
+/** How many shelves an action brings back at once. */
+export const MAX_AHEAD = 3
 
-type RequestOf<Type> = Extract<ControlRequest, { readonly type: Type }>
-
-export function fits(state: QueueState, action: BulkAction, task: FoundTask): boolean {
+function fits(state: QueueState, action: BulkAction, task: LiveTask): boolean {
   if (action !== 'runNow')
     return fieldsOf(state, task).details?.state === (action === 'cancel' ? undefined : 'dead')
   return typeof task === 'number' ? isDelayed(state, task) : dueAtMsOf(state, task) > state.ports.now()
 }
 
-export function targetOf(state: QueueState, action: BulkAction, task: FoundTask): Target {
+/** Returns `undefined` if the action does not apply to the task. */
+export function targetOf(state: QueueState, action: BulkAction, task: LiveTask): Target | undefined {
+  if (!fits(state, action, task)) return undefined
   const { id, ticket, orderKey, details } = fieldsOf(state, task)
   if (typeof task === 'number') return details?.parentId === undefined ? [id, ticket] : [id, ticket, 'child']
   const keepsOrder = orderKey !== undefined && (action === 'cancel' || action === 'retry')
   return keepsOrder ? [id, ticket] : [id, ticket, state.tasks.tickets[task.shelf.row]!]
+}
+
+export function shelfTargetOf({ tasks }: SearchState, { row, summary }: Shelf): ShelfTarget {
+  return [tasks.ids[row]!, summary.firstId, summary.count]
+}
+
+/** Returns the first few shelves with these tasks. The list begins with `undefined` if the first task has none. */
+export function shelvesWith({ ledger, tasks }: SearchState, ids: readonly TaskId[]): (Shelf | undefined)[] {
+  const found: (Shelf | undefined)[] = []
+  const known = new Set<TaskId>()
+  for (const id of ledger.shelves.size === 0 ? [] : ids) {
+    const shelf = known.has(id) || tasks.rowOf(id) !== NONE ? undefined : ledger.shelves.withId(id)
+    for (const each of shelf?.ids() ?? []) known.add(each)
+    const wanted = shelf?.summary.state === 'remembered' ? undefined : shelf
+    if ((wanted !== undefined || found.length === 0) && found.push(wanted) === MAX_AHEAD) break
+  }
+  return found
 }
 
 /** Skips each target that no longer matches. Stops at the first that is on a shelf. */
@@ -50,12 +73,14 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
   const { action, queue, filter, targets, spread, total, by } = request
   const { ledger, tasks, log } = state
   if (state.load.isCongested) return { handled: 0, count: 0 }
-  const matches = matcherOf(state, queue, filter)
+  const matches = matcherOf(state, { queue, filter })
   // A cancellation changes the states of other tasks, so the filter sees all targets first.
   const isMatch = targets.map(([id]) => ledger.find(id) !== NONE && matches(ledger.find(id)))
   const maxBytes = log.unwrittenBytes + tasks.unpagedBytes + SLICE_BYTES
   let [handled, count] = [0, 0]
   for (; handled < targets.length && log.unwrittenBytes + tasks.unpagedBytes < maxBytes; handled++) {
+    // The next fold writes each revived task again.
+    if (action === 'retry' && state.load.isFoldFull) break
     const target = targets[handled]!
     const row = ledger.find(target[0])
     const shelf = row === NONE ? ledger.shelves.withId(target[0]) : undefined
@@ -100,7 +125,7 @@ export function discardShelves(
 export function removeQueue(
   state: QueueState,
   shelving: Shelving,
-  request: RequestOf<'removeQueue'>,
+  request: Extract<ControlRequest, { readonly type: 'removeQueue' }>,
 ): Removal {
   const { queue: name, from, by } = request
   const { ledger, tasks, log } = state
@@ -136,7 +161,19 @@ export function removeQueue(
   return 'removed'
 }
 
-function act(state: QueueState, row: Row, { action, by }: ApplyRequest, delayMs: number | undefined): void {
+/** Removes the dead letters of a shelf, without reading them. */
+function discardShelf(state: QueueState, shelving: Shelving, shelf: Shelf): void {
+  state.feeds.onDiscarded(shelf)
+  shelving.drop(shelf)
+  if (state.jobsOfTasks.size > 0) for (const id of shelf.ids()) releaseJobs(state, id)
+}
+
+export function act(
+  state: QueueState,
+  row: Row,
+  { action, by }: Pick<ApplyRequest, 'action' | 'by'>,
+  delayMs?: number,
+): void {
   switch (action) {
     case 'cancel':
       return cancelTask(state, row, by)

@@ -2,23 +2,22 @@ import type { TaskId } from '../../tasks/task-id.ts'
 import { decodeReference, isReference } from '../../values/value-reference.ts'
 import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue.ts'
 import { FIRST_ROW, NONE } from '../ledger/columns.ts'
-import type { Outcome, OutcomePage } from '../ledger/outcome.ts'
+import type { Outcome } from '../ledger/outcome.ts'
 import type { TaskView } from '../model/messages.ts'
 import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
+import { LIVE_STATES } from '../model/task-filter.ts'
 import type { QueueStats, TaskCounts, TaskNameStats } from '../model/views.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { runningAttemptOf } from '../rules/tasks/attempt-notes.ts'
 import { Durations } from './durations.ts'
 import type { QueueState } from '../state/queue-state.ts'
-import { inServerTime } from './search/server-time.ts'
-import { countShelved, rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
-import { STATES, viewOf } from './search/task-views.ts'
+import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
+import { countsOf } from './search/row-source.ts'
+import { fullViewOf, STATES } from './search/task-views.ts'
 
 /** Finding the oldest tasks visits every row. With many rows, the result serves for this long. */
 const AGES_MS = 1_000
 const MANY_ROWS = 10_000
-/** A list ends at this size, even if it has fewer tasks than were asked for. */
-export const MAX_LIST_BYTES = 4 * 1024 * 1024
 
 type Timings = Pick<TaskNameStats, 'waitMs' | 'runMs'>
 type Counts = { -readonly [Name in keyof TaskCounts]: number }
@@ -66,62 +65,16 @@ export class Inspection {
     })
   }
 
-  /** Returns `undefined` unless the task is in the ledger, or has ended since the last fold. */
-  inspect(id: TaskId): TaskView | undefined {
+  /** Finds a row, or an outcome that no fold has packed. `packed` is the outcome that the caller has read. */
+  inspect(id: TaskId, packed?: Outcome): TaskView | undefined {
     const row = this.#state.ledger.find(id)
-    if (row !== NONE) {
-      const { journal, history } = this.#state.tasks.details[row] ?? {}
-      const running = runningAttemptOf(this.#state, row)
-      const notes = running === undefined ? history?.notes : [...(history?.notes ?? []), running]
-      return this.#shown({ ...viewOf(this.#state, row), journal: journal?.entries, history: notes })
-    }
-    const outcome = this.#state.ledger.outcomeOf(id)
-    return outcome && this.viewOfOutcome(outcome)
-  }
-
-  /** Returns `undefined` if the outcome has expired. */
-  viewOfOutcome({
-    id,
-    name,
-    status,
-    value,
-    attempts,
-    addedAtMs,
-    endedAtMs,
-    expiresAtMs,
-    flow,
-  }: Outcome): TaskView | undefined {
-    if (expiresAtMs <= this.#state.ports.now()) return undefined
-    const text = status === 'failed' ? { error: value } : status === 'cancelled' ? {} : { result: value }
-    return this.#shown({
-      id,
-      queue: name.queue,
-      task: name.task,
-      state: status,
-      attempts,
-      addedAtMs,
-      endedAtMs,
-      ...text,
-      ...flow,
-    })
+    if (row !== NONE) return fullViewOf(this.#state, row, runningAttemptOf(this.#state, row))
+    const outcome = packed ?? this.#state.ledger.outcomeOf(id)
+    return outcome && this.isKept(outcome) ? fullViewOf(this.#state, outcome) : undefined
   }
 
   isKept({ expiresAtMs }: { readonly expiresAtMs: number }): boolean {
     return expiresAtMs > this.#state.ports.now()
-  }
-
-  /** See `QueuePorts.leadMs`. */
-  get leadMs(): number {
-    return this.#state.ready.leadMs()
-  }
-
-  get outcomePages(): readonly OutcomePage[] {
-    return this.#state.ledger.outcomePages
-  }
-
-  /** The outcomes that no fold has packed yet. */
-  get recentOutcomes(): Iterable<Outcome> {
-    return this.#state.ledger.outcomes.values()
   }
 
   /** Returns the owners of the large values that live tasks and dead letters need: their inputs, and those in their journals. */
@@ -138,10 +91,6 @@ export class Inspection {
     return owners
   }
 
-  #shown(view: TaskView): TaskView {
-    return inServerTime(view, this.#state.ready.leadMs())
-  }
-
   #nameStats(
     task: string,
     totals: Totals,
@@ -153,18 +102,13 @@ export class Inspection {
     let dueAtMs = Infinity
     let stalled: string | undefined
     for (const kind of kinds) {
-      const waitingBefore = counts.waiting
-      for (const [phase, count] of this.#state.ready.tracks.get(kind)!.phases.entries()) {
-        const state = STATES[phase as Phase]
-        if (state !== undefined) counts[state] += count
-      }
-      const shelved = countShelved(this.#state.ledger.shelves, kind, this.#state.ports.now())
-      for (const state of ['waiting', 'delayed', 'dead'] as const) counts[state] += shelved[state]
+      const own = countsOf(this.#state, kind)
+      for (const state of LIVE_STATES) counts[state] += own[state]
       waitMs.merge(this.#backlogs.get(kind)!.waitMs)
       runMs.merge(this.#backlogs.get(kind)!.runMs)
-      dueAtMs = Math.min(dueAtMs, shelved.dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
+      dueAtMs = Math.min(dueAtMs, own.dueAtMs, this.#oldestDueAtMs().get(kind) ?? Infinity)
       // The dispatcher keeps its last reason after the waiting tasks are cancelled.
-      if (counts.waiting > waitingBefore) stalled ??= stallOf(kind.id)
+      if (own.waiting > 0) stalled ??= stallOf(kind.id)
     }
     const oldestWaitingMs =
       counts.waiting === 0 ? 0 : Math.max(0, Math.floor(this.#state.ports.now() - dueAtMs))

@@ -3,8 +3,8 @@ import { describeIssue, type SchemaResult, type StandardSchemaV1 } from '@concla
 import { checkTaskOptions, kindOf, placingOf, type QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
-import { kindIdOf } from '../ledger/catalogue.ts'
 import { InvalidInputError } from '../model/errors.ts'
+import { kindIdOf } from '../model/kind-id.ts'
 import type { QueueOptions } from './queue.ts'
 
 /** A program may use a new priority for each task, so the cache needs a limit. */

@@ -16,7 +16,6 @@ import {
   type Request,
   type TaskView,
 } from '../model/messages.ts'
-import type { Filter } from '../model/task-filter.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
@@ -240,7 +239,7 @@ export class ProducerLinks {
         return responder.inspect(request.id)
       case 'list':
       case 'listEnded':
-        return responder.search({ ...request, filter: { state: request.state as Filter['state'] } })
+        return responder.answer({ ...request, type: 'search', filter: { state: request.state } })
       case 'unusedOwners':
         return owners.unused(request.owners)
       case 'stats': {

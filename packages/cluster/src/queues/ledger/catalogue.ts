@@ -1,5 +1,6 @@
 import type { Begun } from '../../znodes/segment.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
+import { kindIdOf } from '../model/kind-id.ts'
 import { DEFAULT_SETTINGS, type QueueSettings } from '../model/queue-settings.ts'
 import type { Row } from './columns.ts'
 import { DedupKeys } from './dedup-keys.ts'
@@ -89,23 +90,6 @@ export interface StoredCatalogue {
   readonly nextKind: number
   readonly queues: readonly [name: string, settings: Partial<QueueSettings>, totals: [string, Totals][]][]
   readonly kinds: readonly [number: number, kind: TaskKind, begun: Begun | null, ...others: Begun[]][]
-}
-
-/** The same under every leader, because workers know their tasks by it. */
-export function kindIdOf({
-  queue,
-  task,
-  attempts,
-  priority = 0,
-  timeoutMs,
-  needs = [],
-  backoff,
-  isMixed,
-}: TaskKind): string {
-  const options = isMixed
-    ? `${attempts},mixed`
-    : [attempts, priority, timeoutMs, backoff?.delayMs, backoff?.maxDelayMs].join()
-  return `${queue}/${task}/${options}${needs.length === 0 ? '' : JSON.stringify(needs)}`
 }
 
 function familyOf({ queue, task, needs = [] }: TaskKind): string {

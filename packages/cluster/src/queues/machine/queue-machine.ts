@@ -7,6 +7,8 @@ import type { Begun } from '../../znodes/segment.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import { formatTaskId, taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
+import { targetOf } from '../admin/bulk-actions.ts'
+import type { LiveTask, SearchState } from '../admin/search/task-views.ts'
 import type { ArchiveLimits } from '../archive/archive-machine.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE } from '../ledger/columns.ts'
@@ -14,15 +16,15 @@ import { excessOf } from '../ledger/compaction.ts'
 import { foldLedger, type Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Outcome } from '../ledger/outcome.ts'
-import type { ControlRequest } from '../model/control.ts'
+import type { BulkAction, ControlRequest, Target } from '../model/control.ts'
 import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
 import type { Usage } from '../model/inbox-usage.ts'
 import type {
   Frame,
   ItemStatus,
   QueueLeaderMessage,
-  Request,
   StalledWaits,
+  SweepRequest,
   Swept,
 } from '../model/messages.ts'
 import type { OldNodes } from '../model/old-nodes.ts'
@@ -53,7 +55,6 @@ import { newQueueState, type KindRegistry, type QueuePorts, type QueueState } fr
 import { Reach } from '../rules/cold/reach.ts'
 import { askParents } from '../rules/flows/renames.ts'
 import { restoreDeferred } from '../rules/cold/run-deferred.ts'
-import { Searches } from '../admin/search/searches.ts'
 import { StalledChildren } from '../rules/flows/stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from '../rules/flows/steps.ts'
@@ -89,7 +90,6 @@ export class QueueMachine {
   readonly inspection: Inspection
   readonly shelving: Shelving
   readonly reach: Reach
-  readonly searches: Searches
   readonly wayBack: WayBack
   readonly #state: QueueState
   readonly #limits: FoldLimits
@@ -117,9 +117,12 @@ export class QueueMachine {
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     this.reach = new Reach(this.#state)
     restoreDeferred(this.#state)
-    this.searches = new Searches(this.#state, this.shelving)
     this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
+  }
+
+  get searchState(): SearchState {
+    return this.#state
   }
 
   get subscribers(): Subscribers {
@@ -254,8 +257,12 @@ export class QueueMachine {
     return true
   }
 
-  sweepDeadLetters(request: Extract<Request, { type: 'retry' | 'discard' }>): Swept {
+  sweepDeadLetters(request: SweepRequest): Swept {
     return sweepDeadLetters(this.#state, this.shelving, request)
+  }
+
+  targetOf(action: BulkAction, task: LiveTask): Target | undefined {
+    return targetOf(this.#state, action, task)
   }
 
   control(request: ControlRequest): unknown {

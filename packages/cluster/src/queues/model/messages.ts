@@ -105,18 +105,11 @@ export type Request =
   | ControlRequest
   | { readonly type: 'stats'; readonly queue?: string | undefined }
   | { readonly type: 'inspect'; readonly id: TaskId }
+  /** A plain `search`, as 0.3.0 knows it. */
   | {
-      readonly type: 'list'
+      readonly type: 'list' | 'listEnded'
       readonly queue: string
       readonly state: QueuedTaskState | undefined
-      readonly after: number
-      readonly limit: number
-    }
-  /** `after` is the id of a task. */
-  | {
-      readonly type: 'listEnded'
-      readonly queue: string
-      readonly state: OutcomeStatus
       readonly after: number
       readonly limit: number
     }
@@ -135,6 +128,8 @@ export type Request =
       readonly before?: number | undefined
       readonly by?: string
     }
+
+export type SweepRequest = Extract<Request, { type: 'retry' | 'discard' }>
 
 /** The answer to `stalledWaits`. */
 export type StalledWaits = readonly (readonly [reason: string, ids: readonly TaskId[]])[]

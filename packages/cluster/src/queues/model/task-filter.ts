@@ -36,7 +36,7 @@ export const FILTER_OPTIONS: OptionNames<TaskFilter> = {
   errorPattern: true,
 }
 
-const LIVE_STATES: readonly unknown[] = ['waiting', 'delayed', 'running', 'parked', 'dead']
+export const LIVE_STATES = ['waiting', 'delayed', 'running', 'parked', 'dead'] as const
 const ENDED_STATES: readonly unknown[] = ['succeeded', 'failed', 'cancelled']
 const MAX_TEXT_CHARS = 1_024
 

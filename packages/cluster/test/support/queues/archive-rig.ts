@@ -3,7 +3,8 @@ import type { Found, TermObjects } from '../../../src/store/term-objects.ts'
 import { ARCHIVE_LIMITS, type ArchiveLimits } from '../../../src/queues/archive/archive-machine.ts'
 import { QueueMachine } from '../../../src/queues/machine/queue-machine.ts'
 import { Archivist } from '../../../src/queues/leader/outcomes/archivist.ts'
-import { EndedTasks } from '../../../src/queues/leader/admin/list-ended.ts'
+import { Searches } from '../../../src/queues/leader/admin/searches.ts'
+import { ShelfReader } from '../../../src/queues/leader/admin/shelf-reader.ts'
 import { namedObjects } from '../../../src/queues/leader/repair/named-objects.ts'
 import { OutcomeArchive } from '../../../src/queues/leader/outcomes/outcome-archive.ts'
 import type { Znode } from '../../../src/queues/leader/records/record-reader.ts'
@@ -99,7 +100,7 @@ export class ArchiveRig {
   ledger!: Ledger
   archive!: OutcomeArchive
   archivist!: Archivist
-  ended!: EndedTasks
+  ended!: Searches
   readonly #limits: { readonly archive: ArchiveLimits; readonly capacity: Capacity }
   readonly #names = new Map<string, Outcome['name']>()
   readonly #offsetMs = START_MS - this.clock.nowMs()
@@ -129,7 +130,7 @@ export class ArchiveRig {
     const onDamage = (damage: Damage): void => void this.damage.push(damage)
     const archive = new OutcomeArchive({ read }, { layout: LAYOUT }, ledger.outcomePages, onDamage)
     const ports = { now, random: Math.random, onChange: () => {} }
-    const { inspection } = new QueueMachine(ledger, { generation: 0, commits: 0, bytes: 0 }, ports)
+    const machine = new QueueMachine(ledger, { generation: 0, commits: 0, bytes: 0 }, ports)
     const { clock, objects } = this
     const onFailure = (error: unknown): never => {
       throw error
@@ -145,7 +146,10 @@ export class ArchiveRig {
       signal,
       ...handlers,
     })
-    Object.assign(this, { ledger, archive, ended: new EndedTasks(inspection, archive) })
+    const { searchState } = machine
+    const unused = { cache: undefined!, flush: undefined!, whileStill: undefined! }
+    const shelves = new ShelfReader({ ...unused, machine, shelves: ledger.shelves, objects, clock })
+    Object.assign(this, { ledger, archive, ended: new Searches(searchState, archive, shelves) })
     this.archivist.advance()
   }
 

@@ -3,6 +3,7 @@ import type { KindBacklog } from '../../../src/queues/machine/kind-backlog.ts'
 import { QueueMachine } from '../../../src/queues/machine/queue-machine.ts'
 import { OutcomeArchive } from '../../../src/queues/leader/outcomes/outcome-archive.ts'
 import { Responder } from '../../../src/queues/leader/admin/responder.ts'
+import { Searches } from '../../../src/queues/leader/admin/searches.ts'
 import { ShelfReader } from '../../../src/queues/leader/admin/shelf-reader.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import type { FrameItem } from '../../../src/queues/model/messages.ts'
@@ -73,6 +74,7 @@ export function bareMachine() {
   }
   return {
     ...{ clock, ledger, machine, archive, lines, audits, flush, add, start },
+    searches: new Searches(machine.searchState, archive, reader),
     responder: new Responder(machine, archive, reader, undefined!, signal),
     configure: (changes: QueueChanges) => add([{ type: 'configure', queue: 'q', changes, by: 'ann' }]),
     info: (id: TaskId) => infoOf(JSON.parse(JSON.stringify(machine.inspection.inspect(id)))),

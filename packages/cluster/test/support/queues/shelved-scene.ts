@@ -42,7 +42,7 @@ export async function startShelvedScene({ shelves = TINY_SHELVES, slots = 1 } = 
     /** The shelves of the leader that have tasks or dead letters. */
     shelves: (): Shelf[] =>
       [...world.auditor.ledger.shelves.values()].flatMap(
-        ({ summary }) => machine().searches.shelvesWith([summary.firstId])[0] ?? [],
+        ({ summary }) => machine().reach.shelfOf(summary.firstId) ?? [],
       ),
     reads: () =>
       world.store.requests.filter(({ type, names }) => type === 'get' && names[0]!.startsWith('pages/'))

@@ -1,124 +1,107 @@
+import { onNextTurn } from '@conclave/core'
 import type { Shelf } from '../../ledger/shelf.ts'
-import type { QueueState } from '../../state/queue-state.ts'
-import { hasState, keyTestOf, type Candidate, type Query, type ShelfSieve } from './shelf-filter.ts'
-import type { Subject } from './task-matching.ts'
-import { subjectOf, type ShelvedView } from './task-views.ts'
+import { inParallel, READS_IN_FLIGHT } from '../../model/in-parallel.ts'
+import { aggregate, newGroup } from './aggregate.ts'
+import type { ShelfAccess } from './live-sources.ts'
+import { MAX_READS } from './merge.ts'
+import { RowSource } from './row-source.ts'
+import { keyTestOf, ShelfFilter, type Candidate } from './shelf-filter.ts'
+import type { Cursor, Group, Source, Topic } from './source.ts'
+import { hasState, type Query } from './task-matching.ts'
+import type { SearchState, ShelvedView } from './task-views.ts'
 
-/** A survey reads the shelves whose digests do not suffice, if they have at most this size together. Otherwise it estimates. */
-export const MAX_SURVEYED_BYTES = 32 * 1024 * 1024
+/** An aggregate reads the shelves whose digests are too vague, up to this total size. Beyond it, it estimates. */
+export const MAX_AGGREGATED_BYTES = 32 * 1024 * 1024
 
-/** What a survey wants to know of the tasks. */
-export type Topic = 'count' | 'keys' | 'failures'
-
-/** Some tasks with one key or one pattern of errors. Times are by the servers' clock. See `DigestGroup`. */
-export interface Cohort {
-  readonly name: string
-  readonly task: string
-  readonly state: Subject['state']
-  readonly count: number
-  readonly firstPlace: number
-  readonly firstAtMs: number
-  readonly lastAtMs: number
-  readonly lastPlace: number
-  /** The last task, or its shelf. */
-  readonly last: Subject | Shelf
+export interface Aggregated {
+  readonly groups: readonly Group[]
+  readonly isEstimate?: true | undefined
 }
 
-export interface SurveyVisitor {
-  readonly onTask: (subject: Subject) => void
-  /** For the topic `count`, a cohort has all matching tasks of a shelf. */
-  readonly onCohort: (cohort: Cohort) => void
+/**
+ * Returns the largest groups of rows and shelved tasks, or `undefined` if the request has read enough. The
+ * `ShelfFilter` remembers those reads, so the next request gets further.
+ */
+export async function aggregateLive(
+  state: SearchState,
+  shelves: ShelfAccess,
+  query: Query,
+  { topic, limit }: { readonly topic: Topic; readonly limit: number },
+): Promise<Aggregated | undefined> {
+  const filter = new ShelfFilter(state, shelves, query)
+  const contents = new Map<Shelf, readonly ShelvedView[]>()
+  /** Returns the answer, or else the shelves that must be read first. */
+  const attempt = async (): Promise<Aggregated | Candidate[]> => {
+    const candidates = filter.candidates()
+    const unknown = candidates.filter(({ digest }) => digest === undefined)
+    if (unknown.length > 0) return unknown
+    const vague = candidates.filter(each => isVague(each, query, topic))
+    const unread = vague.filter(({ shelf }) => !contents.has(shelf))
+    const isEstimate = vague.reduce((sum, { shelf }) => sum + shelf.summary.bytes, 0) > MAX_AGGREGATED_BYTES
+    if (!isEstimate && unread.length > 0) return unread
+    const sourcesOf = (cursor: Cursor): Source[] => [
+      new RowSource(state, query, cursor),
+      ...candidates.map(each => ({
+        bound: cursor.from,
+        summary: contents.has(each.shelf) ? undefined : summaryOf(state, each, query, topic),
+        async scan() {
+          await new Promise<void>(onNextTurn)
+          cursor.add(contents.get(each.shelf)!)
+          return []
+        },
+      })),
+    ]
+    const groups = (await aggregate(state, { topic }, sourcesOf)).slice(0, limit)
+    if (!isEstimate) return { groups }
+    for (const group of topic === 'keys' ? groups : []) {
+      addEstimate(state, group, unread)
+      await new Promise<void>(onNextTurn)
+    }
+    return { groups: groups.sort((a, b) => b.count - a.count), isEstimate }
+  }
+  for (let reads = 0; reads < MAX_READS; await new Promise<void>(onNextTurn)) {
+    // A shelf that came or went during the scan would be counted twice, or not at all.
+    const result = await shelves.whileStill(attempt)
+    if (!Array.isArray(result)) return result
+    await inParallel(result.slice(0, READS_IN_FLIGHT), async ({ shelf, digest }) => {
+      const tasks = filter.matchesOn(shelf, await shelves.read(shelf))
+      if (digest === undefined) reads++
+      else contents.set(shelf, tasks)
+    })
+  }
+  return undefined
 }
 
-/** The part of a count or a survey that concerns shelves. Their digests answer it, as far as they can. */
-export class ShelfSurvey {
-  /** Whether the digests leave out some small groups. */
-  isEstimate = false
-  readonly #state: QueueState
-  readonly #sieve: ShelfSieve
-  readonly #query: Query
-  readonly #topic: Topic
-  readonly #contents = new Map<Shelf, readonly ShelvedView[]>()
-  #candidates: readonly Candidate[] = []
-  #vague = new Set<Shelf>()
+function isVague({ state, digest }: Candidate, { filter }: Query, topic: Topic): boolean {
+  const groups = topic === 'count' ? undefined : digest![topic]
+  if (topic !== 'count' && groups === undefined) return false
+  const needsState = topic === 'keys' || filter.state !== undefined
+  return groups?.otherSize !== undefined || (needsState && state === undefined)
+}
 
-  constructor(state: QueueState, sieve: ShelfSieve, query: Query, topic: Topic) {
-    this.#state = state
-    this.#sieve = sieve
-    this.#query = query
-    this.#topic = topic
-  }
+function summaryOf({ ready }: SearchState, candidate: Candidate, query: Query, topic: Topic): Group[] {
+  const { shelf, state = 'delayed', digest } = candidate
+  if (!hasState(query, state)) return []
+  if (topic === 'count') return [newGroup({ count: digest!.count })]
+  const { task } = shelf.kind.kind
+  return (digest![topic]?.largest ?? []).map(([name, count, firstPlace, firstMs, lastMs, lastPlace]) => {
+    const times = { firstAtMs: firstMs - ready.leadMs(), lastAtMs: lastMs - ready.leadMs() }
+    return newGroup({ name, task, count, firstPlace, lastPlace, last: shelf, ...times, [state]: count })
+  })
+}
 
-  /**
-   * Looks at the present shelves, and returns those that must be read before `visit`. With `isLasting`, no later survey needs
-   * these reads.
-   */
-  plan(): { readonly unread: readonly Shelf[]; readonly isLasting: boolean } {
-    this.#candidates = this.#sieve.candidates()
-    const unknown = this.#candidates.filter(({ digest }) => digest === undefined)
-    if (unknown.length > 0) return { unread: unknown.map(({ shelf }) => shelf), isLasting: true }
-    const vague = this.#candidates.filter(each => this.#isVague(each)).map(({ shelf }) => shelf)
-    this.#vague = new Set(vague)
-    this.isEstimate = vague.reduce((sum, { summary }) => sum + summary.bytes, 0) > MAX_SURVEYED_BYTES
-    return {
-      unread: this.isEstimate ? [] : vague.filter(shelf => !this.#contents.has(shelf)),
-      isLasting: false,
-    }
+/** A digest names only its largest keys. Each other key of its shelf is assumed to have the average size. */
+function addEstimate({ ledger, ready }: SearchState, group: Group, unread: readonly Candidate[]): void {
+  const tests = new Map<Shelf['kind'], (shelf: Shelf) => boolean>()
+  for (const { shelf, state, digest } of unread) {
+    const { largest, otherSize } = digest!.keys!
+    if (otherSize === undefined || largest.some(([name]) => name === group.name)) continue
+    if (!tests.has(shelf.kind)) tests.set(shelf.kind, keyTestOf(ledger.shelves, shelf.kind, group.name))
+    if (!tests.get(shelf.kind)!(shelf)) continue
+    group[state === 'waiting' ? state : 'delayed'] += otherSize
+    group.firstAtMs = Math.min(group.firstAtMs, shelf.summary.firstAddedAtMs - ready.leadMs())
   }
-
-  learn(shelf: Shelf, tasks: readonly ShelvedView[]): void {
-    const matching = this.#sieve.sift(shelf, tasks)
-    if (this.#vague.has(shelf)) this.#contents.set(shelf, matching)
-  }
-
-  /** Visits the shelves of the last plan. It yields after each shelf that it has read. */
-  *visit({ onTask, onCohort }: SurveyVisitor): Generator<readonly Shelf[], void> {
-    const leadMs = this.#state.ready.leadMs()
-    for (const { shelf, state = 'delayed', digest } of this.#candidates) {
-      const contents = this.#contents.get(shelf)
-      if (contents !== undefined) {
-        for (const task of contents) onTask(subjectOf(this.#state, task))
-        yield []
-      } else if (hasState(this.#query, state)) {
-        const { count, firstPlace, lastPlace } = digest!
-        const whole = ['', count, firstPlace, 0, 0, lastPlace] as const
-        for (const group of this.#topic === 'count' ? [whole] : (digest![this.#topic]?.largest ?? []))
-          onCohort({
-            name: group[0],
-            task: shelf.kind.kind.task,
-            state,
-            count: group[1],
-            firstPlace: group[2],
-            firstAtMs: group[3] - leadMs,
-            lastAtMs: group[4] - leadMs,
-            lastPlace: group[5],
-            last: shelf,
-          })
-      }
-    }
-  }
-
-  /** Estimates the tasks of a key that `visit` has left out. */
-  unnamedOf(key: string): { waiting: number; delayed: number; oldestAddedAtMs: number } {
-    const { ledger, ready } = this.#state
-    const sums = { waiting: 0, delayed: 0, oldestAddedAtMs: Infinity }
-    const tests = new Map<Shelf['kind'], (shelf: Shelf) => boolean>()
-    for (const { shelf, state, digest } of this.#candidates) {
-      const { largest = [], otherSize } = digest!.keys ?? {}
-      if (otherSize === undefined || this.#contents.has(shelf)) continue
-      if (!tests.has(shelf.kind)) tests.set(shelf.kind, keyTestOf(ledger.shelves, shelf.kind, key))
-      if (!tests.get(shelf.kind)!(shelf) || largest.some(([name]) => name === key)) continue
-      sums[state === 'waiting' ? state : 'delayed'] += otherSize
-      sums.oldestAddedAtMs = Math.min(sums.oldestAddedAtMs, shelf.summary.firstAddedAtMs - ready.leadMs())
-    }
-    return { ...sums, waiting: Math.round(sums.waiting), delayed: Math.round(sums.delayed) }
-  }
-
-  #isVague({ state, digest }: Candidate): boolean {
-    const topic = this.#topic
-    const groups = topic === 'count' ? undefined : digest![topic]
-    if (topic !== 'count' && groups === undefined) return false
-    const needsState = topic === 'keys' || this.#query.filter.state !== undefined
-    return groups?.otherSize !== undefined || (needsState && state === undefined)
-  }
+  group.waiting = Math.round(group.waiting)
+  group.delayed = Math.round(group.delayed)
+  group.count = group.waiting + group.delayed + group.running
 }

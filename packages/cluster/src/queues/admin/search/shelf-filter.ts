@@ -6,23 +6,13 @@ import { mayContain } from '../../ledger/key-filter.ts'
 import { digestOf } from '../../ledger/shelf-digest.ts'
 import type { Shelf, ShelfSummary } from '../../ledger/shelf.ts'
 import type { Shelves } from '../../ledger/shelves.ts'
-import type { BulkAction } from '../../model/control.ts'
 import { isNarrow, type Filter } from '../../model/task-filter.ts'
 import type { Shelving } from '../../rules/cold/shelving.ts'
-import type { QueueState } from '../../state/queue-state.ts'
-import { hasTask, matches, overlaps } from './task-matching.ts'
-import { stateOf, subjectOf, type LiveState, type ShelvedView } from './task-views.ts'
+import { hasName, hasState, matches, overlaps, type Query } from './task-matching.ts'
+import { stateOf, subjectOf, type LiveState, type SearchState, type ShelvedView } from './task-views.ts'
 
 /** How many different filters a shelf remembers the matches of. */
 const MAX_LEARNED = 8
-
-/** Chooses tasks that have no outcome. With an action, it chooses only the states that the action takes. */
-export interface Query {
-  /** Absent: all queues. */
-  readonly queue: string | undefined
-  readonly filter: Filter
-  readonly action?: BulkAction | undefined
-}
 
 /** A shelf that may have matching tasks. */
 export interface Candidate {
@@ -35,12 +25,6 @@ export interface Candidate {
 
 /** By the JSON of a filter. `null`: no task matches. A shelf never changes, so this stays true. */
 const learned = new WeakMap<Shelf, Map<string, Digest | null>>()
-
-export function hasState({ filter, action }: Query, state: string): boolean {
-  const isOfAction =
-    action === undefined || (state === 'dead') === (action === 'retry' || action === 'discard')
-  return isOfAction && (filter.state ?? state) === state
-}
 
 /** Returns a test that passes all shelves of this kind with this key, order key or own id, and rarely another. */
 export function keyTestOf(
@@ -59,12 +43,12 @@ export function keyTestOf(
 }
 
 /** Tells which shelves matter for a query. It learns from each read, so that a repeated query needs few. */
-export class ShelfSieve {
-  readonly #state: QueueState
-  readonly #shelving: Shelving
+export class ShelfFilter {
+  readonly #state: SearchState
+  readonly #shelving: Pick<Shelving, 'problemOf'>
   readonly #query: Query
 
-  constructor(state: QueueState, shelving: Shelving, query: Query) {
+  constructor(state: SearchState, shelving: Pick<Shelving, 'problemOf'>, query: Query) {
     this.#state = state
     this.#shelving = shelving
     this.#query = query
@@ -73,11 +57,11 @@ export class ShelfSieve {
   /** A shelf whose object is missing or damaged is no candidate. */
   candidates(): Candidate[] {
     const { shelves } = this.#state.ledger
-    const { queue, filter } = this.#query
+    const { filter } = this.#query
     const nowMs = this.#state.ports.now()
     const found: Candidate[] = []
     for (const [entry, { all }] of shelves.byKind) {
-      if ((queue ?? entry.kind.queue) !== entry.kind.queue || !hasTask(filter, entry.kind.task)) continue
+      if (!hasName(this.#query, entry.kind)) continue
       const hasKey = filter.key === undefined ? undefined : keyTestOf(shelves, entry, filter.key)
       for (const shelf of all) {
         const { summary } = shelf
@@ -92,17 +76,18 @@ export class ShelfSieve {
   }
 
   /** Returns those of the tasks of a shelf that match. */
-  sift(shelf: Shelf, tasks: readonly ShelvedView[]): readonly ShelvedView[] {
+  matchesOn(shelf: Shelf, tasks: readonly ShelvedView[]): readonly ShelvedView[] {
     const rest = this.#restOf(shelf.summary)
     const matching = isNarrow(rest)
       ? tasks.filter(task => matches(rest, subjectOf(this.#state, task)))
       : tasks
-    if (this.#digestOf(shelf) === undefined) {
+    // A shelf that could not be read has no tasks, and may be repaired later.
+    if (tasks.length > 0 && this.#digestOf(shelf) === undefined) {
       const digests = learned.get(shelf) ?? new Map<string, Digest | null>()
       if (digests.size === MAX_LEARNED) digests.delete(digests.keys().next().value!)
       learned.set(shelf, digests.set(this.#nameOf(rest), matching.length === 0 ? null : digestOf(matching)))
     }
-    return matching.filter(task => hasState(this.#query, stateOf(this.#state, task)!))
+    return matching.filter(task => hasState(this.#query, stateOf(this.#state, task)))
   }
 
   /** Whether no later search with this filter needs the shelf. */

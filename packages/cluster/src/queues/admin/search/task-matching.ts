@@ -1,51 +1,39 @@
 import type { TaskError } from '../../../tasks/task-error.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
 import { functionNameOf } from '../../../tasks/task.ts'
+import type { Row } from '../../ledger/columns.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
+import type { BulkAction } from '../../model/control.ts'
 import { errorPatternOf } from '../../model/error-pattern.ts'
-import { canFail, type Note } from '../../model/notes.ts'
-import type { Filter } from '../../model/task-filter.ts'
+import { canFail } from '../../model/notes.ts'
+import type { Search } from '../../model/questions.ts'
+import { isNarrow, type Filter } from '../../model/task-filter.ts'
 import type { TaskView } from '../../model/messages.ts'
+import { stateOf, subjectOf, type SearchState, type Subject } from './task-views.ts'
 
-/** What filters and surveys see of a task, whether it has ended or not. Times are by the servers' clock. */
-export interface Subject {
-  readonly id: TaskId
-  /** Absent for an outcome. */
-  readonly place?: number
-  readonly task: string
-  readonly state: TaskView['state']
-  /** Its end, or else its add. */
-  readonly atMs: number
-  /** Its end, or else the end of its last attempt. */
-  readonly failedAtMs: number
-  readonly key: string | undefined
-  readonly orderKey: string | undefined
-  readonly ownId: string | undefined
-  /** The last error, as JSON. */
-  readonly error: string | undefined
-  readonly notes: readonly Note[] | undefined
+/** Chooses tasks. With an action, it chooses only the states that the action applies to. */
+export interface Query extends Pick<Search, 'queue' | 'filter'> {
+  readonly action?: BulkAction | undefined
 }
 
-export function subjectOfOutcome(outcome: Outcome, leadMs: number): Subject {
-  const { id, name, status, value, endedAtMs, flow } = outcome
-  return {
-    id,
-    task: name.task,
-    state: status,
-    atMs: endedAtMs - leadMs,
-    failedAtMs: endedAtMs - leadMs,
-    key: flow?.key,
-    orderKey: flow?.orderKey,
-    ownId: flow?.ownId,
-    error: status === 'failed' ? value : undefined,
-    notes: flow?.history,
+/** Returns the test of a task. A free row and an expired outcome never match. */
+export function matcherOf(state: SearchState, query: Query): (task: Row | Outcome) => boolean {
+  const needsSubject = isNarrow(query.filter)
+  return task => {
+    const name = typeof task === 'number' ? state.tasks.kinds[task]?.kind : task.name
+    if (name === undefined || !hasName(query, name) || !hasState(query, stateOf(state, task))) return false
+    return !needsSubject || matches(query.filter, subjectOf(state, task))
   }
 }
 
-/** Checks all of a filter except its state. */
+export function hasState({ filter, action }: Query, state: TaskView['state'] | undefined): boolean {
+  if (state === undefined || state === 'moved' || (filter.state ?? state) !== state) return false
+  return action === undefined || (state === 'dead') === (action === 'retry' || action === 'discard')
+}
+
+/** Checks the period, the key and the errors of a filter. */
 export function matches(filter: Filter, subject: Subject): boolean {
   const { key, error, errorPattern } = filter
-  if (!hasTask(filter, subject.task) || !overlaps(filter, subject.atMs, subject.atMs)) return false
+  if (!overlaps(filter, subject.atMs, subject.atMs)) return false
   if (key !== undefined && key !== subject.key && key !== subject.orderKey && key !== subject.ownId)
     return false
   if ((error ?? errorPattern) === undefined) return true
@@ -58,9 +46,11 @@ export function matches(filter: Filter, subject: Subject): boolean {
   )
 }
 
-/** The filter of a group of failures must not choose the tasks of another group. */
-export function hasTask({ task, errorPattern }: Filter, name: string): boolean {
-  return task === undefined || task === name || (errorPattern === undefined && task === functionNameOf(name))
+/** With an `errorPattern`, only the full name matches. A short name could match another group of failures. */
+export function hasName({ queue, filter }: Query, name: Outcome['name']): boolean {
+  const { task = name.task, errorPattern } = filter
+  if ((queue ?? name.queue) !== name.queue) return false
+  return task === name.task || (errorPattern === undefined && task === functionNameOf(name.task))
 }
 
 /** Whether the filter takes any time of this period. */

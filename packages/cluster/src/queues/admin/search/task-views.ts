@@ -1,16 +1,30 @@
-// What people see of a task that has no outcome. It is the same for a row and for a task on a shelf.
+// Gives a row, a task on a shelf and an outcome the same face, for filters and for people.
 
+import type { TaskId } from '../../../tasks/task-id.ts'
 import type { Row } from '../../ledger/columns.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
+import type { Outcome } from '../../ledger/outcome.ts'
 import { isGoneIn } from '../../ledger/page.ts'
 import { failedAtMsOf, placeOf } from '../../ledger/shelf-digest.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { ShelfContent } from '../../ledger/shelved-tasks.ts'
 import { visitTasks } from '../../ledger/task-columns.ts'
-import type { TaskFields } from '../../ledger/task-table.ts'
+import { sizeOfTask, type TaskFields, type TaskTable } from '../../ledger/task-table.ts'
 import type { TaskView } from '../../model/messages.ts'
-import { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
-import type { Subject } from './task-matching.ts'
+import type { Note } from '../../model/notes.ts'
+import { Phase, type ReadyTasks } from '../../ready/ready-tasks.ts'
+import type { QueuePorts } from '../../state/queue-state.ts'
+import { inServerTime } from './server-time.ts'
+
+/** All that a search may see of the state. */
+export interface SearchState {
+  readonly ledger: Readonly<Pick<Ledger, 'pages' | 'shelves' | 'outcomes' | 'outcomePages'>>
+  readonly tasks: Readonly<Pick<TaskTable, TaskColumn | `${'fields' | 'place' | 'size' | 'input' | 'row'}Of`>>
+  readonly ready: Pick<ReadyTasks, 'leadMs' | 'phaseOf' | 'tracks'>
+  readonly ports: Pick<QueuePorts, 'now'>
+}
+
+type TaskColumn = 'ids' | 'kinds' | 'details' | 'addedAtMs' | 'orderKeys' | 'loose' | 'loans'
 
 export type LiveState = 'waiting' | 'delayed' | 'running' | 'parked' | 'dead'
 
@@ -32,7 +46,39 @@ export interface ShelvedView extends TaskFields {
   readonly input: string
 }
 
-export type FoundTask = Row | ShelvedView
+export type LiveTask = Row | ShelvedView
+export type FoundTask = LiveTask | Outcome
+
+/** What filters and aggregates see of a task, whether it has ended or not. Times are by the servers' clock. */
+export interface Subject {
+  readonly id: TaskId
+  /** An outcome has no place, so its id stands in. */
+  readonly place: number
+  readonly task: string
+  readonly state: TaskView['state']
+  /** Its end, or else its add. */
+  readonly atMs: number
+  /** Its end, or else the end of its last attempt. */
+  readonly failedAtMs: number
+  readonly key: string | undefined
+  readonly orderKey: string | undefined
+  readonly ownId: string | undefined
+  /** The last error, as JSON. */
+  readonly error: string | undefined
+  readonly notes: readonly Note[] | undefined
+}
+
+function isOutcome(task: FoundTask): task is Outcome {
+  return typeof task === 'object' && 'status' in task
+}
+
+/** Returns the position of a task in a list, and its size there. */
+export function measure({ tasks }: SearchState, task: FoundTask): Record<'id' | 'atMs' | 'bytes', number> {
+  if (typeof task === 'number') return { id: tasks.placeOf(task), atMs: 0, bytes: tasks.sizeOf(task) }
+  return isOutcome(task)
+    ? { id: task.id, atMs: task.endedAtMs, bytes: task.value.length + (task.flow?.input?.length ?? 0) }
+    : { id: placeOf(task), atMs: 0, bytes: sizeOfTask(task, Buffer.byteLength(task.input)) }
+}
 
 export function shelvedViewsOf(shelf: Shelf, { object, goneRows }: ShelfContent): ShelvedView[] {
   const views: ShelvedView[] = []
@@ -42,17 +88,18 @@ export function shelvedViewsOf(shelf: Shelf, { object, goneRows }: ShelfContent)
   return views
 }
 
-export function fieldsOf({ tasks }: QueueState, task: FoundTask): TaskFields {
+export function fieldsOf({ tasks }: SearchState, task: LiveTask): TaskFields {
   return typeof task === 'number' ? tasks.fieldsOf(task) : task
 }
 
 /** Like `ReadyTasks.dueAtMsOf`. */
-export function dueAtMsOf({ ready }: QueueState, { dueAtMs, details }: TaskFields): number {
+export function dueAtMsOf({ ready }: SearchState, { dueAtMs, details }: TaskFields): number {
   return details?.hasFixedStart ? dueAtMs + ready.leadMs() : dueAtMs
 }
 
-/** Returns `undefined` for what only remembers a key, and for the row of a shelf. */
-export function stateOf(state: QueueState, task: FoundTask): LiveState | undefined {
+/** Returns `undefined` for a remembered row, the row of a shelf, and an expired outcome. */
+export function stateOf(state: SearchState, task: FoundTask): TaskView['state'] | undefined {
+  if (isOutcome(task)) return task.expiresAtMs > state.ports.now() ? task.status : undefined
   const stored = (typeof task === 'number' ? state.tasks.details[task] : task.details)?.state
   if (stored !== undefined) return stored === 'dead' ? stored : undefined
   if (typeof task === 'number') return STATES[state.ready.phaseOf(task)]
@@ -60,7 +107,8 @@ export function stateOf(state: QueueState, task: FoundTask): LiveState | undefin
   return isDelayed ? 'delayed' : 'waiting'
 }
 
-export function subjectOf(state: QueueState, task: FoundTask): Subject {
+export function subjectOf(state: SearchState, task: FoundTask): Subject {
+  if (isOutcome(task)) return subjectOfOutcome(task, state.ready.leadMs())
   const fields = fieldsOf(state, task)
   const { id, kind, addedAtMs, orderKey, details } = fields
   const leadMs = state.ready.leadMs()
@@ -79,13 +127,47 @@ export function subjectOf(state: QueueState, task: FoundTask): Subject {
   }
 }
 
-function inputOf({ tasks }: QueueState, task: FoundTask): string | undefined {
+function subjectOfOutcome(outcome: Outcome, leadMs: number): Subject {
+  const { id, name, status, value, endedAtMs, flow } = outcome
+  return {
+    id,
+    place: id,
+    task: name.task,
+    state: status,
+    atMs: endedAtMs - leadMs,
+    failedAtMs: endedAtMs - leadMs,
+    key: flow?.key,
+    orderKey: flow?.orderKey,
+    ownId: flow?.ownId,
+    error: status === 'failed' ? value : undefined,
+    notes: flow?.history,
+  }
+}
+
+function inputOf({ tasks }: SearchState, task: LiveTask): string | undefined {
   if (typeof task !== 'number') return task.input
   return tasks.loans.isUnread(task) ? undefined : tasks.inputOf(task)
 }
 
-/** It has no journal and no history, and no input while its loan is unread. Its times are by the clock of the queues. */
-export function viewOf(state: QueueState, task: FoundTask): TaskView {
+/** Returns a task as lists show it. The input is absent while the task's loan is unread. */
+export function viewOf(state: SearchState, task: FoundTask): TaskView {
+  return { ...fullViewOf(state, task), journal: undefined, history: undefined }
+}
+
+/** Like `viewOf`, with the journal and the history. `running` is the note of a running attempt. */
+export function fullViewOf(state: SearchState, task: FoundTask, running?: Note): TaskView {
+  const view = isOutcome(task) ? viewOfOutcome(task) : viewOfLive(state, task)
+  const history = running === undefined ? view.history : [...(view.history ?? []), running]
+  return inServerTime({ ...view, history }, state.ready.leadMs())
+}
+
+function viewOfOutcome({ id, name, status, value, attempts, addedAtMs, endedAtMs, flow }: Outcome): TaskView {
+  const { queue, task } = name
+  const text = status === 'failed' ? { error: value } : status === 'cancelled' ? {} : { result: value }
+  return { id, queue, task, state: status, attempts, addedAtMs, endedAtMs, ...text, ...flow }
+}
+
+function viewOfLive(state: SearchState, task: LiveTask): TaskView {
   const fields = fieldsOf(state, task)
   const { id, kind, addedAtMs, orderKey, details = {} } = fields
   const { attempts = 0, endedAtMs, key, ownId, restarts, parentId, error, options = kind.kind } = details
@@ -107,5 +189,7 @@ export function viewOf(state: QueueState, task: FoundTask): TaskView {
     parentId,
     input: inputOf(state, task),
     error,
+    journal: details.journal?.entries,
+    history: details.history?.notes,
   }
 }

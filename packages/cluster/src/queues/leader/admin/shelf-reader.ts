@@ -1,6 +1,6 @@
-import { deferred, onNextTurn, type Clock } from '@conclave/core'
+import { deferred, type Clock } from '@conclave/core'
 import type { TermObjects } from '../../../store/term-objects.ts'
-import type { Reading } from '../../admin/search/merged-search.ts'
+import type { ShelfAccess } from '../../admin/search/live-sources.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
 import type { ShelvedView } from '../../admin/search/task-views.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
@@ -19,12 +19,11 @@ export interface ShelfReaderOptions {
   readonly clock: Clock
   /** Performs the machine's effects. */
   readonly flush: () => void
-  /** Runs the work while no shelf comes or goes. */
-  readonly whileStill: <Result>(work: () => Promise<Result>) => Promise<Result>
+  readonly whileStill: ShelfAccess['whileStill']
 }
 
 /** Gets the tasks of shelves for requests that cover many tasks. Each wait for the store is bounded, and then throws `StoreUnavailableError`. */
-export class ShelfReader {
+export class ShelfReader implements ShelfAccess {
   readonly whileStill: ShelfReaderOptions['whileStill']
   readonly #options: ShelfReaderOptions
 
@@ -35,8 +34,8 @@ export class ShelfReader {
 
   /** Resolves to the tasks in the order of their places. It may resolve to none if the shelf has returned or has a problem. */
   async read(shelf: Shelf): Promise<readonly ShelvedView[]> {
-    const { machine, shelves, cache, objects, clock } = this.#options
-    if (!shelves.has(shelf) || machine.shelving.problemOf(shelf) !== undefined) return []
+    const { shelves, cache, objects, clock } = this.#options
+    if (!shelves.has(shelf) || this.problemOf(shelf) !== undefined) return []
     const tasks =
       cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock, [shelf.summary.object]))
     // The object may be gone because the shelf has returned. Otherwise the machine finds the same problem, and reports it.
@@ -59,14 +58,8 @@ export class ShelfReader {
     return ask()
   }
 
-  /** Performs the work, and lets the leader do its other work between the slices. */
-  async run<Result>(work: Reading<Result>): Promise<Result> {
-    for (let step = work.next(); ;) {
-      if (step.done === true) return step.value
-      const contents = await Promise.all(step.value.map(shelf => this.read(shelf)))
-      await new Promise<void>(onNextTurn)
-      step = work.next(contents)
-    }
+  problemOf(shelf: Shelf): string | undefined {
+    return this.#options.machine.shelving.problemOf(shelf)
   }
 
   /**
@@ -95,7 +88,7 @@ export class ShelfReader {
     const onBack = (): void =>
       void new Promise<Result>(resolve => resolve(act())).then(acted.resolve, acted.reject)
     const withdrawals = first === undefined ? [] : [machine.shelving.bring(first, onBack)]
-    for (const shelf of others) withdrawals.push(machine.shelving.bring(shelf!, ignore))
+    for (const shelf of others) withdrawals.push(machine.shelving.bring(shelf!, () => {}))
     flush()
     if (first === undefined) return act()
     return withinStoreTime(acted.promise, objects, clock, [first.summary.object]).catch((error: unknown) => {
@@ -104,5 +97,3 @@ export class ShelfReader {
     })
   }
 }
-
-function ignore(): void {}

@@ -2,6 +2,7 @@ import { deferred, type Clock } from '@conclave/core'
 import type { TermObjects } from '../../../store/term-objects.ts'
 import type { TaskAddress } from '../../../tasks/own-id.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
+import { fullViewOf } from '../../admin/search/task-views.ts'
 import type { ShelfAdvice } from '../../rules/cold/deferring.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
 import { Shelf } from '../../ledger/shelf.ts'
@@ -102,11 +103,14 @@ export class ColdTasks {
 
   /** Resolves to `undefined` if the task is no longer on this shelf. See `Reach.shelfOf`. */
   async inspect(id: TaskId, shelf: Shelf): Promise<TaskView | undefined> {
-    const { reach, searches } = this.#options.machine
+    const { reach, searchState } = this.#options.machine
     const tasks = reach.hasDeferred(shelf) ? undefined : await this.#inTime(this.#cache.read(shelf), shelf)
     if (reach.shelfOf(id) !== shelf) return undefined
     if (tasks === undefined || reach.hasDeferred(shelf)) return this.bring(id, shelf).then(() => undefined)
-    return searches.inspect(tasks.find(task => task.id === id)!)
+    return fullViewOf(
+      searchState,
+      tasks.find(task => task.id === id)!,
+    )
   }
 
   /** Brings a shelf back, and keeps this task of it in the ledger for some seconds. */

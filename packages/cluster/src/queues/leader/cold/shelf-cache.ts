@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@conclave/core'
 import type { TermObjects } from '../../../store/term-objects.ts'
-import { PARALLEL_READS } from '../../admin/search/merged-search.ts'
+import { READS_IN_FLIGHT } from '../../model/in-parallel.ts'
 import { shelvedViewsOf, type ShelvedView } from '../../admin/search/task-views.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { Shelves } from '../../ledger/shelves.ts'
@@ -51,7 +51,7 @@ export class ShelfCache {
   }
 
   async #read(shelf: Shelf, isKept: boolean): Promise<readonly ShelvedView[] | undefined> {
-    if (this.#reads < PARALLEL_READS) this.#reads++
+    if (this.#reads < READS_IN_FLIGHT) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
     let hasTurn = true
     const passTurn = (): void => {

@@ -3,7 +3,6 @@
 import { isRecord, parseJson } from '@conclave/core'
 import type { Damage } from '../../../znodes/damage.ts'
 import { formatTaskId, type TaskId, type Ticket } from '../../../tasks/task-id.ts'
-import { kindIdOf } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { isGoneIn } from '../../ledger/page.ts'
@@ -11,6 +10,7 @@ import type { LogRecord } from '../../ledger/records.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import { idsOf, type TaskColumns } from '../../ledger/task-columns.ts'
 import type { Details } from '../../ledger/task-table.ts'
+import { kindIdOf } from '../../model/kind-id.ts'
 import { LOST } from '../../model/lost.ts'
 
 const MAX_NAMED_IDS = 50

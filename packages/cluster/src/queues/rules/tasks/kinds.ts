@@ -1,6 +1,7 @@
 import { DEFAULT_ATTEMPTS, isAtMostOnce } from '../../../tasks/retry-rules.ts'
 import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
-import { kindIdOf, type Catalogue, type KindEntry } from '../../ledger/catalogue.ts'
+import type { Catalogue, KindEntry } from '../../ledger/catalogue.ts'
+import { kindIdOf } from '../../model/kind-id.ts'
 import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS } from '../../model/limits.ts'
 import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 

@@ -1,4 +1,4 @@
-const READS_IN_FLIGHT = 8
+export const READS_IN_FLIGHT = 8
 
 /** Maps the items, a few at a time. After a failure it begins no more, and rejects when the others have ended. */
 export async function inParallel<Item, Result>(

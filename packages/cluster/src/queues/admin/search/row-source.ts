@@ -6,24 +6,20 @@ import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Page } from '../../ledger/page.ts'
 import { isTask } from '../../ledger/task-table.ts'
 import type { Search } from '../../model/questions.ts'
-import { isNarrow, type Filter } from '../../model/task-filter.ts'
+import { LIVE_STATES } from '../../model/task-filter.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from '../../ready/indexed-heap.ts'
 import type { Phase } from '../../ready/ready-tasks.ts'
-import type { QueueState } from '../../state/queue-state.ts'
-import { countShelved } from '../../shelf/shelf-counts.ts'
-import { hasTask, matches, overlaps } from './task-matching.ts'
-import { stateOf, STATES, subjectOf, type LiveState } from './task-views.ts'
+import { countShelved, type ShelvedCounts } from '../../shelf/shelf-counts.ts'
+import type { Cursor, Position, Source } from './source.ts'
+import { hasName, hasState, matcherOf, overlaps, type Query } from './task-matching.ts'
+import { STATES, type LiveState, type SearchState } from './task-views.ts'
 
 /** One slice visits this many rows of pages, which takes a few milliseconds. */
 export const SLICE_ROWS = 20_000
+/** One slice returns at most this many matches. */
+const SLICE_MATCHES = 4_096
 /** Reading an error of this size costs as much as visiting a row. */
 const ERROR_BYTES_PER_ROW = 32
-
-/** Some matching rows, in order. It may have fewer than were asked for, or none. `next` continues the search. */
-export interface Slice {
-  readonly rows: Row[]
-  readonly next: number | undefined
-}
 
 /** What the tasks of a page have in common. It stays true, because a task that changes leaves its page. */
 interface Summary {
@@ -37,69 +33,79 @@ interface Summary {
 }
 
 /** The next row of a page. */
-interface Cursor {
+interface PageHead {
   readonly page: Page
   at: number
   rank: number
   index: number
 }
 
-const BY_RANK: HeapOrder<Cursor> = {
+const BY_RANK: HeapOrder<PageHead> = {
   precedes: (a, b) => a.rank < b.rank,
   indexOf: ({ index }) => index,
-  setIndex: (cursor, index) => void (cursor.index = index),
+  setIndex: (head, index) => void (head.index = index),
 }
 
 const summaries = new WeakMap<Page, Summary>()
 
-/** Returns the test of a row, which may be free. */
-export function matcherOf(
-  state: QueueState,
-  queue: string | undefined,
-  filter: Filter,
-): (row: Row) => boolean {
-  const needsSubject = isNarrow(filter)
-  return row => {
-    const kind = state.tasks.kinds[row]
-    if (kind === undefined || (queue !== undefined && kind.queue.name !== queue)) return false
-    const own = stateOf(state, row)
-    if (own === undefined || (filter.state ?? own) !== own) return false
-    return !needsSubject || matches(filter, subjectOf(state, row))
+/** The rows of the ledger. Each scan visits one slice of them. */
+export class RowSource implements Source {
+  bound: Position
+  /** How many matches the scans have found. */
+  found = 0
+  readonly #state: SearchState
+  readonly #search: Query & Search
+  readonly #cursor: Cursor
+
+  constructor(state: SearchState, query: Query & { readonly limit?: number }, cursor: Cursor) {
+    const limit = Math.min(SLICE_MATCHES, (query.limit ?? Infinity) + 1)
+    this.bound = cursor.from
+    this.#state = state
+    this.#search = { ...query, isNewestFirst: cursor.isNewestFirst, limit }
+    this.#cursor = cursor
+  }
+
+  scan(): Source[] {
+    const { rows, next } = nextSlice(this.#state, this.#search, this.bound.id)
+    this.#cursor.add(rows)
+    this.found += rows.length
+    this.bound = { id: next, atMs: 0 }
+    return Number.isFinite(next) ? [this] : []
   }
 }
 
-/** Returns the next matching rows, with a bounded amount of work. */
-export function searchRows(state: QueueState, search: Search): Slice {
+/** Returns the next matches, perhaps none, and the place that it has reached. At the end, that is infinite. */
+function nextSlice(state: SearchState, search: Search, after: number): { rows: Row[]; next: number } {
   const { tasks } = state
-  const { queue, filter, after, limit } = search
+  const { filter, limit } = search
   const sign = search.isNewestFirst === true ? -1 : 1
   const rankOf = (row: Row): number => sign * tasks.placeOf(row)
-  const from = after === undefined || after === 0 ? -Infinity : sign * after
-  const isMatch = matcherOf(state, queue, filter)
+  const from = sign * after
+  const isMatch = matcherOf(state, search)
   const readsErrors = (filter.error ?? filter.errorPattern) !== undefined
   /** Returns `false` at the end of the page. */
-  const skipGone = (cursor: Cursor): boolean => {
-    const { rows } = cursor.page
-    while (rows[cursor.at] === NONE) cursor.at += sign
-    if (rows[cursor.at] !== undefined) cursor.rank = rankOf(rows[cursor.at]!)
-    return rows[cursor.at] !== undefined
+  const skipGone = (head: PageHead): boolean => {
+    const { rows } = head.page
+    while (rows[head.at] === NONE) head.at += sign
+    if (rows[head.at] !== undefined) head.rank = rankOf(rows[head.at]!)
+    return rows[head.at] !== undefined
   }
 
-  const heap: Cursor[] = []
+  const heap: PageHead[] = []
   for (const page of pagesFor(state, search)) {
     const above = firstAbove(state, page, sign > 0 ? from : -from - 1)
-    const cursor = { page, at: sign > 0 ? above : above - 1, rank: 0, index: 0 }
-    if (skipGone(cursor)) heapPush(heap, BY_RANK, cursor)
+    const head = { page, at: sign > 0 ? above : above - 1, rank: 0, index: 0 }
+    if (skipGone(head)) heapPush(heap, BY_RANK, head)
   }
   let rows: Row[] = []
   for (let work = 0; heap.length > 0 && rows.length <= limit && work < SLICE_ROWS; work++) {
-    const cursor = heap[0]!
-    const row = cursor.page.rows[cursor.at]!
+    const head = heap[0]!
+    const row = head.page.rows[head.at]!
     if (isMatch(row)) rows.push(row)
     if (readsErrors) work += errorBytesOf(state, row) / ERROR_BYTES_PER_ROW
-    cursor.at += sign
-    if (skipGone(cursor)) heapUpdate(heap, BY_RANK, cursor)
-    else heapRemove(heap, BY_RANK, cursor)
+    head.at += sign
+    if (skipGone(head)) heapUpdate(heap, BY_RANK, head)
+    else heapRemove(heap, BY_RANK, head)
   }
 
   // All rows of pages below this rank have been visited.
@@ -115,35 +121,38 @@ export function searchRows(state: QueueState, search: Search): Slice {
     if (rank > from && rank < end && isMatch(row) && rows.push(row) > 2 * limit + 16) keepFirst()
   }
   keepFirst()
-  return { rows, next: end === Infinity ? undefined : sign * (end - 1) }
+  return { rows, next: sign * (end - 1) }
 }
 
-/** Counts the tasks with some states and with the name of a filter, without visiting them. */
-export function countInStates(
-  { ready, ledger, ports }: QueueState,
-  { queue, filter }: Pick<Search, 'queue' | 'filter'>,
-  isCounted: (state: LiveState) => boolean,
-): number {
-  let count = 0
-  for (const [entry, { phases }] of ready.tracks) {
-    if ((queue ?? entry.kind.queue) !== entry.kind.queue || !hasTask(filter, entry.kind.task)) continue
-    for (const [phase, tasks] of phases.entries()) {
-      const state = STATES[phase as Phase]
-      if (state !== undefined && isCounted(state)) count += tasks
-    }
-    const shelved = countShelved(ledger.shelves, entry, ports.now())
-    for (const state of ['waiting', 'delayed', 'dead'] as const) if (isCounted(state)) count += shelved[state]
+/** Counts the rows and the shelved tasks of a kind, without visiting them. */
+export function countsOf(
+  { ready, ledger, ports }: SearchState,
+  kind: KindEntry,
+): ShelvedCounts & Record<LiveState, number> {
+  const counts = { running: 0, parked: 0, ...countShelved(ledger.shelves, kind, ports.now()) }
+  for (const [phase, count] of ready.tracks.get(kind)!.phases.entries()) {
+    const state = STATES[phase as Phase]
+    if (state !== undefined) counts[state] += count
   }
-  return count
+  return counts
 }
 
-function errorBytesOf({ tasks }: QueueState, row: Row): number {
+/** Counts the tasks with the name and the states of a query. It ignores the rest of the filter. */
+export function countInStates(state: SearchState, query: Query): number {
+  const states = LIVE_STATES.filter(each => hasState(query, each))
+  return [...state.ready.tracks.keys()]
+    .filter(({ kind }) => hasName(query, kind))
+    .map(kind => countsOf(state, kind))
+    .reduce((sum, counts) => states.reduce((own, each) => own + counts[each], sum), 0)
+}
+
+function errorBytesOf({ tasks }: SearchState, row: Row): number {
   const { error = '', history } = tasks.details[row] ?? {}
   return error.length + (history?.bytes ?? 0) / 4
 }
 
 /** Returns the position from which all live rows of the page have a place above this one. */
-function firstAbove({ tasks }: QueueState, { rows }: Page, place: number): number {
+function firstAbove({ tasks }: SearchState, { rows }: Page, place: number): number {
   let [low, high] = [0, rows.length]
   while (low < high) {
     const middle = (low + high) >> 1
@@ -156,7 +165,8 @@ function firstAbove({ tasks }: QueueState, { rows }: Page, place: number): numbe
 }
 
 /** Leaves out the pages that cannot match. Each slice summarizes some pages that have no summary yet. */
-function pagesFor(state: QueueState, { queue, filter }: Search): Page[] {
+function pagesFor(state: SearchState, query: Query): Page[] {
+  const { filter } = query
   const leadMs = state.ready.leadMs()
   let work = 0
   return state.ledger.pages.filter(page => {
@@ -173,12 +183,12 @@ function pagesFor(state: QueueState, { queue, filter }: Search): Page[] {
       (hasKeys || filter.key === undefined) &&
       (hasErrors || (filter.error ?? filter.errorPattern) === undefined) &&
       overlaps(filter, firstMs - leadMs, lastMs - leadMs) &&
-      [...kinds].some(({ kind }) => (queue ?? kind.queue) === kind.queue && hasTask(filter, kind.task))
+      [...kinds].some(({ kind }) => hasName(query, kind))
     )
   })
 }
 
-function summarize({ tasks }: QueueState, { rows }: Page): Summary {
+function summarize({ tasks }: SearchState, { rows }: Page): Summary {
   const flags = { hasDead: false, hasLive: false, hasKeys: false, hasErrors: false }
   const summary: Summary = { kinds: new Set(), firstMs: Infinity, lastMs: -Infinity, ...flags }
   for (const row of rows as Iterable<Row>) {

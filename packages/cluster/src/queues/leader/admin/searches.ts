@@ -1,0 +1,155 @@
+import type { TaskError } from '../../../tasks/task-error.ts'
+import { formatTaskId } from '../../../tasks/task-id.ts'
+import { shelfTargetOf } from '../../admin/bulk-actions.ts'
+import { aggregate } from '../../admin/search/aggregate.ts'
+import { liveSource } from '../../admin/search/live-sources.ts'
+import { MAX_READS, Merge } from '../../admin/search/merge.ts'
+import { countInStates } from '../../admin/search/row-source.ts'
+import { aggregateLive, type Aggregated } from '../../admin/search/shelf-aggregate.ts'
+import { ShelfFilter } from '../../admin/search/shelf-filter.ts'
+import type { Group, Topic } from '../../admin/search/source.ts'
+import type { Query } from '../../admin/search/task-matching.ts'
+import { viewOf, type LiveTask, type SearchState, type Subject } from '../../admin/search/task-views.ts'
+import { placeOf } from '../../ledger/shelf-digest.ts'
+import { Shelf } from '../../ledger/shelf.ts'
+import type { Selected, Selection, ShelfTarget, Target } from '../../model/control.ts'
+import { inParallel, READS_IN_FLIGHT } from '../../model/in-parallel.ts'
+import type { FailureGroup, KeyBacklog } from '../../model/insights.ts'
+import type { TaskView, TaskViews } from '../../model/messages.ts'
+import { UNFINISHED, type Search, type Unfinished } from '../../model/questions.ts'
+import { isEndedState, isNarrow } from '../../model/task-filter.ts'
+import type { OutcomeArchive } from '../outcomes/outcome-archive.ts'
+import { OutcomeSources } from './outcome-sources.ts'
+import type { ShelfReader } from './shelf-reader.ts'
+
+const MAX_LIST_BYTES = 4 * 1024 * 1024
+/** How many objects of outcomes one request for a list reads. */
+const MAX_OUTCOME_READS = 16
+/** How many tasks one request selects. Each request reads the shelves whose places overlap again. */
+const MAX_SELECTED = 20_480
+const MAX_FAILURE_GROUPS = 100
+
+type LastFailure = Pick<Subject, 'id' | 'error'>
+
+/** Lists, counts and groups tasks, wherever they are stored. Each method throws `StoreUnavailableError`. */
+export class Searches {
+  readonly #state: SearchState
+  readonly #archive: OutcomeArchive
+  readonly #shelves: ShelfReader
+  /** By shelf and place. The last tasks of the groups may lie on more shelves than the cache holds. */
+  readonly #lastFailures = new WeakMap<Shelf, Map<number, LastFailure>>()
+
+  constructor(state: SearchState, archive: OutcomeArchive, shelves: ShelfReader) {
+    this.#state = state
+    this.#archive = archive
+    this.#shelves = shelves
+  }
+
+  list(search: Search): Promise<TaskViews> {
+    return isEndedState(search.filter.state) ? this.#listEnded(search) : this.#listLive(search)
+  }
+
+  /** A task may end during the search, so the outcomes come last. */
+  async findByKey(key: string, limit: number): Promise<TaskView[]> {
+    const search = { queue: undefined, filter: { key }, isNewestFirst: true, limit }
+    // Indexes rule out almost all objects without the key, so the limit bounds the reads.
+    const live = await this.#listLive(search, Infinity)
+    const views = [...live.views, ...(await this.#listEnded(search, Infinity)).views]
+    const timeOf = ({ endedAtMs, addedAtMs }: TaskView): number => endedAtMs ?? addedAtMs
+    return [...new Map(views.map(view => [view.id, view])).values()]
+      .sort((a, b) => timeOf(b) - timeOf(a))
+      .slice(0, limit)
+  }
+
+  /** Finds the next targets of an action, in the order of their adds. */
+  async select(selection: Selection, targetOf: (task: LiveTask) => Target | undefined): Promise<Selected> {
+    const search = { ...selection, limit: MAX_SELECTED }
+    const limits = { bytes: Infinity, reads: MAX_READS, parallelReads: READS_IN_FLIGHT }
+    const merge = new Merge(this.#state, search, limits, task => targetOf(task as LiveTask))
+    const { items, next } = await merge.run([liveSource(this.#state, this.#shelves, search, merge)])
+    return { targets: items.filter(target => target !== undefined), next: next?.id }
+  }
+
+  /** Returns the shelves whose tasks are all known to match. */
+  selectShelves(selection: Selection): ShelfTarget[] {
+    return new ShelfFilter(this.#state, this.#shelves, selection)
+      .candidates()
+      .filter(({ shelf, digest }) => digest?.count === shelf.summary.count)
+      .map(({ shelf }) => shelfTargetOf(this.#state, shelf))
+  }
+
+  async count(query: Query): Promise<number | Unfinished> {
+    if (!isAboutOutcomes(query) && !isNarrow({ ...query.filter, task: undefined }))
+      return countInStates(this.#state, query)
+    const found = await this.#aggregate(query, 'count', 1)
+    return found === undefined ? UNFINISHED : (found.groups[0]?.count ?? 0)
+  }
+
+  async failureGroups(query: Query): Promise<FailureGroup[] | Unfinished> {
+    const { groups, isEstimate } = (await this.#aggregate(query, 'failures', MAX_FAILURE_GROUPS)) ?? {}
+    const lasts = await inParallel(groups ?? [], group => this.#lastOf(group))
+    if (groups === undefined || lasts.includes(undefined)) return UNFINISHED
+    return groups.map(({ task, name, count, firstAtMs, lastAtMs }, at) => {
+      const [lastId, lastError] = [formatTaskId(lasts[at]!.id), JSON.parse(lasts[at]!.error!) as TaskError]
+      return { task, errorPattern: name, count, firstAtMs, lastAtMs, lastId, lastError, isEstimate }
+    })
+  }
+
+  async backlogByKey(queue: string, limit: number): Promise<KeyBacklog[] | Unfinished> {
+    const { groups, isEstimate } = (await this.#aggregate({ queue, filter: {} }, 'keys', limit)) ?? {}
+    if (groups === undefined) return UNFINISHED
+    return groups.map(group => {
+      const { name, waiting, delayed, running, firstAtMs } = group
+      return { key: name, waiting, delayed, running, oldestAddedAtMs: firstAtMs, isEstimate }
+    })
+  }
+
+  #listLive(given: Search, reads = MAX_READS): Promise<TaskViews> {
+    // The place 0 stands for the start in both orders.
+    const search = { ...given, after: given.after || undefined }
+    const limits = { bytes: MAX_LIST_BYTES, reads, parallelReads: READS_IN_FLIGHT }
+    const ask = async (): Promise<TaskViews> => {
+      const merge = new Merge(this.#state, search, limits, task => viewOf(this.#state, task))
+      const { items, next, ...cut } = await merge.run([liveSource(this.#state, this.#shelves, search, merge)])
+      return { views: items, next: next?.id, ...cut }
+    }
+    return this.#shelves.withInputs(ask, ({ views }) => views)
+  }
+
+  #listEnded(search: Search, reads = MAX_OUTCOME_READS): Promise<TaskViews> {
+    const limits = { bytes: MAX_LIST_BYTES, reads, parallelReads: 1 }
+    return this.#archive.reading(async () => {
+      const merge = new Merge(this.#state, search, limits, task => viewOf(this.#state, task))
+      const sources = new OutcomeSources(this.#state, this.#archive, search, merge).all()
+      const { items, next, ...cut } = await merge.run(sources)
+      return { views: items, next: next?.id, nextAtMs: next?.atMs, ...cut }
+    })
+  }
+
+  async #aggregate(query: Query, topic: Topic, limit: number): Promise<Aggregated | undefined> {
+    if (!isAboutOutcomes(query)) return aggregateLive(this.#state, this.#shelves, query, { topic, limit })
+    const groups = await this.#archive.reading(() =>
+      aggregate(this.#state, { topic, maxBytes: this.#archive.stored?.scanBytes }, cursor =>
+        new OutcomeSources(this.#state, this.#archive, { ...query, topic }, cursor).all(),
+      ),
+    )
+    return { groups: groups.slice(0, limit) }
+  }
+
+  /** Resolves to `undefined` if the shelf has returned meanwhile, or has a problem. */
+  async #lastOf({ last, lastPlace }: Group): Promise<LastFailure | undefined> {
+    if (!(last instanceof Shelf)) return last
+    const known = this.#lastFailures.get(last) ?? new Map<number, LastFailure>()
+    this.#lastFailures.set(last, known)
+    if (!known.has(lastPlace)) {
+      const task = (await this.#shelves.read(last)).find(each => placeOf(each) === lastPlace)
+      if (task !== undefined) known.set(lastPlace, { id: task.id, error: task.details?.error })
+    }
+    return known.get(lastPlace)
+  }
+}
+
+/** No action applies to an outcome. */
+function isAboutOutcomes({ filter, action }: Query): boolean {
+  return action === undefined && isEndedState(filter.state)
+}
