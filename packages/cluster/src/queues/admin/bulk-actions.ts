@@ -1,5 +1,5 @@
-// An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices. The leader keeps
-// nothing between two requests. So each request is short, and the next leader can go on.
+// An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices.
+// The leader keeps nothing between two requests. So each request is short, and the next leader can go on.
 
 import type { TaskId } from '../../tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
@@ -55,7 +55,7 @@ export function shelfTargetOf({ tasks }: SearchState, { row, summary }: Shelf): 
   return [tasks.ids[row]!, summary.firstId, summary.count]
 }
 
-/** Returns the first few shelves with these tasks. The list begins with `undefined` if the first task has none. */
+/** Returns the first few shelves with these tasks, after `undefined` if the first task is on no shelf. */
 export function shelvesWith({ ledger, tasks }: SearchState, ids: readonly TaskId[]): (Shelf | undefined)[] {
   const found: (Shelf | undefined)[] = []
   const known = new Set<TaskId>()
@@ -133,7 +133,7 @@ export function removeQueue(
   if (queue === undefined) return 'removed'
   const kinds = [...ledger.catalogue.kinds.values()].filter(kind => kind.queue === queue)
   const shelves = [...shelvesOf(ledger.shelves, queue)]
-  // No action reaches the tasks of a missing object, so they go with their queue.
+  // No action can reach the tasks of a lost object, so they are removed with their queue.
   const hasTasks = (shelf: Shelf): boolean =>
     shelf.summary.state !== 'remembered' && shelving.problemOf(shelf) === undefined
   const rows = kinds.reduce((sum, kind) => sum + kind.tasks, 0)
@@ -146,7 +146,7 @@ export function removeQueue(
   }
   let left = SLICE_TASKS
   for (let row = from as Row; queue.rememberedKeys > 0; row++) {
-    // The rows of a new leader have other numbers.
+    // A new leader numbers its rows differently, so start again.
     if (row >= tasks.kinds.length) return FIRST_ROW
     if (tasks.kinds[row]?.queue !== queue) continue
     if (left-- === 0) return row

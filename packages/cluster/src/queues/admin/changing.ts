@@ -42,7 +42,7 @@ export function answerChange(state: AdmissionState, request: ChangeRequest): Cha
   return { type: 'applied' }
 }
 
-/** Whether the task waits for its own time, or for the backoff of a step. It may also wait behind another task of its order key. */
+/** Whether the task waits for its time or for a step's backoff, even if its order key also blocks it. */
 export function isDelayed(state: AdmissionState, row: Row): boolean {
   const { tasks, ready, ports } = state
   if (tasks.details[row]?.state !== undefined || ready.phaseOf(row) === Phase.running) return false
@@ -94,7 +94,7 @@ function refusalOf(state: AdmissionState, row: Row, request: ChangeRequest): Cha
   return changes.input === undefined ? undefined : lackOfRoom(state, row, changes.input)
 }
 
-/** An input may grow into the reserve of a full queue, so that people can correct the dead letters that fill it. */
+/** A new input may use the reserve, so that people can correct the dead letters of a full queue. */
 function lackOfRoom(state: AdmissionState, row: Row, input: string): ChangeAnswer | undefined {
   const { queue } = state.tasks.kinds[row]!
   const growth = bytesOf(input) - bytesOf(state.tasks.inputOf(row))
@@ -114,7 +114,7 @@ function retryChanged(state: AdmissionState, row: Row, request: ChangeRequest): 
     if (child !== NONE) cancelTask(state, child, by)
   }
   revive(state, row, { by, detail: describe(request), except: children })
-  // The group of the revival is still open, so no leader finds half of this retry.
+  // These records join the revival's open group, so the retry commits atomically.
   if (fromStep !== undefined) writeRewind(state, row, new Set(dropped.map(({ name }) => name)), fromStep)
   applyChanges(state, row, changes, { token })
 }
@@ -134,7 +134,7 @@ function kindWith(state: AdmissionState, row: Row, priority: number): KindEntry 
   })
 }
 
-/** Otherwise the task would wait for the whole backlog of its key queue. */
+/** Moves the task to the front of its key queue, so that it does not wait for the backlog. */
 function putFirstWhenDurable(state: AdmissionState, row: Row): void {
   const { tasks, ready } = state
   const ticket = tasks.tickets[row]!

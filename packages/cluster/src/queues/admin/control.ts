@@ -1,3 +1,6 @@
+// This folder serves operators. `answerControl` routes their changes to `changing.ts` for one task, and to
+// `bulk-actions.ts` for many. `Inspection` reports statistics and single tasks, and `search/` finds tasks.
+
 import { UsageError } from '@conclave/core'
 import type { ControlRequest } from '../model/control.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'

@@ -16,12 +16,12 @@ import type { SearchState } from './search/task-views.ts'
 /** One request handles at most this many dead letters, so that it blocks the leader only briefly. */
 const MAX_SWEPT = 10_000
 /**
- * Dead letters wait in the ledger for the shelves with earlier tasks. Beyond this size, only those with order keys do. Otherwise
- * they would go back to the store before their turn.
+ * To keep the order, a retry leaves dead rows until the shelves with earlier tasks have returned. Beyond this
+ * size, only rows with order keys wait. More rows would move back to the store before their turn.
  */
 const MAX_OVERLAP_BYTES = 8 * 1024 * 1024
 
-/** Runs dead letters again, or removes them. A task that dies again meanwhile has a later ticket, and stays dead. */
+/** Retries or discards dead letters. A task that dies again has a ticket from `before` on, and is skipped. */
 export function sweepDeadLetters(state: QueueState, shelving: Shelving, request: SweepRequest): Swept {
   const { tasks, ledger } = state
   const { type, queue, id, before = ledger.nextTicket, by = UNKNOWN_ACTOR } = request
@@ -64,7 +64,7 @@ export function sweepDeadLetters(state: QueueState, shelving: Shelving, request:
   return { count, before: total > count ? before : undefined }
 }
 
-/** Returns the shelves that can be read and have dead letters from before this ticket, in the order of their first places. */
+/** Returns the readable shelves with dead letters from before this ticket, sorted by their first places. */
 export function shelvesToSweep(
   state: SearchState,
   shelving: Shelving,

@@ -15,7 +15,7 @@ import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
 import { countsOf } from './search/row-source.ts'
 import { fullViewOf, STATES } from './search/task-views.ts'
 
-/** Finding the oldest tasks visits every row. With many rows, the result serves for this long. */
+/** Finding the oldest tasks visits every row. With many rows, the result is cached for this long. */
 const AGES_MS = 1_000
 const MANY_ROWS = 10_000
 
@@ -77,7 +77,7 @@ export class Inspection {
     return expiresAtMs > this.#state.ports.now()
   }
 
-  /** Returns the owners of the large values that live tasks and dead letters need: their inputs, and those in their journals. */
+  /** Returns the owners of the large inputs and journal values that live tasks and dead letters need. */
   neededOwners(): Set<string> {
     const owners = new Set<string>()
     const note = (value: string): void =>

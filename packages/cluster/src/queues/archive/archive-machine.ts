@@ -1,7 +1,7 @@
-// Outcomes move to the store in bundles of pages (`bundle.ts`). The bundles of one move form a volume, with an index of their ids
-// and one of their keys (`index-block.ts`). The manifest lists the volumes, and each volume's contents (`contents.ts`) list its
-// objects. Small volumes merge (`index-merge.ts`), which writes new indexes and leaves the bundles as they are. This machine
-// decides what to do next, and `keep/archive/archivist.ts` does it.
+// Outcomes move to the store in bundles of pages (`bundle.ts`). The bundles of one move form a volume, with
+// indexes of their ids and keys (`index-block.ts`). The manifest lists the volumes, and each volume's
+// contents (`contents.ts`) list its objects. Merging small volumes (`index-merge.ts`) rewrites only their
+// indexes. This machine decides what to do next, and `leader/outcomes/archivist.ts` does it.
 
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Volume } from '../ledger/outcome-volumes.ts'
@@ -11,14 +11,14 @@ import type { LoosePage } from './bundle.ts'
 const KIB = 1024
 
 export interface ArchiveLimits {
-  /** Pages begin to move when the servers have more than either. A look-up after a takeover may have to read them all. */
+  /** Pages move to the store beyond either limit, because a new leader's look-up may read them all. */
   readonly bytes: number
   readonly pages: number
   readonly bundleBytes: number
   readonly blockRows: number
   /** Beyond this number, even full volumes merge. */
   readonly volumes: number
-  /** The leader does not learn that a caller has stopped waiting, so it refuses a count or a survey that would read more. */
+  /** The most that an aggregate may read. The leader would not notice that its caller has given up. */
   readonly scanBytes: number
 }
 
@@ -44,19 +44,19 @@ export interface StoreState {
 
 export type ArchiveWork =
   | { readonly type: 'move'; readonly pages: readonly OutcomePage[] }
-  /** The volumes are neighbours. A single one gets a new index. */
+  /** The volumes are adjacent. Merging a single volume rebuilds its index. */
   | { readonly type: 'merge'; readonly volumes: readonly Volume[] }
   | { readonly type: 'prune'; readonly volumes: readonly [Volume] }
   | { readonly type: 'return'; readonly volumes: readonly Volume[] }
 
-/** One move runs at a time, beside one piece of other work. So a long merge does not let the pages on the servers grow. */
+/** Plans one move and one other operation at a time, so that a long merge does not delay the moves. */
 export class ArchiveMachine {
   readonly #ledger: Ledger
   readonly #limits: ArchiveLimits
   #isMoving = false
   #isTending = false
   readonly #damagedPages = new Set<number>()
-  /** These two know a volume by the name of its contents. A worn volume has lost one copy of an object. */
+  /** Both sets identify a volume by its contents object. A worn volume has lost one copy of an object. */
   readonly #worn = new Set<string>()
   readonly #unreadable = new Set<string>()
 
@@ -144,7 +144,7 @@ export class ArchiveMachine {
     this.#unreadable.delete(nameOf(volume))
   }
 
-  /** Both copies of its contents are damaged. The volume stays until it expires, because somebody may put them back. */
+  /** Both copies of the contents are damaged. The volume stays, because somebody may restore them. */
   onUnreadable(volume: Volume): void {
     this.#unreadable.add(nameOf(volume))
   }
@@ -202,7 +202,7 @@ function nameOf({ contents }: Volume): string {
   return contents[0]
 }
 
-/** Each volume ends up more than twice as heavy as the next, or nearly full. So a row is written a logarithmic number of times. */
+/** Keeps each volume nearly full, or over twice the next one's weight. So a row merges O(log n) times. */
 function similarNeighbours(volumes: readonly Volume[]): Volume[] | undefined {
   for (let end = volumes.length; end > 1; end--) {
     let start = end - 1
@@ -224,7 +224,7 @@ function lightestPair(volumes: readonly Volume[]): Volume[] {
   return volumes.slice(at, at + 2)
 }
 
-/** Whether a queue with a long retention keeps an index that is mostly about the expired outcomes of other queues. */
+/** Whether most of the index is about expired outcomes. One queue with a long retention causes that. */
 function isHollow({ outcomes, indexed, writtenAtMs, expiresAtMs }: Volume, nowMs: number): boolean {
   return 2 * outcomes < indexed && expiresAtMs - nowMs > 2 * (nowMs - writtenAtMs)
 }

@@ -1,4 +1,4 @@
-// A bundle is one object with some pages of outcomes, byte for byte. So moving a page encodes no outcome again.
+// A bundle is one object with verbatim pages of outcomes, so moving a page encodes nothing.
 
 import { coversAny } from '../ledger/id-ranges.ts'
 import { packInGroups } from '../ledger/outcome-pages.ts'
@@ -34,7 +34,7 @@ interface Header {
   readonly pages: readonly OutcomePage[]
 }
 
-/** Throws like `readOutcomes`. A page that queues with different retentions share is packed again, as one page for each. */
+/** Splits a page with mixed retentions into one page for each class. Throws like `readOutcomes`. */
 export function preparePage({ page, data }: LoosePage, path: string): MovingPage[] {
   const scanned = scanOutcomes(data, path)
   if (scanned.retentionClass !== undefined) return [{ page, data, scanned }]
@@ -46,7 +46,7 @@ export function preparePage({ page, data }: LoosePage, path: string): MovingPage
   }))
 }
 
-/** A bundle expires as a whole, so its pages have one class of retention. The pages of a queue stay together, for its lists. */
+/** Groups pages by retention, because a bundle expires as a whole, and by queue, which speeds up lists. */
 export function groupPages(pages: readonly MovingPage[], maxBytes: number): MovingPage[][] {
   const queues = [...new Set(pages.map(({ page }) => page.queue))]
   const sorted = pages.toSorted(

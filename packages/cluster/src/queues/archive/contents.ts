@@ -5,10 +5,10 @@ import type { Outcome } from '../ledger/outcome.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 
-/** A volume is full at either size. The first limits the work of a merge, and the second that of a look-up. */
+/** A volume is full at either limit. The first bounds a merge, and the second bounds a look-up. */
 const FULL_OUTCOMES = 2 ** 24
 const FULL_CONTENTS_BYTES = 512 * 1024
-/** A bundle may outlast its outcomes by this share of their retention, so that one read serves the removal of many bundles. */
+/** A bundle may outlast its outcomes by this share of their retention, so that removals come in batches. */
 const PRUNE_SLACK = 1 / 16
 
 export interface BundleEntry extends Summary {
@@ -73,7 +73,7 @@ export function isNamed({ prunedAtMs, lost }: Volume, { expiresAtMs, object }: B
   return expiresAtMs > prunedAtMs && lost?.includes(object) !== true
 }
 
-/** Returns all objects that a volume names. Without its contents, these are only the two that should have had them. */
+/** Returns all objects of a volume. If `contents` is unreadable, only its own two copies are known. */
 export function objectsOf(volume: Volume, contents: Contents | undefined): string[] {
   const { bundles = [], ids = [], keys = [] } = contents ?? {}
   return [

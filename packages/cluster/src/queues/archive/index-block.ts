@@ -1,9 +1,10 @@
-// An index tells which bundles of a volume have an id, or the hash of a key. It is a sorted table, cut into blocks. A row stands
-// for a run of consecutive numbers in one bundle, so tasks that end in the order of their adds need almost no rows.
+// An index tells which bundles of a volume have an id, or the hash of a key. It is a sorted table, cut into
+// blocks. A row stands for a run of consecutive numbers in one bundle, so tasks that end in the order of
+// their adds need almost no rows.
 
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 
-/** The first number as a double, the length of the run in 16 bits, and the position of the bundle in 32 bits. Little-endian. */
+/** Little-endian: the first number (float64), the run's length (uint16), the bundle's position (uint32). */
 const ROW_BYTES = 14
 /** Runs may overlap, so a search begins this far before its number. */
 const MAX_RUN = 256

@@ -10,8 +10,9 @@ export type MergeStep =
   | { readonly type: 'write'; readonly block: IndexBlock; readonly first: number; readonly last: number }
 
 /**
- * Merges sorted tables into one, and returns the ranges of its numbers. It holds one block of each table. `positions` has, for each
- * table, the new position of each of its bundles. The rows of a bundle without a position are dropped.
+ * Merges sorted tables into one, and returns the ranges of its numbers. It holds one block of each table.
+ * `positions` has, for each table, the new position of each of its bundles. The rows of a bundle without a
+ * position are dropped.
  */
 export function* mergeIndexes(
   positions: readonly (readonly (number | undefined)[])[],
@@ -25,7 +26,7 @@ export function* mergeIndexes(
   let merged = IndexBlock.empty(maxRows)
   let last = -Infinity
 
-  /** Returns the source whose block has ended, if that is why it stops. The engine optimizes such a loop best outside of a generator. */
+  /** Returns the source whose block has run out, if any. V8 optimizes the loop better outside a generator. */
   const copyRows = (): number | undefined => {
     while (merged.length < maxRows) {
       let source = 0

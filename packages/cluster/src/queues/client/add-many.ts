@@ -7,7 +7,7 @@ export const READ_AHEAD_BYTES = 16 * 1024 * 1024
 /** About what a task needs in the outbox besides its input. */
 const ENTRY_BYTES = 256
 
-/** `addMany` has added its first tasks, and has then failed. `cause` says why, and has the outcome of the next tasks. */
+/** `addMany` has failed after adding its first tasks. `cause` has the reason and the next tasks' outcome. */
 export class PartlyAddedError extends ConclaveError {
   override readonly name = 'PartlyAddedError'
   /** The tasks that are durable, in order. */
@@ -34,8 +34,8 @@ export interface AddManyPorts<Task, Output> {
 }
 
 /**
- * Adds an array in one part, so that an invalid task adds nothing. Any other iterable may be larger than the memory, so
- * each part waits for the part before it.
+ * Adds an array in one part, so that an invalid task adds nothing. Any other iterable may be larger than the
+ * memory, so each part waits for the part before it.
  */
 export async function addInParts<Task, Output>(
   tasks: Iterable<Task>,
@@ -49,7 +49,7 @@ export async function addInParts<Task, Output>(
   let sending: Promise<void> | undefined
   const send = (): void => {
     sending = ports.send(part, task => added.push(task))
-    // A schema may be awaited first.
+    // Avoids an unhandled rejection while the loop awaits a schema.
     sending.catch(() => {})
     ;[part, bytes] = [[], 0]
   }

@@ -10,18 +10,18 @@ export interface Turn {
   end(): void
 }
 
-/** The queue of adds, or the task of events. */
+/** The queue of an add, or the task of an event. */
 type Destination = string | number
 
 /**
- * Keeps the adds to a queue, and the events of a task, in the order of their calls. A call may have to wait for a schema, for
- * the upload of a large value, or for the next part of an iterator.
+ * Keeps the adds to a queue, and the events of a task, in the order of their calls. A call may have to wait
+ * for a schema, for the upload of a large value, or for the next part of an iterator.
  */
 export class AddOrder {
   readonly #producer: Pick<Turn, 'push'>
   readonly #inputs: Pick<LargeInputs, 'forward'>
   readonly #signal: AbortSignal
-  /** Resolves when the producer has the entries of the last call, for each destination in which a call waits. */
+  /** For each destination with a waiting call: resolves when the producer has the last call's entries. */
   readonly #tails = new Map<Destination, Promise<void>>()
 
   /** `signal` aborts when the connection closes. */

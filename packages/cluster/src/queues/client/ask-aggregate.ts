@@ -2,7 +2,7 @@ import type { WaitOptions } from '@conclave/recipes'
 import { isUnfinished, type Question, type Unfinished } from '../model/questions.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
-/** Repeats a question until the leader has read all that the answer needs of the store. `timeoutMs` limits each request. */
+/** Repeats an aggregate until the leader has finished it. `timeoutMs` limits each request. */
 export async function askAggregate<Answer>(
   connection: QueueConnection,
   question: Question,

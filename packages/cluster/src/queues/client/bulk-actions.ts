@@ -19,7 +19,7 @@ import { askAggregate } from './ask-aggregate.ts'
 import { DEFAULT_WAIT_MS } from './commands.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
-/** The options of an action on many tasks. `timeoutMs` limits each wait for the leader. An abort leaves the action half done. */
+/** The options of a bulk action. `timeoutMs` limits each request. An abort leaves the action half done. */
 export interface BulkOptions extends WaitOptions {
   /** Only counts the tasks that the action would touch. Default false. */
   readonly dryRun?: boolean | undefined
@@ -47,14 +47,14 @@ const METHODS = {
 
 /** A request of this size takes the leader a few milliseconds. */
 const TARGETS_PER_REQUEST = 1_000
-/** An action with more targets takes those of one shelf together, except for the tasks of order keys. */
+/** A larger action handles its targets shelf by shelf, except for tasks with order keys. */
 const MAX_IN_TURN = 10_000
 /** How long to wait while the servers are behind. */
 const BUSY_MS = 50
 /** How often `remove` empties a queue before it gives up. */
 const MAX_REMOVAL_ROUNDS = 10
 
-/** The actions on many tasks of one queue. See `decide/bulk-actions.ts`. */
+/** The actions on many tasks of one queue. The leader's side is `admin/bulk-actions.ts`. */
 export class BulkActions {
   readonly #connection: QueueConnection
   readonly #queue: string
@@ -69,7 +69,7 @@ export class BulkActions {
   /** Resolves to the number of tasks. */
   async apply(action: BulkAction, given: TaskFilter, options: SpreadOptions = {}): Promise<number> {
     const method = METHODS[action]
-    // A forgotten or misspelt filter must not touch every task. An empty list of ids, a date or a promise has no fields either.
+    // An array, a date or a promise has no fields of a filter, and would match every task by mistake.
     if (Object.prototype.toString.call(given) !== '[object Object]')
       throw new UsageError(`${method} needs a filter; {} matches all tasks`)
     checkByRules(`the filter of ${method}`, given, FILTER_RULES)
@@ -125,7 +125,7 @@ export class BulkActions {
     }
   }
 
-  /** The next run would create the queue again, without its limits. */
+  /** The schedule's next run would create the queue again, without its limits. */
   async #refuseScheduled({ timeoutMs = DEFAULT_WAIT_MS, signal }: WaitOptions): Promise<void> {
     const { platform } = this.#connection.source
     const schedules = await limited(platform.clock, 'listing the schedules', { timeoutMs, signal }, own =>
@@ -150,7 +150,7 @@ export class BulkActions {
       after = selected.next
     }
     if (selection.action !== 'cancel') return byShelf(targets)
-    // Otherwise the next task of an order key would start before its cancellation, and a parent would act on the end of its child.
+    // Cancel the newest first and children last. Otherwise a successor would start, or a parent resume.
     targets.reverse()
     const isChild = ([, , group]: Target): boolean => group === 'child'
     return byShelf(targets.filter(target => !isChild(target))).concat(targets.filter(isChild))
@@ -195,7 +195,7 @@ export class BulkActions {
   }
 }
 
-/** Moves the targets of each shelf to its first. The places of many shelves may overlap, and the ledger cannot hold them all at once. */
+/** Groups the targets by shelf. Many shelves may overlap, and the ledger cannot hold them all at once. */
 function byShelf(targets: Target[]): Target[] {
   if (targets.length <= MAX_IN_TURN) return targets
   const shelves = new Map<number, Target[]>()

@@ -55,7 +55,7 @@ const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
   keyConcurrency: AMOUNT,
   keyRateLimit: RATE_LIMIT,
   maxBytes: AMOUNT,
-  // A producer asks for the result after its add, when a short task may be over.
+  // A short task may end before its producer asks for the result, so outcomes need a minimum life.
   retentionMs: {
     isValid: value => isCount(value) && value >= 1_000,
     mustBe: 'a whole number of milliseconds from 1000',

@@ -5,8 +5,9 @@ import type { Note } from '../model/notes.ts'
 const KEY_CHARS = 100
 
 /**
- * Yields the events that the history of a task has, and those that the nodes still keep, each once. `read` asks the nodes. They
- * may have lines that the history had no room for, and they have all of a running attempt.
+ * Yields the events that the history of a task has, and those that the nodes still keep, each once. `read`
+ * asks the nodes. They may have lines that the history had no room for, and they have all of a running
+ * attempt.
  */
 export async function* withDurableEvents(
   notes: readonly Note[],
@@ -37,7 +38,7 @@ function eventsOf(note: Note): TaskEvent[] {
   return events
 }
 
-/** Tells for each worker how many events neither source has. Each source knows how many it had, so the larger number counts. */
+/** Counts the events of each worker that both sources lack. The source with the larger total is right. */
 function gapsOf(
   notes: readonly Note[],
   kept: readonly TaskEvent[],
@@ -48,7 +49,7 @@ function gapsOf(
       ? [...eventsOf(note), { type: 'dropped', count: note.log.dropped ?? 0, workerId: note.workerId ?? '' }]
       : [],
   )
-  // The events of a node's pools are together in the node.
+  // A node keeps the events of all its pools together.
   const nodeOf = ({ workerId }: TaskEvent): string => workerId.split('/', 1)[0]!
   const countOf = (events: readonly TaskEvent[], node: string): number =>
     events

@@ -13,7 +13,7 @@ export const MAX_INBOX_BYTES = 64 * 1024 * 1024
 const COMMAND_RESERVE = 1.125
 /** The tally lists the kinds, and each frame writes the whole tally. */
 export const MAX_INBOX_KINDS = 2_000
-/** What an item takes in a frame besides its line and its options. */
+/** The overhead of one item in a frame, besides its value and its options. */
 const ITEM_BYTES = 4
 /** Events and cancellations name no queue. No digest is empty. */
 const NO_QUEUE = ''
@@ -42,7 +42,7 @@ export class InboxRoom {
       if (unread.serial > usage.serial) this.#open(queue, structuredClone(unread))
   }
 
-  /** Whether the inbox takes a frame that was cut for a leader. */
+  /** Whether the inbox has room for a frame that was first sent to a leader. */
   get takesAnyFrame(): boolean {
     return !this.#isFull(COMMAND_RESERVE)
   }
@@ -106,7 +106,7 @@ export class InboxRoom {
     return this.#usage.fill + growth < 1 ? undefined : 'all queues together, with the inbox, are full'
   }
 
-  /** The usage does not say which kinds the leader has, so the inbox may exceed that limit by its own. */
+  /** The usage does not name the leader's kinds, so the inbox may add `MAX_INBOX_KINDS` beyond the limit. */
   #whyNoKind(): string | undefined {
     const kinds = 'different combinations of queue, name and labels'
     if (this.#total.kinds >= MAX_INBOX_KINDS) return `${NO_LEADER} tasks with ${MAX_INBOX_KINDS} ${kinds}`

@@ -18,7 +18,7 @@ export interface Measure {
   readonly version: number
 }
 
-/** `forgotten`: the producer's znode is gone. `outdated`: another producer has changed the tally, and nothing was written. */
+/** `forgotten`: the producer's znode is gone. `outdated`: the tally has changed, so nothing was written. */
 export type InboxAnswer = 'written' | 'forgotten' | 'outdated'
 
 /** Stores frames on the servers while no leader answers. The next leader takes them from there. */

@@ -13,7 +13,7 @@ import { Upload } from './upload.ts'
 
 /** How often an upload looks whether its add is over. */
 const CHECK_MS = 100
-/** How long an add waits for a sweep, which needs a leader. It is also the pause after a sweep that has freed nothing. */
+/** The timeout of a sweep, which needs a leader. It is also the pause after a sweep that frees nothing. */
 const SWEEP_MS = 1_000
 
 /** A large input, or the large value of an event. */
@@ -58,11 +58,11 @@ export class LargeInputs {
     }
   }
 
-  /** Repeats each upload that does not belong to this session. Returns `undefined` if the producer may send at once. */
+  /** Repeats the uploads of earlier sessions. Returns `undefined` if the producer may send at once. */
   renew(sessionId: bigint): Promise<void> | undefined {
     if (this.#held.size === 0) return undefined
     const { zk, platform } = this.#source
-    // After a pause, the session and the link may have ended unnoticed. A frame would then have an unknown outcome.
+    // The session may have expired during a pause. A frame that is sent now would have an unknown outcome.
     if (zk.sessionDeadlineMs <= platform.clock.nowMs()) return sleep(platform.clock, CHECK_MS, this.#signal)
     const stale = [...this.#held].filter(
       ([{ isOver }, { upload }]) => !isOver && upload.sessionId !== sessionId,
@@ -80,7 +80,7 @@ export class LargeInputs {
     for (const entry of entries) this.#held.get(entry)?.upload.end()
   }
 
-  /** Calls `use` with the text, or with its reference if it is large. Uploads it again if `use` resolves to `uploadGone`. */
+  /** Calls `use` with the input, or with the reference of a large input. `uploadGone` repeats the upload. */
   async withInput<T>(
     kind: TaskKind,
     text: string,
@@ -153,14 +153,15 @@ export class LargeInputs {
     const inTime = <T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> =>
       limited(platform.clock, `storing ${name}`, limits, signal => orAborted(step(signal), signal))
     await inTime(signal => upload.begin(signal))
-    // The wait for a store that is down does not use up the time of the nodes.
+    // The timeout for the copies on nodes starts only after the wait for the store.
     const reference = await client.keep(owner, chunks, () => inTime(copy), this.#signal)
     return encodeReference({ ...reference, owner })
   }
 
   /**
-   * Lets the add survive the loss of the only host that has its input, if the servers have room. The nodes sweep only once a
-   * minute, so this process makes room itself. An add without a copy succeeds, too, and `conclave status` counts it.
+   * Lets the add survive the loss of the only host that has its input, if the servers have room. The nodes
+   * sweep only once a minute, so this process makes room itself. An add without a copy succeeds, too, and
+   * `conclave status` counts it.
    */
   async #copyToServers(copies: ServerCopies, keep: () => Promise<CopyOutcome>): Promise<void> {
     const { clock } = this.#source.platform

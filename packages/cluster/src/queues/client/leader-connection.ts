@@ -38,13 +38,13 @@ export interface LeaderConnectionHandler {
   onOpen(): void
   onMessage(message: QueueLeaderMessage, lines: readonly string[]): void
   onClose(): void
-  /** The servers have lost the queues. Unless they are gone, the servers have other queues by now. */
+  /** The servers have lost the queues. Without `isGone`, new or restored queues have replaced them. */
   onLost(isGone: boolean): void
 }
 
 /** A link to the node that serves the queues, whichever node that is. */
 export class LeaderConnection {
-  /** The last address that no link could be opened to. Absent since that node has answered. */
+  /** The last address that could not be reached. It is cleared when a link opens. */
   failure: (LeaderAddress & { readonly reason: string }) | undefined
   readonly #source: QueueSource
   readonly #handler: LeaderConnectionHandler

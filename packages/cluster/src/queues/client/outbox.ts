@@ -10,7 +10,7 @@ export const MAX_FRAME_ITEMS = 2_048
 /** The delay before a full queue is tried again. It doubles while the queue takes nothing. */
 const FIRST_RETRY_MS = 10
 const MAX_RETRY_MS = 250
-/** An upper limit for what an item adds to a commit besides its texts. */
+/** The overhead of one item in a commit, at most. */
 const ITEM_BYTES = 64
 const KIND_BYTES = new WeakMap<TaskKind, number>()
 
@@ -19,18 +19,18 @@ export interface Entry {
   /** `LargeInputs` changes this, the line and the time, before the outbox gets the entry. */
   what: { readonly kind: TaskKind; readonly placing: TaskPlacing | undefined } | Command
   line: string
-  /** How long it may wait while nothing of its queue is added. */
+  /** How long the entry may wait while its queue accepts no add. */
   readonly waitMs: number
   atMs: number
   /** Set once its caller has an answer. */
   isOver: boolean
-  /** It has had its turn, and may have been applied. */
+  /** Set once the entry is sent, so a leader may have applied it. */
   isSent: boolean
   resolve(id: TaskId, status: ItemStatus | undefined): void
   reject(error: unknown): void
 }
 
-/** A frame with what belongs to its items. */
+/** A frame, with the value and the entry of each item. */
 export interface Batch {
   readonly frame: Frame
   readonly lines: readonly string[]
@@ -49,7 +49,7 @@ interface SendBuffer {
 /** Commands have their own buffer, so that they pass a full queue. No queue has this name. */
 const COMMANDS = ''
 
-/** What a producer still has to send. The adds to each queue keep their order, and a full queue holds up no other queue. */
+/** Buffers a producer's unsent entries. Each queue keeps its order, and a full queue blocks no other. */
 export class Outbox {
   readonly #buffers = new Map<string, SendBuffer>()
   #inFlight: Batch | undefined
@@ -82,8 +82,8 @@ export class Outbox {
   }
 
   /**
-   * Returns everything that fits into the next frame. `answered`, `putBack` or `failed` must follow. `take` returns why there is
-   * no room for an entry, if no leader will decide that, or the error of an entry that can never be sent.
+   * Builds the next frame. `answered`, `putBack` or `failed` must follow. `take` can refuse an entry: a
+   * string says why the inbox has no room for it, and an error rejects it for good.
    */
   cut(
     head: Pick<Frame, 'producer' | 'number' | 'firstId'>,
@@ -97,7 +97,7 @@ export class Outbox {
     for (const [name, buffer] of buffers.sort(
       ([a], [b]) => Number(b === COMMANDS) - Number(a === COMMANDS),
     )) {
-      // While the queue takes nothing, one task is enough to ask.
+      // Probe a queue that stays full with a single task.
       const end = (buffer.full?.delayMs ?? 0) > FIRST_RETRY_MS ? items.length + 1 : MAX_FRAME_ITEMS
       while (buffer.entries.length > 0 && items.length < Math.min(end, MAX_FRAME_ITEMS)) {
         const entry = buffer.entries.first!

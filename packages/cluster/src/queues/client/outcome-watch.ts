@@ -20,14 +20,14 @@ export class OutcomeWatch {
   /** The ids that the leader does not know about yet. */
   #unsent: TaskId[] = []
 
-  /** The ids of the last frame. While `isWatched`, the leader sends their outcomes unasked, and none has been missed. */
+  /** The ids of the last frame. While `isWatched`, all their outcomes will arrive without a request. */
   #frame = { firstId: 0, count: 0, waits: 0, isWatched: false }
 
   constructor(send: (message: ProducerMessage) => void) {
     this.#send = send
   }
 
-  /** Whether the next frame should ask for its outcomes, because the program has waited for most tasks of the last frame. */
+  /** Whether the next frame should watch its tasks, because most tasks of the last frame were awaited. */
   get isEager(): boolean {
     return 2 * this.#frame.waits > this.#frame.count
   }

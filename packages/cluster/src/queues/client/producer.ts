@@ -23,7 +23,7 @@ import { Registration } from './registration.ts'
 const CHECK_MS = 100
 /** A leader that does not answer a frame for this long may be frozen. */
 const SILENCE_MS = 3_000
-/** Producers take turns at the tally of the inbox. */
+/** The backoff after another producer has changed the tally of the inbox first. */
 const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
 const OLD_LEADER = 'own ids need a leader of 0.4.0 or later; upgrade all nodes first'
 
@@ -147,7 +147,7 @@ export class Producer {
     this.#registration = await Registration.take(this.#source, this.#closing.signal, previous)
   }
 
-  /** Nothing may wait between the cut and the send. A caller that gives up meanwhile would be told that nothing was added. */
+  /** Never await between `cut` and the send. An abort there would wrongly report that nothing was added. */
   async #sendNext(leader: LeaderConnection): Promise<void> {
     const { clock } = this.#source.platform
     const { signal } = this.#closing
@@ -160,7 +160,7 @@ export class Producer {
         ? undefined
         : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_2_RELEASE), signal)
     signal.throwIfAborted()
-    // An outdated leader leaves frames of version 2 in the inbox. After a later number, they would count as repeats.
+    // An old leader skips inbox frames of version 2. A later frame number would make them look like repeats.
     const isStranded =
       (leader.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
     if (this.#registration?.isUsable !== true || isStranded) await this.#register()
@@ -169,7 +169,7 @@ export class Producer {
     if (!registration.isUsable || (leader.isOpen && measure !== undefined)) return
     if (candidates !== this.#candidates) return
     if (leader.isOutdated && registration.inboxFormat !== undefined) return
-    // The inbox takes a frame only while the producer's znode exists, so that check covers the uploads of the same session.
+    // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
     const renewing = this.uploads?.renew(registration.sessionId)
     if (renewing !== undefined) return renewing
     const refusal = leader.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
@@ -198,7 +198,7 @@ export class Producer {
     this.#outbox.failed(() => new AddUnknownError())
   }
 
-  /** A leader may have applied the frame, so only a leader or the inbox can end the doubt. */
+  /** Sends a frame again whose outcome is unknown, to a leader or to the inbox. */
   async #repeat(leader: LeaderConnection, batch: Batch): Promise<Answer | undefined> {
     const { signal } = this.#closing
     if (!leader.isOpen) await leader.awaitBriefly()

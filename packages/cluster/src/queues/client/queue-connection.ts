@@ -1,3 +1,7 @@
+// All `ConnectedQueue`s and `TaskHandle`s of a process share one `QueueConnection`. An add passes through the
+// `TaskPreparer`, `AddOrder` and the `Outbox`. The `Producer` sends it in a frame over the
+// `LeaderConnection`, or else to the inbox. The `OutcomeWatch` waits for results.
+
 import {
   AsyncQueue,
   ClosedError,
@@ -31,7 +35,7 @@ const REQUEST_TIMEOUT_MS = 15_000
 const AWAIT_WORKERS_MS = 5_000
 /** How long `close` waits for the adds that are on their way. */
 const CLOSE_MS = 5_000
-/** A follower that is slower than the failures misses those beyond this number. */
+/** A slow reader of `failures` misses the failures beyond this backlog. */
 const MAX_UNREAD_FAILURES = 10_000
 /** An owner has about 50 bytes. */
 const OWNERS_PER_REQUEST = 2_000
@@ -86,7 +90,7 @@ export class QueueConnection {
     return this.#order.takeTurn(queue)
   }
 
-  /** Resolves to the encoded result of a task. Unless the wait `isLimited`, it ends if no node can run the task. */
+  /** Resolves to a task's encoded result. Without `isLimited`, it rejects if no node can run the task. */
   result(id: TaskId, options: WaitOptions | undefined, isLimited = true): Promise<string> {
     this.#lifecycle.assertOpen()
     if (this.#starting === undefined) this.#start().catch(() => {})
@@ -125,7 +129,7 @@ export class QueueConnection {
     }
   }
 
-  /** Like `ask`, for a request that a leader of the release 0.3.0 does not know. Throws `UsageError` under such a leader. */
+  /** Like `ask`, but throws `UsageError` if the leader runs 0.3.0 and does not know the request. */
   async askCurrent<Answer>(request: Request, options?: WaitOptions): Promise<Answer> {
     const answer = await this.ask<Answer | null>(request, options)
     if (answer === null) throw new UsageError('the leader is too old for this request; upgrade all nodes')
@@ -137,16 +141,16 @@ export class QueueConnection {
     return whyUnserved(this.source, this.#leader)
   }
 
-  /** Resolves when the workers obey the changes of this process, as far as a leader can tell in time. */
+  /** Waits a limited time until the workers have applied the changes of this process. */
   async awaitWorkers(signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.source.platform
     const limits = { signal, timeoutMs: AWAIT_WORKERS_MS }
-    const obeyed =
+    const applied =
       this.#leader?.isOpen === true
         ? this.ask({ type: 'awaitWorkers' }, limits)
         : limited(clock, 'the change', limits, own => orAborted(this.#producer.untilRead(own), own))
     // The change is durable, so its caller must not get an error.
-    await obeyed.catch(() => {})
+    await applied.catch(() => {})
   }
 
   /** Returns the owners whose large values the nodes may remove. Throws `NoQueueLeaderError`. */
@@ -242,7 +246,7 @@ export class QueueConnection {
     return leader
   }
 
-  /** The next use creates the znodes of the queues again. An idle process must not bring back a cluster that was removed. */
+  /** Only the next use recreates the znodes. An idle process must not bring back a removed cluster. */
   #onLost(isGone: boolean): void {
     this.#producer.onLost()
     // The next leader knows which tasks a restore has brought back.

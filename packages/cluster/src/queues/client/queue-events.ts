@@ -4,7 +4,7 @@ import type { QueueEvent } from '../model/insights.ts'
 import type { Changes, FeedPosition } from '../model/questions.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
-/** Yields the changes of a queue's tasks. It asks the leader at once, so it includes each add that this process makes afterwards. */
+/** Yields the changes of a queue's tasks. It subscribes at once, so it sees this process's later adds. */
 export function queueEvents(
   connection: QueueConnection,
   queue: string,

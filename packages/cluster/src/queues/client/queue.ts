@@ -10,24 +10,24 @@ import type { QueuedTaskInfo, QueueFailure, QueueStats } from '../model/views.ts
 import type { BulkOptions, SpreadOptions } from './bulk-actions.ts'
 import type { QueuedTask } from './queued-task.ts'
 
-/** The options of `cluster.queue`. They concern only this object. `configure` changes the queue for the whole cluster. */
+/** The options of `cluster.queue`, for this object only. `configure` affects the whole cluster. */
 export interface QueueOptions {
   /** The options of each task, unless its add has others. */
   readonly defaults?: Omit<QueuedTaskOptions, 'encoding'> | undefined
   /**
-   * Validates the input of each task before it is added. The task gets what the schema returns. Adding a task that is not named
-   * here throws `UsageError`. `null` accepts any input.
+   * Validates the input of each task before it is added. The task gets what the schema returns. Adding a task
+   * that is not named here throws `UsageError`. `null` accepts any input.
    */
   readonly schemas?: Readonly<Record<string, StandardSchemaV1 | null>> | undefined
-  /** How long an add waits while the queue is full, or nothing can store it, in milliseconds. Default 30,000. */
+  /** How many milliseconds an add waits while the queue is full or unreachable. Default 30,000. */
   readonly waitMs?: number | undefined
 }
 
 /** The options of `Queue.add`. */
 export interface AddOptions extends QueuedTaskOptions {
   /**
-   * Your own id for the task, unique in its queue. `Queue.task` finds the task by it. While the task or its outcome is kept, a
-   * further add with this id returns that task, and adds nothing.
+   * Your own id for the task, unique in its queue. `Queue.task` finds the task by it. While the task or its
+   * outcome is kept, a further add with this id returns that task, and adds nothing.
    */
   readonly id?: string | undefined
   /** Aborts the wait for the add. It does not cancel the task. */
@@ -45,8 +45,8 @@ export type NewQueuedTask<Tasks = AnyTaskModule, Name extends TaskName<Tasks> = 
 /** The options of `Queue.list`. */
 export interface ListTasksOptions extends WaitOptions, TaskFilter {
   /**
-   * Tasks and dead letters are in the order of their adds. Outcomes are in the order of their ids, but `newest` starts with the
-   * task that has ended last. Default `oldest`.
+   * Tasks and dead letters are in the order of their adds. Outcomes are in the order of their ids, but
+   * `newest` starts with the task that has ended last. Default `oldest`.
    */
   readonly order?: 'oldest' | 'newest' | undefined
   /** The `next` of the page before. */
@@ -68,12 +68,13 @@ export interface TaskPage {
   readonly next?: string | undefined
 }
 
-/** A durable queue of tasks. Methods that need a leader throw `NoQueueLeaderError` if there is none for 15 seconds. */
+/** A durable queue of tasks. Methods that need a leader throw `NoQueueLeaderError` after 15 s without one. */
 export interface Queue<Tasks = AnyTaskModule> {
   readonly name: string
   /**
-   * Adds a task. Once this resolves, the task is durable and runs even if this process dies. It needs no node,
-   * unless the input has more than 256 KiB and there is no `valueStore`. Throws `QueueFullError`, `InvalidInputError`, `UsageError`, `TimeoutError` and `AddUnknownError`.
+   * Adds a task. Once this resolves, the task is durable and runs even if this process dies. It needs no
+   * node, unless the input has more than 256 KiB and there is no `valueStore`. Throws `QueueFullError`,
+   * `InvalidInputError`, `UsageError`, `TimeoutError` and `AddUnknownError`.
    *
    * @example
    * const task = await queue.add('welcome', 'ada@example.com', { attempts: 5, backoff: { delayMs: 1_000 } })
@@ -86,9 +87,9 @@ export interface Queue<Tasks = AnyTaskModule> {
       : [input: TaskInput<Tasks, Name>, options?: AddOptions & { readonly encoding?: Encoding | undefined }]
   ): Promise<QueuedTask<TaskOutput<Tasks, Name, Encoding>>>
   /**
-   * Adds any number of tasks, in order. It checks all tasks of an array first. It reads any other iterable in parts of
-   * 16 MiB, as fast as the queue takes them. If it fails after it has added some tasks, it throws a `PartlyAddedError` with
-   * those tasks. Otherwise it throws like `add`.
+   * Adds any number of tasks, in order. It checks all tasks of an array first. It reads any other iterable in
+   * parts of 16 MiB, as fast as the queue takes them. If it fails after it has added some tasks, it throws a
+   * `PartlyAddedError` with those tasks. Otherwise it throws like `add`.
    *
    * @example
    * await queue.addMany(addresses.map(input => ({ task: 'welcome', input })))
@@ -98,16 +99,16 @@ export interface Queue<Tasks = AnyTaskModule> {
     options?: { readonly encoding?: Encoding | undefined; readonly signal?: AbortSignal | undefined },
   ): Promise<QueuedTask<TaskOutput<Tasks, Name, Encoding>>[]>
   /**
-   * Runs the tasks of this queue in this process, which needs no other node. `handlers` has a function for each name of a task,
-   * or is one function for all names. Throws `UsageError` and `ListenError`.
+   * Runs the tasks of this queue in this process, which needs no other node. `handlers` has a function for
+   * each name of a task, or is one function for all names. Throws `UsageError` and `ListenError`.
    *
    * @example
    * const worker = await cluster.queue('mails').work({ send: mail => mailer.send(mail) }, { concurrency: 20 })
    */
   work(handlers: Handlers<Tasks> | Handler<Tasks>, options?: WorkOptions): Promise<QueueWorker>
   /**
-   * Returns the task of this queue with this own id, or else with this `QueuedTask.id`. It asks nobody: the methods of the task
-   * throw `TaskNotFoundError` if there is none. Throws `UsageError`.
+   * Returns the task of this queue with this own id, or else with this `QueuedTask.id`. It asks nobody: the
+   * methods of the task throw `TaskNotFoundError` if there is none. Throws `UsageError`.
    *
    * @example
    * await cluster.queue('orders').task('order-17').send('paid', payment)
@@ -133,22 +134,23 @@ export interface Queue<Tasks = AnyTaskModule> {
   list(options?: ListTasksOptions): Promise<TaskPage>
   /** Counts the tasks that `list` would return. */
   count(filter?: TaskFilter & WaitOptions): Promise<number>
-  /** Groups the dead letters, or the tasks of another `state`, by their names and last errors. Returns the 100 largest groups. */
+  /** Groups dead letters, or tasks in `state`, by name and last error. Returns the 100 largest groups. */
   failureGroups(filter?: TaskFilter & WaitOptions): Promise<readonly FailureGroup[]>
-  /** Returns the keys that have the most waiting, delayed and running tasks. The leader visits all tasks of the queue for that. */
+  /** Returns the keys with the most waiting, delayed and running tasks. The leader scans the whole queue. */
   backlogByKey(options?: LimitOptions): Promise<readonly KeyBacklog[]>
   /**
    * Yields each change of each task from now on, once it is durable. `signal` ends the loop.
    *
    * @example
-   * for await (const event of queue.events()) console.log(event.type === 'missed' ? 'a gap' : `${event.id} ${event.type}`)
+   * for await (const event of queue.events())
+   *   console.log(event.type === 'missed' ? 'a gap' : `${event.id} ${event.type}`)
    */
   events(options?: { readonly signal?: AbortSignal | undefined }): AsyncIterableIterator<QueueEvent>
   /** Runs all dead letters again, and returns their number. */
   retryDead(options?: WaitOptions): Promise<number>
   /** Removes all dead letters, and returns their number. */
   discardDead(options?: WaitOptions): Promise<number>
-  /** Cancels the tasks that match and have not ended, with their children. Returns the number of the matches. */
+  /** Cancels the matching tasks that have not ended, and their children. Returns the number of matches. */
   cancelAll(filter: TaskFilter, options?: BulkOptions): Promise<number>
   /**
    * Runs the dead letters that match again, in the order of their adds. Returns their number.
@@ -161,15 +163,15 @@ export interface Queue<Tasks = AnyTaskModule> {
   discardAll(filter: TaskFilter, options?: BulkOptions): Promise<number>
   /** Ends the delay or the backoff of the tasks that match. Returns their number. */
   runAllNow(filter: TaskFilter, options?: SpreadOptions): Promise<number>
-  /** Cancels all tasks, also those that run, and removes all dead letters. Returns their number. The settings stay. */
+  /** Cancels all tasks, even running ones, and removes dead letters. Returns their number. Settings stay. */
   empty(options?: BulkOptions): Promise<number>
   /**
-   * Empties the queue, and forgets its settings, totals, own ids and dedup keys. Returns the number of its tasks. A later add
-   * creates the queue again. Throws `UsageError` while a schedule adds to the queue.
+   * Empties the queue, and forgets its settings, totals, own ids and dedup keys. Returns the number of its
+   * tasks. A later add creates the queue again. Throws `UsageError` while a schedule adds to the queue.
    */
   remove(options?: BulkOptions): Promise<number>
   /** Resolves when no task waits or runs. Delayed and parked tasks do not count. */
   drained(options?: WaitOptions): Promise<void>
-  /** Yields each failed attempt from now on. It can miss failures while the leader changes. `signal` ends the loop. */
+  /** Yields each failed attempt from now on, but may miss some during a takeover. `signal` ends the loop. */
   failures(options?: { readonly signal?: AbortSignal | undefined }): AsyncIterableIterator<QueueFailure>
 }

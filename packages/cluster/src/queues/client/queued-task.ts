@@ -38,49 +38,54 @@ export interface SendOptions {
 
 /** A task in a queue. Any process can get this object from the id, with `cluster.task` or `Queue.task`. */
 export interface QueuedTask<Output = unknown> extends Omissible<{
-  /** Ends the delay or the backoff of the task or its steps, and puts it first among its equals. Returns `false` if the task is not delayed. */
+  /**
+   * Ends the delay or the backoff of the task or its steps, and puts it first among its equals. Returns
+   * `false` if the task is not delayed.
+   */
   runNow(options?: WaitOptions): Promise<boolean>
   /**
-   * Changes the time, the priority or the input. Returns `false` if the task runs or has an outcome. Throws `UsageError`,
-   * `InvalidInputError` and `QueueFullError`.
+   * Changes the time, the priority or the input. Returns `false` if the task runs or has an outcome. Throws
+   * `UsageError`, `InvalidInputError` and `QueueFullError`.
    *
    * @example
    * await queue.task('reminder-17').change({ at: new Date('2030-01-01'), priority: 1 })
    */
   change(changes: TaskChanges, options?: WaitOptions): Promise<boolean>
 }> {
-  /** Unique in the cluster, and what `cluster.task` takes. For a task from `Queue.task`, it has the form `queue/id`. */
+  /** The unique id that `cluster.task` takes. For a task from `Queue.task`, it has the form `queue/id`. */
   readonly id: string
   /**
-   * Whether the add has returned an earlier task with the same `id` or `dedupKey`. Without a leader, or if the earlier task is in a store
-   * that does not answer, that is not known yet: the task has an id of its own, which later stands for the earlier task.
+   * Whether the add has returned an earlier task with the same `id` or `dedupKey`. Without a leader, or if
+   * the earlier task is in a store that does not answer, that is not known yet: the task has an id of its
+   * own, which later stands for the earlier task.
    */
   readonly isDuplicate: boolean
   /**
-   * Resolves to what the task returns. Throws `TaskFailedError`, `TaskCancelledError`, and `TaskNotFoundError` if the outcome is
-   * no longer kept, and `ValueLostError`. A debounced task has the result of the task that has replaced it.
-   * Without `timeoutMs` and `signal`, it throws `TaskStalledError` if nodes run, but for a minute none can run the task.
+   * Resolves to what the task returns. Throws `TaskFailedError`, `TaskCancelledError`, and
+   * `TaskNotFoundError` if the outcome is no longer kept, and `ValueLostError`. A debounced task has the
+   * result of the task that has replaced it. Without `timeoutMs` and `signal`, it throws `TaskStalledError`
+   * if nodes run, but for a minute none can run the task.
    */
   result(options?: WaitOptions): Promise<Output>
-  /** Returns the state of the task, its steps and its history. Throws `TaskNotFoundError` and `NoQueueLeaderError`. */
+  /** Returns the task's state, steps and history. Throws `TaskNotFoundError` and `NoQueueLeaderError`. */
   info(options?: WaitOptions): Promise<QueuedTaskInfo>
   /**
-   * Yields the task's `progress`, `log` and printed output until the task ends. Those of failed attempts are durable. Each node
-   * also keeps the last 100 events of its latest tasks. Throws like `info`.
+   * Yields the task's `progress`, `log` and printed output until the task ends. Those of failed attempts are
+   * durable. Each node also keeps the last 100 events of its latest tasks. Throws like `info`.
    */
   events(options?: EventsOptions): AsyncIterableIterator<TaskEvent>
-  /** Cancels the task and its children, and aborts their attempts. Returns `false` if the task has already ended. */
+  /** Cancels the task and its children, and aborts their attempts. Returns `false` if it has ended. */
   cancel(options?: WaitOptions): Promise<boolean>
   /**
-   * Runs a dead letter again, perhaps with a corrected input or from a chosen step. It keeps its id and its other recorded steps.
-   * Returns `false` if the task is no dead letter.
+   * Runs a dead letter again, perhaps with a corrected input or from a chosen step. It keeps its id and its
+   * other recorded steps. Returns `false` if the task is no dead letter.
    */
   retry(options?: RetryTaskOptions): Promise<boolean>
   /** Removes a dead letter. Returns `false` if the task is no dead letter. */
   discard(options?: WaitOptions): Promise<boolean>
   /**
-   * Sends an event that the task gets from `waitFor`, now or later. Throws `TaskNotFoundError` if a leader knows that the task
-   * has ended.
+   * Sends an event that the task gets from `waitFor`, now or later. Throws `TaskNotFoundError` if a leader
+   * knows that the task has ended.
    */
   send(event: string, value?: unknown, options?: SendOptions): Promise<void>
 }
@@ -103,7 +108,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     return formatReference(this.#id)
   }
 
-  /** So a web service can answer with the task. */
+  /** Lets a web service return the task as JSON. */
   toJSON(): { readonly id: string; readonly isDuplicate: boolean } {
     return { id: this.id, isDuplicate: this.isDuplicate }
   }

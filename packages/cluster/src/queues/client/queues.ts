@@ -7,9 +7,9 @@ import type { LimitOptions } from './queue.ts'
 
 /** All queues of a cluster. */
 export interface Queues {
-  /** Whether any process has used a queue of this cluster. Asking that needs no leader, and creates nothing. */
+  /** Whether any process has used a queue of this cluster. It needs no leader, and creates nothing. */
   exist(options?: WaitOptions): Promise<boolean>
-  /** Returns the state of each queue, sorted by name. Throws `NoQueueLeaderError`, unless nobody has used a queue. */
+  /** Returns the state of each queue, sorted by name. Throws `NoQueueLeaderError` only if queues exist. */
   list(options?: WaitOptions): Promise<readonly QueueStats[]>
   /** Returns the newest tasks of all queues and states whose `key`, `orderKey` or own id is this string. */
   findByKey(key: string, options?: LimitOptions): Promise<readonly QueuedTaskInfo[]>

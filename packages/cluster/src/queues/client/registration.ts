@@ -8,12 +8,12 @@ import type { Frame } from '../model/messages.ts'
 import type { QueueSource } from './leader-connection.ts'
 import { MAX_FRAME_ITEMS } from './outbox.ts'
 
-/** Unused ids put the counter ahead of the clock. So a producer begins with few, and takes more each time that it has used them. */
+/** Blocks of ids start small and grow with use, because unused ids push the counter ahead of the clock. */
 const FIRST_BLOCK_IDS = 2 * MAX_FRAME_ITEMS
 const MAX_BLOCK_IDS = 2 ** 19
 const BLOCK_GROWTH = 8
 
-/** Creates the znodes of the queues, all at once, because a leader begins to serve them when their root appears. */
+/** Creates the znodes of the queues atomically, because a leader serves them once their root appears. */
 export async function ensureQueues({ zk, layout }: Pick<QueueSource, 'zk' | 'layout'>): Promise<void> {
   const { root, head, keeper, log, pages, inbox, producers } = layout.queues
   await ensureWholeCluster(zk, layout)
@@ -32,7 +32,7 @@ export async function ensureQueues({ zk, layout }: Pick<QueueSource, 'zk' | 'lay
 
 /** A producer as leaders know it: an ephemeral znode, a block of ids, and the numbers of its frames. */
 export class Registration {
-  /** Once a frame in the inbox needs version 2, all later frames name it. An older leader must not apply them out of order. */
+  /** Stays set after a frame has needed version 2, so an old leader cannot apply later frames first. */
   inboxFormat: 2 | undefined
   /** The session of the producer's znode. */
   readonly sessionId: bigint

@@ -9,7 +9,7 @@ const CHECK_MS = 15_000
 /** During a deploy, the nodes may lack a new task for some time. */
 const PATIENCE_MS = 60_000
 
-/** Finds out why waits for results take long. It ends those that nothing else would end. */
+/** Finds out why results are late, and rejects the waits that would otherwise never end. */
 export class StallWatch {
   readonly #source: QueueSource
   readonly #outcomes: OutcomeWatch
@@ -56,7 +56,7 @@ export class StallWatch {
       const fields = { tasks: this.#outcomes.size, ...(obstacle !== undefined && { reason: obstacle }) }
       logger.log('warn', 'results wait for a leader that serves the queues', fields)
     }
-    // Each check waits as long for an answer as for its turn.
+    // A failed check takes `CHECK_MS` for its timer, and as long again for its request.
     this.#unservedMs = obstacle === undefined ? 0 : this.#unservedMs + 2 * CHECK_MS
     if (this.#unservedMs >= PATIENCE_MS)
       for (const id of this.#outcomes.ids())

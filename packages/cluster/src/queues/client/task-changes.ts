@@ -15,7 +15,7 @@ import type { QueueConnection } from './queue-connection.ts'
 export interface NewInput {
   /** Replaces the input. The `schemas` of the queue object check it, if the task comes from that object. */
   readonly input?: unknown
-  /** How the new input and the result travel. Default: like the present input, or `json` if that has more than 256 KiB. */
+  /** The encoding of the new input and the result. Default: the present input's, or `json` above 256 KiB. */
   readonly encoding?: ValueEncoding | undefined
 }
 
@@ -23,7 +23,7 @@ export interface NewInput {
 export interface TaskChanges extends NewInput {
   /** The task waits this many milliseconds from now on. */
   readonly delayMs?: number | undefined
-  /** The task does not start before this time, by the servers' clock. A number is in milliseconds since 1970. */
+  /** The earliest start of the task, by the servers' clock. A number is in milliseconds since 1970. */
   readonly at?: Date | number | undefined
   /** Tasks with a higher priority start first. */
   readonly priority?: number | undefined
@@ -31,7 +31,7 @@ export interface TaskChanges extends NewInput {
 
 /** The options of `QueuedTask.retry`. */
 export interface RetryTaskOptions extends NewInput, WaitOptions {
-  /** The name of a step, child, job, sleep or wait. It runs again, and so does all that began after it. Default: what has failed. */
+  /** The step, child, job, sleep or wait that runs again, with all later ones. Default: what has failed. */
   readonly fromStep?: string | undefined
 }
 
@@ -77,7 +77,7 @@ function checkEncoding({ input, encoding: given }: NewInput): void {
   if (given !== undefined && input === undefined) throw new UsageError('encoding needs an input')
 }
 
-/** Resolves to `false` if the task is in another state than `verb` needs. The changes must have been checked. */
+/** Resolves to `false` if the task is in the wrong state for `verb`. The caller checks the changes. */
 export async function requestChange(
   connection: QueueConnection,
   task: { readonly view: TaskView; readonly preparer: InputPreparer | undefined },

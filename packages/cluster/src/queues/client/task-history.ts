@@ -10,7 +10,7 @@ export function historyOf(view: TaskView): HistoryEntry[] {
     if (note.type === 'step') return []
     return [note.type === 'attempt' ? attemptOf(note, errorOf(notes, note)) : note]
   })
-  // The outcome tells of the last attempt if the history has no note of it.
+  // If the history has no note of the last attempt, derive the note from the outcome.
   const last = entries.findLast(entry => entry.type === 'attempt')
   const own = { type: 'attempt', attempt: attempts, endedAtMs, logs: [] } as const
   if (state === 'succeeded' && last?.state !== state) entries.push({ ...own, state })

@@ -35,7 +35,7 @@ export class TaskPreparer {
     this.#options = options
   }
 
-  /** Returns a promise only if the schema does, so that adds keep their order. The options must have been checked. */
+  /** Returns a promise only if the schema does, so adds keep their order. The caller checks the options. */
   prepare(
     task: string,
     input: unknown,
@@ -89,7 +89,7 @@ export class TaskPreparer {
   }
 }
 
-/** A producer cannot know the names of all tasks. So only a task without an entry can reveal a misspelt name. */
+/** Throws for a task without an entry. A producer has no other way to notice a misspelt name in `schemas`. */
 function schemaOf(schemas: NonNullable<QueueOptions['schemas']>, task: string): StandardSchemaV1 | null {
   const name = [task, task.slice(task.indexOf('#') + 1)].find(each => Object.hasOwn(schemas, each))
   if (name !== undefined) return schemas[name]!

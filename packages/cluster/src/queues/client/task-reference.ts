@@ -12,7 +12,7 @@ export function formatReference(reference: TaskReference): string {
   return typeof reference === 'string' ? reference : formatTaskId(reference)
 }
 
-/** A later task may get the same own id, so each call asks again. Throws `TaskNotFoundError` and `NoQueueLeaderError`. */
+/** Never caches, because own ids can be reused. Throws `TaskNotFoundError` and `NoQueueLeaderError`. */
 export async function resolveReference(
   connection: QueueConnection,
   address: TaskReference,
@@ -21,7 +21,7 @@ export async function resolveReference(
   if (typeof address !== 'string') return address
   const found = await connection.ask<TaskId | null>({ type: 'resolve', address }, options)
   if (found !== null) return found
-  // Conclave's id of a task that has ended is only in the pages of outcomes.
+  // The name may be the generated id of an ended task, which only `inspect` finds.
   const [queue, ownId] = splitAddress(address)
   const id = parseTaskId(ownId)
   const view =

@@ -8,7 +8,7 @@ import { stopsAllQueues } from '../model/lost.ts'
 import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
 import type { LeaderConnection, QueueSource } from './leader-connection.ts'
 
-/** The caller's time is over already, and the servers may be unreachable, too. */
+/** Short, because the caller has already timed out, and the servers may be unreachable too. */
 const READ_MS = 1_000
 
 /** Returns why this process has no link for queues although a node leads. Never rejects. */

@@ -6,8 +6,9 @@ import type { QueueSource } from './leader-connection.ts'
 import { ensureQueues } from './registration.ts'
 
 /**
- * The owner of a large input on its way into a queue. Its ephemeral znode keeps sweeps away. Once that znode is gone, a sweep may
- * delete the value at any later time. So the input then needs another upload, with another name.
+ * The owner of a large input on its way into a queue. Its ephemeral znode keeps sweeps away. Once that znode
+ * is gone, a sweep may delete the value at any later time. So the input then needs another upload, with
+ * another name.
  */
 export class Upload {
   readonly owner: string

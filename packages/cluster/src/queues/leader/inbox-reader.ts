@@ -14,7 +14,7 @@ import type { UsagePublisher } from './usage-publisher.ts'
 
 /** How often the leader looks whether the servers have caught up, or the queues have room again. */
 const POLL_MS = 100
-/** The leader forgets a producer whose znode was missing in two sweeps. Until then, the producer can still repeat its last frame. */
+/** A producer is forgotten when two sweeps miss its znode. Until then, it can repeat its last frame. */
 const SWEEP_MS = 30_000
 
 export interface InboxReaderOptions {
@@ -26,16 +26,16 @@ export interface InboxReaderOptions {
   readonly toQueueTime: (serverMs: number) => number
   /** Performs the machine's effects. */
   readonly flush: () => void
-  /** Resolves when the changes so far are durable, and the workers have obeyed them. */
-  readonly obeyed: () => Promise<void>
+  /** Resolves when the changes so far are durable, and the workers have applied them. */
+  readonly applied: () => Promise<void>
   readonly onDamage?: ((damage: Damage) => void) | undefined
   /** Aborts when the term ends. */
   readonly signal: AbortSignal
 }
 
 /**
- * Moves the frames that producers have left in the inbox into the ledger, and forgets the producers that are gone. A frame is
- * acknowledged, so whatever could overtake it waits for `read`: the first task of a term, timers, and other producers.
+ * Moves frames from the inbox into the ledger, and forgets the producers that are gone. Those frames are
+ * already acknowledged. So the first task of a term, timers and other producers must wait for `read`.
  */
 export class InboxReader {
   readonly #options: InboxReaderOptions
@@ -109,7 +109,7 @@ export class InboxReader {
       const known = [...machine.producers.keys()]
       if (known.length === 0) continue
       const alive = new Set(await this.registered())
-      // A frame in the inbox may be a repeat, which only the memory of its producer can show.
+      // Read the inbox first. Once a producer is forgotten, its repeated frames would be applied again.
       await this.read()
       const inInbox = new Set(this.#taken.values())
       for (const producer of missing) if (!inInbox.has(producer)) machine.producers.delete(producer)
@@ -165,10 +165,10 @@ export class InboxReader {
         term.logger.log('warn', 'a command from the inbox is refused', { reason: status[2] })
   }
 
-  /** A producer that waits for its pause takes the removal of its frame as the answer. */
+  /** Deleting a frame tells its producer that a pause is in effect, so the workers must apply it first. */
   async #remove(names: readonly string[]): Promise<void> {
-    const { term, store, machine, obeyed, signal } = this.#options
-    await obeyed()
+    const { term, store, machine, applied, signal } = this.#options
+    await applied()
     // Producers of earlier releases do not read the usage. Only a full inbox stops them.
     while (!machine.hasReserve) await sleep(term.platform.clock, POLL_MS, signal)
     await store.remove(names.map(name => `${term.layout.queues.inbox}/${name}`))

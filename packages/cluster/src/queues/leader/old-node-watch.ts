@@ -9,8 +9,9 @@ import { DOWNGRADING, FORMAT_2_RELEASE, whileRuns, type OldNodes } from '../mode
 import type { Znode } from './records/record-reader.ts'
 
 /**
- * Follows the nodes that read only version 1 of the queues. It touches `layout.oldNodes` when such a node joins or leaves, so
- * that later leaders know of a node that only restarts. That also ends an announced downgrade, because the node has arrived.
+ * Follows the nodes that read only version 1 of the queues. It touches `layout.oldNodes` when such a node
+ * joins or leaves, so that later leaders know of a node that only restarts. That also ends an announced
+ * downgrade, because the node has arrived.
  */
 export class OldNodeWatch {
   current: OldNodes = {}
@@ -34,7 +35,7 @@ export class OldNodeWatch {
     })
   }
 
-  /** Resolves when `current` holds. Call this before the term publishes its `LeaderAddress`. */
+  /** Resolves when `current` is valid. Call this before the term publishes its `LeaderAddress`. */
   start(): Promise<void> {
     return (this.#starting ??= this.#look().then(() => void this.#follow()))
   }
@@ -55,7 +56,7 @@ export class OldNodeWatch {
   async #look(): Promise<void> {
     const { zk, layout } = this.#term
     const watch = this.#watch
-    const [, , node, record, keeper] = await untilAnswered(
+    const [, , node, record, leader] = await untilAnswered(
       zk,
       () =>
         Promise.all([
@@ -68,11 +69,11 @@ export class OldNodeWatch {
       this.#signal,
     )
     const isPresent = node !== undefined
-    const address = decodeLeaderAddress(keeper)
+    const address = decodeLeaderAddress(leader)
     const hasLed =
       address !== undefined &&
       address.queueFormat === undefined &&
-      keeper!.stat.mzxid > (record?.stat.mzxid ?? 0n)
+      leader!.stat.mzxid > (record?.stat.mzxid ?? 0n)
     const value = parseJson(record?.data ?? null)
     const isAnnounced = isRecord(value) && value['isAnnounced'] === true
     const isNews = hasLed || isPresent !== this.#wasPresent

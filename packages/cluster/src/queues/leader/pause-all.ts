@@ -6,8 +6,8 @@ import type { Command, Frame } from '../model/messages.ts'
 import type { QueueService } from './queue-service.ts'
 
 /**
- * Pauses all queues as a restore has asked, and then removes that request. Call this before any worker is linked. `producer` is a
- * number that no producer has.
+ * Pauses all queues as a restore has asked, and then removes that request. Call this before any worker is
+ * linked. `producer` is a number that no producer has.
  */
 export async function pauseAll(
   { zk, layout, lease }: Term,

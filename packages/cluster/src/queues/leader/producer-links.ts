@@ -38,15 +38,15 @@ export interface ProducerLinksOptions {
   readonly cold: ColdTasks
   /** Why no node can run the tasks of each backlog. */
   readonly stalls: () => ReadonlyMap<string, string | undefined>
-  /** Resolves when the changes so far are durable, and the workers have obeyed them. */
-  readonly obeyed: () => Promise<void>
+  /** Resolves when the changes so far are durable, and the workers have applied them. */
+  readonly applied: () => Promise<void>
   readonly owners: ValueOwners
   /** The machine has effects. */
   readonly onChange: () => void
   readonly onFailure: (error: unknown) => void
 }
 
-/** Serves the links from producers. Most messages go straight to the machine. The others need the servers first. */
+/** Serves the links from producers. Most messages go straight to the machine, and some need reads first. */
 export class ProducerLinks {
   readonly #options: ProducerLinksOptions
   readonly #senders = new Map<number, ServiceSender>()
@@ -153,7 +153,7 @@ export class ProducerLinks {
     )
   }
 
-  /** A producer without a znode may be one that the leader has forgotten, and its frame a repeat. */
+  /** Refuses a producer without a znode. The leader may have forgotten it, and would miss a repeat. */
   async #checkAndAddFrame(link: number, message: FrameMessage, lines: readonly string[]): Promise<void> {
     const { machine, inbox, owners } = this.#options
     const { producer, number } = message.frame
@@ -233,7 +233,7 @@ export class ProducerLinks {
   }
 
   #answerOf(link: number, request: Request): unknown {
-    const { machine, responder, stalls, obeyed, owners } = this.#options
+    const { machine, responder, stalls, applied, owners } = this.#options
     switch (request.type) {
       case 'inspect':
         return responder.inspect(request.id)
@@ -249,9 +249,9 @@ export class ProducerLinks {
       case 'stalledWaits':
         return machine.stalledWaits(link, stalls())
       case 'cancel':
-        return machine.cancel(request.id, request.by) && obeyed().then(() => true)
+        return machine.cancel(request.id, request.by) && applied().then(() => true)
       case 'awaitWorkers':
-        return obeyed()
+        return applied()
       case 'resolve':
         return this.#options.cold.resolve(request.address)
       case 'change':
@@ -268,7 +268,7 @@ export class ProducerLinks {
     }
   }
 
-  /** A store that is down, or a question that is too wide, fails only this question. All other errors end the term. */
+  /** A store that is down, or too wide a search, fails only this request. Other errors end the term. */
   #onUnavailable(
     link: number,
     asked: { number: number } | { ids: readonly TaskId[] },

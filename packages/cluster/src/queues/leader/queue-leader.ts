@@ -1,3 +1,7 @@
+// The I/O of the queues. `QueueLeader` loads the ledger (`records/`), and starts a `QueueService`, which
+// performs the machine's effects. Frames and requests arrive through `ProducerLinks` and the `InboxReader`.
+// `cold/` and `outcomes/` use the store, `admin/` answers searches, and `repair/` handles damage.
+
 import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
 import { codeOf, deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
@@ -35,7 +39,7 @@ export interface QueueLeaderOptions extends TermStoreOptions {
   readonly foldLimits?: FoldLimits | undefined
 }
 
-/** The leader's duty to queues. It loads them once the first producer has created their znodes, and then serves them. */
+/** Loads the queues once the first producer has created their znodes, and then serves them. */
 export class QueueLeader implements Duty {
   readonly #options: QueueLeaderOptions
   readonly #closing = new AbortController()
@@ -118,9 +122,9 @@ export class QueueLeader implements Duty {
     const { zk, layout, lease, platform, dispatch, foldLimits, nodeId, advertised, logger } = this.#options
     const { signal } = this.#closing
     const { log, keeper } = layout.queues
-    // After this write, the server of this session has all writes of earlier leaders. Its time sets the clock of the queues.
+    // This write syncs the session's server with earlier leaders. Its time sets the clock of the queues.
     await applyFenced(zk, lease.check, [{ op: 'setData', path: log, data: null }]).catch((error: unknown) => {
-      // The load reports that.
+      // The load reports a missing log.
       if (codeOf(error) !== 'NO_NODE') throw error
     })
     const writtenAtMs = platform.clock.nowMs()
@@ -204,7 +208,7 @@ export class QueueLeader implements Duty {
     }
   }
 
-  /** Records that name objects keep a leader of 0.3.0 away, until a fold has replaced them. */
+  /** Forces a fold, because a node of 0.3.0 cannot lead while any record names an object. */
   async #forgetStore(): Promise<void> {
     await this.#started.promise
     await this.service?.rewrite(new Set())
@@ -246,7 +250,7 @@ export class QueueLeader implements Duty {
     await this.#serve()
   }
 
-  /** Makes a loss final, and pauses the queues that it has changed. No commit may come first, because it would rest on a gap. */
+  /** Makes a loss final, and pauses the affected queues. Call this first: a commit would follow a gap. */
   async #foldSalvaged(store: LedgerWriter, { ledger, position, damage }: StoredQueues): Promise<void> {
     for (const name of damage.flatMap(({ stops }) => (stops === 'all' ? [] : stops))) {
       const queue = ledger.catalogue.queue(name)

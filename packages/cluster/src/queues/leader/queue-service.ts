@@ -38,7 +38,7 @@ const RESOLVED = Promise.resolve()
 /** What the queues need of the dispatcher. */
 export interface QueueDispatch {
   step(event: DispatchEvent<never>): void
-  /** Resolves when the workers have obeyed the pauses, limits and cancellations so far. */
+  /** Resolves when the workers have applied the pauses, limits and cancellations so far. */
   recalled(): Promise<void>
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
@@ -78,11 +78,11 @@ export class QueueService {
   readonly #links: ProducerLinks
   readonly #clock: QueueClock
   readonly #mover: ShelfMover
-  /** Those who wait for the next fold that begins, and for the fold that has begun. */
+  /** The callers of `rewrite` that wait for the next fold, and for the running fold. */
   readonly #rewrites: (() => void)[] = []
   #folding: (() => void)[] = []
   #isFlushPlanned = false
-  /** The news for the dispatcher, while it waits for the write of a commit. No later effect may overtake it. */
+  /** An effect for the dispatcher that waits until a commit is sent. No later effect may overtake it. */
   #news: QueueEffect | undefined
   #timer: Timer | undefined
   #timerAtMs = Infinity
@@ -129,7 +129,7 @@ export class QueueService {
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
-    const obeyed = async (): Promise<void> => {
+    const applied = async (): Promise<void> => {
       await this.durable()
       await Promise.all([dispatch.recalled(), usage.publish()])
     }
@@ -141,7 +141,7 @@ export class QueueService {
       toQueueTime: serverMs => time.fromServerTime(serverMs),
       flush: onChange,
       onDamage: options.onDamage,
-      obeyed,
+      applied,
       signal,
     })
     const stalls = (): ReturnType<QueueDispatch['stalls']> => dispatch.stalls()
@@ -159,7 +159,7 @@ export class QueueService {
       responder: new Responder(machine, this.#archive, shelves, clock, signal),
       cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
       stalls,
-      obeyed,
+      applied,
       owners,
       onChange,
       onFailure: term.onFailure,
@@ -172,7 +172,7 @@ export class QueueService {
     })
   }
 
-  /** Resolves when the dispatcher has the backlogs. No task starts before the inbox is read, because it may have a pause. */
+  /** Resolves when the dispatcher has the backlogs. Tasks wait for the inbox, which may contain a pause. */
   async start(): Promise<void> {
     this.machine.isReadingInbox = true
     this.#flush()
@@ -218,7 +218,7 @@ export class QueueService {
     return this.#options.ledger
   }
 
-  /** Writes the manifest and these pages again from memory. Resolves when they and the log so far are gone from the servers. */
+  /** Rewrites the manifest and these pages from memory. Resolves when the old records are deleted. */
   rewrite(pages: ReadonlySet<number>): Promise<void> {
     releasePages(this.#options.ledger, pages)
     this.machine.foldSoon()
@@ -231,7 +231,7 @@ export class QueueService {
     await this.#archivist.giveUp(new Set(paths))
   }
 
-  /** Gives up the tasks of the shelves whose objects are lost at these paths, and reads the other damaged shelves again. */
+  /** See `ShelfMover.repair`. */
   repairShelves(lost: ReadonlySet<string>): void {
     this.#mover.repair(lost)
     this.flushSoon()
@@ -243,7 +243,7 @@ export class QueueService {
     this.#onTimer()
   }
 
-  /** Performs the effects after the present callback, so that one commit has all that a read from a socket has brought. */
+  /** Performs the effects after the present callback, so that one socket read leads to one commit. */
   flushSoon(): void {
     if (this.#isFlushPlanned) return
     this.#isFlushPlanned = true
@@ -280,7 +280,7 @@ export class QueueService {
     this.#armTimer()
   }
 
-  /** The client sends a commit at the end of the turn. So the dispatcher works while the servers sync, and not before. */
+  /** Runs after the client has sent the commit, so that the dispatcher works while the servers sync. */
   readonly #afterWrite = (): void => {
     const news = this.#news
     this.#news = undefined
@@ -333,7 +333,7 @@ export class QueueService {
     }
   }
 
-  /** The tasks of the commit wait for the comparison, so none starts early after somebody has set the servers' clock. */
+  /** Compares the clocks before the commit's tasks may start, in case somebody has set the servers' clock. */
   async #commitAndCompare(commit: Commit): Promise<bigint | undefined> {
     const { store, term, signal } = this.#options
     const sentAtMs = this.#clock.nowMs()

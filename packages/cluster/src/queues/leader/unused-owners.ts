@@ -20,7 +20,7 @@ export interface OwnerSources {
 /** Tells which owners of large values are still needed. */
 export class ValueOwners {
   readonly #sources: OwnerSources
-  /** The packed outcomes of these owners last at least until then. Nodes ask each minute, and that must not cost reads. */
+  /** Caches how long these owners' outcomes last at least, so that the nodes' polls cost no reads. */
   readonly #keptUntilMs = new Map<number, number>()
   /** The owners in each message that is on its way into the ledger. */
   readonly #arriving = new Set<readonly string[]>()
@@ -30,8 +30,8 @@ export class ValueOwners {
   }
 
   /**
-   * Calls `admit` if the uploads of these references still have their znodes, and counts them as used until it has settled. Otherwise
-   * resolves to `undefined`, because a sweep may delete such a value at any time.
+   * Calls `admit` if the uploads of these references still have their znodes, and counts them as used until
+   * it has settled. Otherwise resolves to `undefined`, because a sweep may delete such a value at any time.
    */
   async whileHeld<T>(references: readonly string[], admit: () => T | Promise<T>): Promise<T | undefined> {
     const owners = references.map(reference => decodeReference(reference).owner!)
@@ -45,9 +45,9 @@ export class ValueOwners {
   }
 
   /**
-   * Returns the owners whose large values nothing can reach any more. An input passes from the znode of its upload to the inbox,
-   * and then to the ledger. This method looks in that order, so it cannot miss an input that moves meanwhile.
-   * Throws `StoreUnavailableError`.
+   * Returns the owners whose large values nothing can reach any more. An input passes from the znode of its
+   * upload to the inbox, and then to the ledger. This method looks in that order, so it cannot miss an input
+   * that moves meanwhile. Throws `StoreUnavailableError`.
    */
   async unused(owners: readonly string[]): Promise<readonly string[]> {
     const { term, ledger, inspection, inbox } = this.#sources

@@ -6,7 +6,7 @@ import { digestOf, encodeUsage, type Usage } from '../model/inbox-usage.ts'
 
 /** How long the usage may lag behind a commit. */
 const LAG_MS = 100
-/** A size counts as changed when it reaches another of this many parts of its limit. */
+/** A size is published in steps of its limit divided by this number. */
 const PARTS = 16
 
 /** Tells producers without a link how full the queues are. The last record also serves while no node runs. */

@@ -14,7 +14,7 @@ export interface Totals {
   retried: number
 }
 
-/** The tasks of an order key share this object. The fields after `tasks` belong to the schedule, and are not stored. */
+/** Shared by the tasks of an order key. `ReadyTasks` owns `head` and `tail`, which are not stored. */
 export interface OrderKey {
   readonly text: string
   /** How many rows have this key. */
@@ -24,7 +24,7 @@ export interface OrderKey {
   tail: Row
 }
 
-/** In the place of a key: all tasks of a queue. No user's key is empty. */
+/** A pseudo-key for all tasks of a queue. Real keys are never empty. */
 export const WHOLE_QUEUE = ''
 
 export class QueueEntry {
@@ -43,7 +43,7 @@ export class QueueEntry {
   /** How many dedup keys and own ids outlast their tasks. */
   rememberedKeys = 0
   readonly totals = new Map<string, Totals>()
-  /** Until when each key, or the `WHOLE_QUEUE`, waits after a `RetryLaterError`. Each fold forgets the times that have passed. */
+  /** When the hold of a `RetryLaterError` ends, by key or `WHOLE_QUEUE`. Folds drop expired holds. */
   readonly holds = new Map<string, number>()
   readonly orderKeys = new Map<string, OrderKey>()
   readonly dedupKeys = new DedupKeys()
@@ -153,7 +153,7 @@ export class Catalogue {
     }
   }
 
-  /** The queue stays if it has rows, because a damaged commit has lost their removal. */
+  /** Keeps a queue that still has rows. That happens only if a damaged commit has lost their removal. */
   removeQueue(name: string): void {
     const kinds = [...this.kinds.values()].filter(({ queue }) => queue.name === name)
     if (kinds.some(({ tasks }) => tasks > 0)) return

@@ -7,8 +7,9 @@ import { isGoneIn } from './page.ts'
 import type { Columns } from './task-page.ts'
 
 /**
- * Checks the form of a page of release 0.3.0, which has no checksum. Otherwise a damaged input would throw only when its
- * task starts, and end each term in turn. Throws `CorruptQueueError`, and the errors of JSON and zlib.
+ * Checks the form of a page of release 0.3.0, which has no checksum. Otherwise a damaged input would throw
+ * only when its task starts, and end each term in turn. Throws `CorruptQueueError`, and the errors of JSON
+ * and zlib.
  */
 export function checkPage(ledger: Ledger, goneRows: string, data: Buffer, path: string): void {
   const { header, body } = splitHeader<Columns>(data, path)

@@ -1,4 +1,4 @@
-/** The index of a task in every column of the `TaskTable`. A row is used again when its task has left the ledger. */
+/** The index of a task in every column of the `TaskTable`. Rows are reused. */
 export type Row = number & { readonly kind: 'row' }
 
 type Numbers = Float64Array | Int32Array | Uint32Array | Uint16Array | Uint8Array

@@ -1,12 +1,12 @@
 import { BATCH_BYTES, WASTE_SHARE, type Capacity } from '../model/limits.ts'
 import type { Page } from './page.ts'
 
-/** How much one fold takes out of old pages. It blocks the leader for some milliseconds. */
+/** How many bytes one fold copies from old pages. Copying them blocks the leader for milliseconds. */
 const MAX_MERGED_BYTES = 8 * 1024 * 1024
 
 /**
- * Returns how many bytes of ended tasks must leave the pages. Rewriting a page that is mostly live is expensive, so it
- * happens only while the pages exceed the capacity.
+ * Returns how many bytes of ended tasks must leave the pages. Rewriting a page that is mostly live is
+ * expensive, so it happens only while the pages exceed the capacity.
  */
 export function excessOf(pages: readonly Page[], capacity: Capacity): number {
   let [storedBytes, wasteBytes] = [0, 0]
@@ -35,7 +35,7 @@ export function pagesToMerge(pages: readonly Page[], capacity: Capacity): Page[]
   return merged
 }
 
-/** A task that is delayed for a day must retain only itself. Small pages merge too, or each fold would leave one. */
+/** One long delay must not keep a whole page alive. Small pages merge too, because each fold adds one. */
 function isSparse({ liveRows, liveBytes, rows, inputs }: Page): boolean {
   return 2 * liveRows < rows.length || 2 * liveBytes < inputs.bytes || liveBytes < BATCH_BYTES / 8
 }

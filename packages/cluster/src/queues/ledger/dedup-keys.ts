@@ -6,7 +6,7 @@ interface Tasks {
   placeOf(row: Row): number
 }
 
-/** The tasks of one queue that may hold each dedup key. A key has several only beside dead letters, or after their retry. */
+/** Maps the dedup keys of a queue to rows. Only dead letters and their retries can share a key. */
 export class DedupKeys {
   readonly #rows = new Map<string, Row | Set<Row>>()
 
@@ -26,7 +26,7 @@ export class DedupKeys {
     if (isLast) this.#rows.delete(key)
   }
 
-  /** Returns the first live task with the key, else the first task that is within its `dedupMs`, else `NONE`. */
+  /** Prefers the first live task, and then the first ended task within its `dedupMs`. May be `NONE`. */
   holderOf(tasks: Tasks, key: string, atMs: number): Row {
     const rows = this.#rows.get(key) ?? []
     let [live, ended] = [NONE, NONE]
@@ -35,7 +35,7 @@ export class DedupKeys {
       const { state, dedupUntilMs = 0 } = tasks.details[row]!
       if (state === undefined) live = first(live, row)
       else if (atMs < dedupUntilMs) ended = first(ended, row)
-      // Otherwise each add would visit all dead letters of its key. A retry adds the task again.
+      // Drop the entry, or each add would visit all dead letters of its key. A retry restores the entry.
       else this.delete(key, row)
     }
     return live === NONE ? ended : live

@@ -1,8 +1,8 @@
-// The parts of a shelf's summary that lists and surveys use. Times are by the clock of the queues.
+// The parts of a shelf's summary that lists and aggregates use. Times are by the clock of the queues.
 
 import type { Ticket } from '../../tasks/task-id.ts'
 
-/** The tasks with one key, and the times of their adds. Or the tasks with one pattern of errors, and the times of their failures. */
+/** The tasks with one key or one pattern of errors. The times are those of their adds or failures. */
 export type DigestGroup = readonly [
   name: string,
   count: number,

@@ -4,8 +4,8 @@ import { keepLateResult } from './journal.ts'
 import { isTask, type TaskTable } from './task-table.ts'
 
 /**
- * Knows the descendants of each task. A journal names the children. When a task leaves the ledger before them, its nearest
- * remaining ancestor becomes their guardian.
+ * Knows the descendants of each task. A journal names the children. When a task leaves the ledger before
+ * them, its nearest remaining ancestor becomes their guardian.
  */
 export class Family {
   readonly #tasks: TaskTable
@@ -32,7 +32,7 @@ export class Family {
     this.#wards.set(guardianId, (this.#wards.get(guardianId) ?? new Set<TaskId>()).add(this.#tasks.ids[row]!))
   }
 
-  /** The journal of this task forgets its child. A cancellation must still reach the child. */
+  /** Makes a task the guardian of a child that its journal drops, so that a cancellation still reaches it. */
   adopt(row: Row, childId: TaskId): void {
     const child = this.#find(childId)
     if (child === NONE) return
@@ -40,7 +40,7 @@ export class Family {
     this.index(child)
   }
 
-  /** The parent of a child that has failed at first keeps the result for its own retry. */
+  /** If a failed child succeeds later, its parent keeps the result for the parent's own retry. */
   onSucceeded(row: Row, value: string): void {
     const tasks = this.#tasks
     const parent = this.#find(tasks.details[row]?.parentId)

@@ -3,7 +3,7 @@
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from './catalogue.ts'
 
-/** Stands for a key. Two keys rarely have the same one. */
+/** A short hash of a key. Collisions are rare, but possible. */
 export type Fingerprint = number & { readonly kind: 'fingerprint' }
 
 export const FINGERPRINT_BYTES = 5
@@ -19,7 +19,7 @@ export function orderFingerprint(queue: QueueEntry, orderKey: string): Fingerpri
   return hash(queue.name, orderKey, 1)
 }
 
-/** A key queue has the tasks of one kind with one `key`, or without any, that have no order key. No user's key is empty. */
+/** Identifies a key queue by its kind and `key`. The empty string stands for the tasks without a key. */
 export function keyFingerprint(kind: KindEntry, key = ''): Fingerprint {
   return hash('', key, 4 + kind.number)
 }

@@ -9,14 +9,14 @@ import type { Volume } from './outcome-volumes.ts'
 import type { OutcomePage } from './outcome.ts'
 import { packTasks } from './task-page.ts'
 
-/** A fold copies the inputs of a loan that is this old. Most tasks that return from a shelf have ended by then. */
+/** A fold copies the remaining inputs of a loan at this age. Most returned tasks have ended by then. */
 export const LOAN_MS = 5_000
 
-/** Describes the ledger at the start of a generation of the log. Writing it makes a fold valid in one step. */
+/** Describes the ledger at the start of a log generation. Writing the manifest commits a fold. */
 export interface Manifest {
   /** See `Ledger.format`. */
   readonly format?: number | undefined
-  /** Set if only the objects that it names need that version. */
+  /** Set if `format` is needed only for as long as the manifest names objects of the store. */
   readonly isFormatPassing?: true | undefined
   readonly generation: number
   readonly atMs: number
@@ -31,7 +31,7 @@ export interface Manifest {
   readonly volumes?: readonly Volume[] | undefined
 }
 
-/** What the store must write, so that the log before `generation` can go. */
+/** The data that `LedgerWriter` must write before it can delete the log before `generation`. */
 export interface Fold {
   /** See `Ledger.format`. */
   readonly format?: number | undefined
@@ -46,13 +46,13 @@ export interface Fold {
   }[]
   /** The pages that the manifest no longer lists. */
   readonly obsolete: readonly number[]
-  /** The objects of outcomes that it no longer names. */
+  /** The objects of outcomes that the manifest no longer names. */
   readonly freedObjects: readonly string[]
-  /** The objects that lend it no more inputs. */
+  /** The objects whose inputs no row needs any more. */
   readonly closedLoans: readonly string[]
 }
 
-/** Packs the tasks that have changed, and the recent outcomes, into new pages. The ledger uses these pages at once. */
+/** Packs the changed tasks and the recent outcomes into new pages, which the ledger uses at once. */
 export function foldLedger(ledger: Ledger, generation: number, capacity: Capacity): Fold {
   const closedLoans = closeLoans(ledger)
   const rows = ledger.tasks.takeLoose()

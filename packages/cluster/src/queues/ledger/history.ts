@@ -4,18 +4,18 @@ import { canFail, type Note } from '../model/notes.ts'
 
 /** With the input, an error and a journal, a history must fit into one znode. */
 export const MAX_HISTORY_BYTES = 64 * 1024
-/** Attempts, actions and failed runs of steps each have this many notes, so that none of them evicts the others. */
+/** Attempts, actions and failed steps have separate limits, so that no type evicts another. */
 export const MAX_NOTES_PER_TYPE = 20
 const FIRST_NOTES = 5
 const BRIEF_TEXT_BYTES = 200
 
-/** What has happened to a task, the oldest note first. It is plain data. A task that succeeds at once has none. */
+/** The notes about a task, the oldest first, as plain data. A task that succeeds at once has none. */
 export interface History {
   readonly notes: Note[]
   bytes: number
 }
 
-/** Appends a note. Beyond the limits, the middle of the history gives way: first its logs, then its stacks, then its notes. */
+/** Appends a note. An overfull history drops from its middle: first logs, then stacks, then whole notes. */
 export function addNote(history: History, note: Note): void {
   const { notes } = history
   if (note.type === 'omitted') omit(notes, notes.length, note.count)

@@ -1,11 +1,11 @@
 /** A few ranges that cover a set of ids, in ascending order. Both ends belong to a range. */
 export type IdRanges = readonly (readonly [first: number, last: number])[]
 
-/** Covers ascending ids with a few ranges. It keeps the widest gaps, such as that between children and other tasks. */
+/** Covers ascending ids with a few ranges, by closing the narrowest gaps. */
 export class RangeCover {
   readonly ranges: [first: number, last: number][] = []
   readonly #maxRanges: number
-  /** No kept gap is narrower. */
+  /** Gaps up to this width are closed at once. */
   #narrowest = 1
 
   constructor(maxRanges: number) {

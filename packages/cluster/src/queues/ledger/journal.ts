@@ -2,9 +2,9 @@ import { ENTRY_BYTES, isReadyStep, MAX_JOURNAL_BYTES, storedBytes } from '../../
 import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
 import { addUnread, evictUnread, recordedBytes, takeUnread } from './unread-events.ts'
 
-/** A replay costs about this much for each entry. A parent waits as long for further children, so replays stay rare. */
+/** The replay time for one entry. A parent gathers children's ends for that long, so replays stay rare. */
 const GATHER_MS_PER_ENTRY = 1
-/** In place of `Journal.seen`: the task must run again, although it may have seen all ends. */
+/** A value of `Journal.seen` that makes the task run again, even if it has seen all ends. */
 export const RESUME = -1
 
 /** The durable progress of a task that uses steps. It is plain data. */
@@ -17,7 +17,7 @@ export interface Journal {
   bytes: number
   /** Set once the task has parked: how many ends it had seen. */
   seen?: number | undefined
-  /** The highest `after` so far, which the entries forget when one of them is dropped. */
+  /** The highest `after` so far. It is kept here, because the entry that had it may be dropped. */
   passed?: number | undefined
 }
 
@@ -93,8 +93,8 @@ export function markCauses(journal: Journal, names: readonly string[]): void {
 }
 
 /**
- * Returns the failed entries after whose end the task has begun nothing. Another attempt may repeat them. An earlier failure
- * stays unless the task has thrown it, because later entries may depend on it.
+ * Returns the entries that have failed since the task last began an entry. Another attempt may repeat them.
+ * An earlier failure stays unless the task has thrown it, because later entries may depend on it.
  */
 export function lastFailures(journal: Journal): JournalEntry[] {
   const passed = passedEnds(journal)
@@ -105,7 +105,7 @@ function passedEnds({ entries, passed = 0 }: Journal): number {
   return entries.reduce((most, { after }) => Math.max(most, after), passed)
 }
 
-/** Takes the ends from these entries. The entries of `dropped` disappear, so that the task begins them again. */
+/** Removes the ends of the `pending` entries. Removes the `dropped` entries, which the task begins again. */
 export function reopenEntries(
   journal: Journal,
   dropped: readonly string[],

@@ -4,7 +4,7 @@ import type { Fingerprint } from './fingerprints.ts'
 
 const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const DIGIT_BITS = 6
-/** With these two numbers, about one in 3,000 filters claims a key that it has not. */
+/** These two numbers give about one false positive in 3,000. */
 const DIGITS_PER_KEY = 3
 const BITS_SET_PER_KEY = 8
 /** A shorter filter errs more often. */

@@ -1,3 +1,7 @@
+// The `Ledger` applies the records of the log (`records.ts`) to its parts. The `Catalogue` has the queues and
+// kinds, the `TaskTable` has a row for each task, and `Shelves` indexes the tasks in the store. `fold.ts`
+// packs rows and outcomes into pages, so that the log can be deleted. Nothing here does I/O.
+
 import { assert } from '@conclave/core'
 import { withBegun } from '../../znodes/segment.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
@@ -36,8 +40,8 @@ export interface LastFrame {
 type RecordOf<Type> = Extract<LogRecord, readonly [Type, ...unknown[]]>
 
 /**
- * The durable state of all queues. The leader changes it only by applying the records that it logs. So the next leader gets the
- * same state from the last fold and the log behind it.
+ * The durable state of all queues. The leader changes it only by applying the records that it logs. So the
+ * next leader gets the same state from the last fold and the log behind it.
  */
 export class Ledger {
   readonly catalogue = new Catalogue()
@@ -47,7 +51,7 @@ export class Ledger {
   readonly producers = new Map<number, LastFrame>()
   readonly outcomes = new RecentOutcomes()
   readonly archive = new OutcomeVolumes()
-  /** The order keys between their records `keep` and `pass`. */
+  /** The order keys that a `keep` record has blocked, and no `pass` record has released. */
   readonly keptKeys = new Set<string>()
   /** The queues that the records have changed since somebody has last cleared this set. */
   readonly changedQueues = new Set<QueueEntry>()
@@ -60,9 +64,9 @@ export class Ledger {
   atMs = 0
   /** Set once a record has needed a later format version than 1. Only `WayBack` clears it. */
   format: number | undefined = undefined
-  /** Set beside a node of 0.3.0. As the leader, it runs a task with an own id, and only forgets that id at the task's end. */
+  /** Set while a node of 0.3.0 may lead. That node runs tasks with own ids, but forgets the ids later. */
   hasOldReader = false
-  /** Whether the last manifest or the log behind it names objects of the store. That needs format version 2, but only meanwhile. */
+  /** Set while the manifest or its log names objects of the store, which needs format version 2. */
   usesStore = false
   /** Outcomes stay at least this long, whatever their queue says. */
   minRetentionMs = 0
@@ -89,7 +93,7 @@ export class Ledger {
     return this.find(id) !== NONE || (this.shelves.withId(id)?.summary.state ?? 'remembered') !== 'remembered'
   }
 
-  /** Returns the input that an `input` record must have before the task ends, because a replay would lack it. */
+  /** Returns a lent input that the outcome will keep. Log it first, because a replay lacks lent inputs. */
   unloggedInputOf(row: Row): string | undefined {
     const { tasks } = this
     return keepsInput(tasks, row) && tasks.loans.of(row)?.isUnread === false ? tasks.inputOf(row) : undefined
@@ -100,7 +104,7 @@ export class Ledger {
     return this.tasks.details[this.tasks.rowOf(id)]?.firstId ?? id
   }
 
-  /** Returns an outcome that no fold has packed, or that of an id which stands for another task. */
+  /** Returns an outcome that no fold has packed yet. The id of a duplicate gets a `moved` outcome. */
   outcomeOf(id: TaskId): Outcome | undefined {
     const firstId = this.resolve(id)
     if (firstId === id) return this.outcomes.get(id)
@@ -192,7 +196,7 @@ export class Ledger {
     }
   }
 
-  /** Makes a task that was added or loaded known by its keys. Only the latest task of a debounce key can be replaced. */
+  /** Indexes the keys of an added or loaded task. A debounce key points only to its latest task. */
   indexKeys(row: Row): void {
     const { details, kinds } = this.tasks
     const { dedupKey, debounceKey, ownId, errand } = details[row]!
@@ -234,7 +238,7 @@ export class Ledger {
     }
     this.usesStore = true
     for (const each of this.shelves.add(tasks.add(task, header)).ids()) {
-      // Only a damaged record can have lost the row.
+      // The row is missing only after a damaged record.
       const row = tasks.rowOf(each)
       if (row !== NONE) this.#remove(row)
     }
@@ -245,7 +249,7 @@ export class Ledger {
     const [kind, columns] = [this.#kindOf(number), JSON.parse(text) as TaskColumns]
     const loan = tasks.loans.open(object, this.atMs)
     visitTasks(columns, { kindOf: () => kind, isGone: isGoneIn(goneRows) }, (task, at) => {
-      // Only a damaged record can have left the row.
+      // The row still exists only after a damaged record.
       if (tasks.rowOf(task.id) !== NONE) return
       const bytes = columns.inputBytes[at]!
       const row = tasks.add(task, '', bytes)
@@ -278,7 +282,7 @@ export class Ledger {
     this.indexKeys(tasks.add({ id, ticket, kind, addedAtMs, dueAtMs, orderKey: undefined, details }, ''))
   }
 
-  /** When an outcome expires that begins now. */
+  /** The expiry time for an outcome that is created now. */
   #expiryIn({ queue }: KindEntry): number {
     return this.atMs + Math.max(queue.settings.retentionMs, this.minRetentionMs)
   }
@@ -401,12 +405,12 @@ export class Ledger {
   }
 }
 
-/** A leader of 0.3.0 makes no such row when it replays the end of the task, so it could not replay the row's removal. */
+/** A leader of 0.3.0 creates no row for an ended task's own id, so it cannot replay that row's removal. */
 export function isRememberedId(details: Details | undefined): boolean {
   return details?.state === 'remembered' && details.ownId !== undefined
 }
 
-/** A task that makes progress gets all its attempts again. Otherwise a flow of many days would fail from a few restarts. */
+/** Progress resets the attempts. Otherwise a few restarts would fail a flow that runs for days. */
 function forgetFailures(details: Details): void {
   details.attempts = details.doubts = details.error = undefined
 }

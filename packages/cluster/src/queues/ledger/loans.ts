@@ -1,11 +1,11 @@
 import { grown, type Row } from './columns.ts'
 
-/** The object of a shelf that has returned. It lends its inputs to the rows, so that they need not pass through the log again. */
+/** The object of a returned shelf. The rows read their inputs from it, so the log need not repeat them. */
 export class Loan {
   readonly object: string
   /** When its tasks have returned, by the time of the ledger. */
   atMs: number
-  /** The rows that have their inputs here, and the most that it has had. */
+  /** How many rows have their inputs here, now and at the peak. */
   rows = 0
   mostRows = 0
   /** Absent until this leader has read the object. */

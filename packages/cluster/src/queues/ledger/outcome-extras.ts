@@ -2,12 +2,12 @@ import type { Row } from './columns.ts'
 import type { Outcome } from './outcome.ts'
 import type { TaskTable } from './task-table.ts'
 
-/** Whether the outcome of a task keeps its input. A lent input must be logged first, because a replay does not have it. */
+/** Whether the outcome of a task keeps its input. See `Ledger.unloggedInputOf`. */
 export function keepsInput(tasks: TaskTable, row: Row): boolean {
   return tasks.details[row]?.history !== undefined && tasks.kinds[row]!.queue.settings.keepDetails === true
 }
 
-/** Returns what the outcome of a task keeps besides its value. Most tasks have nothing of it. */
+/** Returns the fields that an outcome keeps besides its value. Most tasks have none. */
 export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
   const details = tasks.details[row]
   const orderKey = tasks.orderKeys[row]?.text

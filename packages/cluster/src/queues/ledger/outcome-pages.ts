@@ -6,7 +6,7 @@ import { OutcomePacker, type Outcome, type OutcomePage, type PackedOutcomes } fr
 const MAX_OUTCOME_PAGES = 1_000
 /** A queue gets pages of its own in a fold if its outcomes have this size. The other queues share pages. */
 const OWN_PAGE_BYTES = BATCH_BYTES / 8
-/** One for children, and one for the other tasks. */
+/** One range of ids covers the children, and one covers the other tasks. */
 const RANGES_PER_PAGE = 2
 
 export interface NewPage<Group> {
@@ -17,7 +17,7 @@ export interface NewPage<Group> {
   readonly outcomeIds: Float64Array
 }
 
-/** Moves the recent outcomes into new pages of the ledger, and returns the data of all pages that the servers lack. */
+/** Packs the recent outcomes into new pages. Returns all pages that are not on the servers yet. */
 export function packOutcomes(ledger: Ledger): PackedOutcomes[] {
   const sizes = ledger.outcomes.sizesByQueue()
   const queueOf = ({ name: { queue } }: Outcome): string | undefined =>
@@ -76,8 +76,9 @@ export function roomForOutcomes(
 }
 
 /**
- * Drops the expired pages, and returns the numbers of all pages that may go. Beyond the limits, the queue that has the most
- * loses its oldest page. So a queue with large results does not evict the outcomes of the others.
+ * Drops the expired pages, and returns the numbers of all pages that may go. Beyond the limits, the queue
+ * that has the most loses its oldest page. So a queue with large results does not evict the outcomes of the
+ * others.
  */
 export function dropOldOutcomes(ledger: Ledger, capacity: Capacity): number[] {
   const kept = new Set(ledger.outcomePages.filter(({ expiresAtMs }) => expiresAtMs > ledger.atMs))

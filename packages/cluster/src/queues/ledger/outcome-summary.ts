@@ -10,7 +10,7 @@ export interface Tally {
   count: number
 }
 
-/** What lets a search leave some outcomes out, or count them, without reading them. */
+/** Lets a search skip or count some outcomes without reading them. */
 export interface Summary {
   readonly tallies: readonly Tally[]
   /** When the first and the last task have ended. */
@@ -25,7 +25,7 @@ export interface Summary {
 export interface ScannedPage extends Summary {
   readonly ids: readonly number[]
   readonly keyHashes: readonly number[]
-  /** Absent if its outcomes differ in that. */
+  /** Absent if the outcomes of the page belong to different classes. */
   readonly retentionClass: number | undefined
 }
 

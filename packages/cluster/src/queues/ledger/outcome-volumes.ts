@@ -1,10 +1,10 @@
 import type { IdRanges } from './id-ranges.ts'
 import type { PackedOutcomes } from './outcome.ts'
 
-/** The names of two objects with the same content. Many outcomes depend on each object of an index. */
+/** The names of two identical objects. Indexes are stored twice, because many outcomes depend on them. */
 export type Copies = readonly [string, string]
 
-/** Outcomes in the store, and their index, as the manifest lists them. See "Outcomes" in docs/state-machines/queue.md. */
+/** Outcomes in the store with their index, as the manifest lists them. See `archive-machine.ts`. */
 export interface Volume {
   /** Its `Contents`, which name all its other objects. */
   readonly contents: Copies
@@ -16,12 +16,12 @@ export interface Volume {
   /** How many outcomes its index has, and its share of the size of a full volume. */
   readonly indexed: number
   readonly weight: number
-  /** The volume no longer names the bundles that had expired by this time, nor those that a repair has given up. */
+  /** Bundles that had expired by this time, and `lost` bundles, no longer belong to the volume. */
   readonly prunedAtMs: number
   readonly lost?: readonly string[] | undefined
   readonly nextPruneAtMs: number
   readonly expiresAtMs: number
-  /** What it has had since `prunedAtMs`. */
+  /** The totals as of `prunedAtMs`. */
   readonly outcomes: number
   readonly objects: number
   readonly bytes: number
@@ -29,13 +29,13 @@ export interface Volume {
 
 export type StoredTotals = Pick<Volume, 'outcomes' | 'objects' | 'bytes'>
 
-/** The outcomes in the store. No record changes them: the next fold makes each change durable, as for pages of outcomes. */
+/** The outcomes in the store. Changes are not logged: the next fold makes them durable. */
 export class OutcomeVolumes {
   /** The oldest first. Each change replaces the array, so a reader can keep it. */
   volumes: readonly Volume[] = []
   /** The pages that have returned from the store. The next fold writes them. */
   readonly returned: PackedOutcomes[] = []
-  /** What neither the ledger nor a reader needs. The next fold removes it. */
+  /** The next fold deletes these, because neither the ledger nor a reader needs them. */
   readonly freedPages: number[] = []
   readonly freedObjects: string[] = []
 

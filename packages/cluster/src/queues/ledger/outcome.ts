@@ -19,7 +19,7 @@ export interface Outcome {
   readonly flow: OutcomeExtras | undefined
 }
 
-/** What only some outcomes have. It is plain data. */
+/** The optional fields of an outcome, as plain data. */
 export interface OutcomeExtras {
   readonly parentId?: TaskId | undefined
   readonly journal?: readonly JournalEntry[] | undefined
@@ -61,8 +61,8 @@ const STATUSES: readonly OutcomeStatus[] = ['succeeded', 'failed', 'cancelled', 
 const ID_BYTES = 20
 
 /**
- * Gathers outcomes for one znode. Each line has six numbers, the value, and the flow, with tabs between them. The numbers are
- * absent if they are those of the line before.
+ * Gathers outcomes for one znode. Each line has six numbers, the value, and the flow, with tabs between them.
+ * The numbers are absent if they are those of the line before.
  */
 export class OutcomePacker {
   readonly ids: TaskId[] = []

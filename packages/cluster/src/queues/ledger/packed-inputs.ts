@@ -5,9 +5,9 @@ const BLOCK_BYTES = 16 * 1024
 /** Each call of zlib keeps its last chunk until a major collection. */
 const CHUNK_BYTES = 4 * 1024
 const MAX_CACHED_BYTES = 8 * 1024 * 1024
-/** Random text in base64 shrinks to 75 %, and compressing it costs more than all else that the leader does with its task. */
+/** Compression must beat this ratio. Random base64 reaches 0.75, at more than all other costs of its task. */
 const MAX_RATIO = 0.7
-/** The first byte of a deflate stream with a single block that is not compressed. Its length follows twice (RFC 1951, 3.2.4). */
+/** Begins a deflate stream of one uncompressed block. The length follows twice (RFC 1951, 3.2.4). */
 const LAST_STORED = 1
 const STORED_HEADER_BYTES = 5
 const MAX_STORED_BYTES = 0xffff
@@ -46,8 +46,8 @@ export class BlockCache {
 }
 
 /**
- * The inputs of a page. The inputs of a queue resemble each other, so compression saves most of the memory of the leader and
- * of the servers, and most of what a takeover must read.
+ * The inputs of a page. The inputs of a queue resemble each other, so compression saves most of the memory of
+ * the leader and of the servers, and most of what a takeover must read.
  */
 export class PackedInputs {
   readonly #blocks: Block[] = []
@@ -83,13 +83,13 @@ export class PackedInputs {
     if (block.data[0] === LAST_STORED)
       return block.data.toString('utf8', STORED_HEADER_BYTES + start, STORED_HEADER_BYTES + end)
     const data = cache.inflate(block)
-    // Most blocks are read once, in order. Only a major collection frees a buffer that has stayed in the cache.
+    // Most blocks are read once, in order. Evict early, because only a major GC frees an old buffer.
     if (end === data.length) cache.forget(block)
     return data.toString('utf8', start, end)
   }
 }
 
-/** Packs inputs with these sizes into blocks. The level 1 compresses them, unless the first block hardly shrinks. */
+/** Packs the inputs into blocks. With level 1 it compresses them, unless the first block hardly shrinks. */
 export function packInputs(
   inputs: readonly string[],
   sizes: readonly number[],
@@ -123,7 +123,7 @@ function stored(text: string, bytes: number): Buffer {
   return block
 }
 
-/** Joins the parts in memory of their own. A small buffer is a view of a larger one, which it would keep alive. */
+/** Copies the parts into unpooled memory. A pooled buffer would keep its whole pool alive. */
 export function ownCopyOf(...parts: readonly Buffer[]): Buffer {
   const copy = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0

@@ -2,8 +2,8 @@ import { NONE, rowColumn, type RowColumn } from './columns.ts'
 import type { PackedInputs } from './packed-inputs.ts'
 
 /**
- * The live tasks that a fold has packed into one znode. The znode never changes. A task that changes leaves its page, and the
- * manifest marks its row as gone.
+ * The live tasks that a fold has packed into one znode. The znode never changes. A task that changes leaves
+ * its page, and the manifest marks its row as gone.
  */
 export class Page {
   readonly number: number
@@ -22,7 +22,7 @@ export class Page {
     this.storedBytes = storedBytes
   }
 
-  /** What the servers hold beyond the sizes of the live tasks, because other tasks have left. */
+  /** The space in the znode that belongs to tasks which have left the page. */
   get wasteBytes(): number {
     return this.liveRows === this.rows.length ? 0 : Math.max(0, this.storedBytes - this.liveBytes)
   }

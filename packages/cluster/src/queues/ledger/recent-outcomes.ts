@@ -7,13 +7,13 @@ import { RowIndex } from './row-index.ts'
 const FIRST_CAPACITY = 256
 /** The numbers of a row: the attempts and three times. */
 const NUMBERS = 4
-/** About what a page needs for an outcome, and for an entry of its journal, besides their values. */
+/** The approximate overhead in a page of one outcome, and of one entry of its journal. */
 const LINE_BYTES = 24
 const ENTRY_LINE_BYTES = 160
 
 /**
- * The outcomes since the last fold, as columns. Objects would live just long enough to reach the old generation of the heap,
- * which then grows by hundreds of megabytes.
+ * The outcomes since the last fold, as columns. Objects would live just long enough to reach the old
+ * generation of the heap, which then grows by hundreds of megabytes.
  */
 export class RecentOutcomes {
   size = 0

@@ -12,7 +12,7 @@ import type { Details } from './task-table.ts'
 
 /** One change of the ledger. In the log, it is one line: the record as JSON, a tab, and its text. */
 export type LogRecord =
-  /** The time of the records that follow, by the servers' clock. The first one of a term moves the tickets forward. */
+  /** The servers' time for the next records. A term's first `time` record also advances the tickets. */
   | readonly [type: 'time', atMs: number, nextTicket?: number]
   | readonly [type: 'kind', number: number, kind: TaskKind]
   | readonly [type: 'forgetUnused']
@@ -36,7 +36,7 @@ export type LogRecord =
   /** The task becomes a dead letter. The text is the error. A retry repeats the entries of `causes`. */
   | readonly [type: 'bury', id: TaskId, untilMs: number, causes?: readonly string[]]
   | readonly [type: 'revive', id: TaskId, dropped: readonly string[], pending: readonly string[]]
-  /** These three need format version 2. The text of `change` is the new input. A removed queue has no rows. */
+  /** The next three need format version 2. The text of `change` is the new input. */
   | readonly [type: 'change', id: TaskId, change: TaskChange]
   | readonly [type: 'rewind', id: TaskId, rewind: Rewind]
   | readonly [type: 'removeQueue', queue: string]
@@ -52,14 +52,14 @@ export type LogRecord =
   | readonly [type: 'event', id: TaskId, event: string]
   /** Adds to the task's history. The release 0.3.0 ignores it. */
   | readonly [type: 'note', id: TaskId, note: Note]
-  /** A cancelled attempt may still run, so no leader starts a task of its order key until `pass`. See `OrderKeys.nameOf`. */
+  /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. See `OrderKeys`. */
   | readonly [type: 'keep' | 'pass', key: string]
-  /** These five need format version 2. The text of `shelve` is the header. The tasks that it names leave the ledger. */
+  /** The next five need format version 2. The text of `shelve` is the header, whose tasks lose their rows. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
-  /** The add of a deferred command is no duplicate. */
+  /** A deferred add has proved not to be a duplicate. */
   | readonly [type: 'confirm', id: TaskId]
-  /** The tasks of a shelf are back, except `goneRows`. The text has their columns. Their inputs stay in the object. */
+  /** A shelf's tasks, except `goneRows`, get rows again. The text has their columns, but no inputs. */
   | readonly [type: 'return', object: string, kind: number, goneRows: string]
   /** The text is an input that was lent. */
   | readonly [type: 'input', id: TaskId]
@@ -75,8 +75,9 @@ export interface Retry {
 }
 
 /**
- * Returns the start of a line, before its tab. It is empty if the record is the previous record of its commit with the next id.
- * That holds for most adds and ends, and JSON would cost more than all else that the leader does with them.
+ * Returns the start of a line, before its tab. It is empty if the record is the previous record of its commit
+ * with the next id. That holds for most adds and ends, and JSON would cost more than all else that the leader
+ * does with them.
  */
 export function encodeRecord(record: LogRecord, previous: LogRecord | undefined): string {
   const isNext =

@@ -13,7 +13,7 @@ export class RingEnds {
   readonly #rings = new RowIndex(this.#fingerprints)
   #size = 0
 
-  /** Makes an entry the last of its ring. Returns the previous one, itself in a new ring, or `NONE` if its place is too early. */
+  /** Appends an entry. Returns its predecessor, itself in a new ring, or `NONE` if it is out of order. */
   extend(key: { readonly fingerprint: number; readonly place: number }, entry: Row): Row {
     let ring = this.#rings.find(key.fingerprint)
     if (ring === NONE) ring = this.#open(key.fingerprint, entry)

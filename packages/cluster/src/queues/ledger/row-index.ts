@@ -3,8 +3,8 @@ import { NONE, type Row } from './columns.ts'
 const FIRST_BITS = 10
 
 /**
- * Finds a row by a number that is unique in one column. A `Map` would need five times the memory, and would take too long to
- * fill at a takeover. This is a hash table with linear probing.
+ * Finds a row by a number that is unique in one column. A `Map` would need five times the memory, and would
+ * take too long to fill at a takeover. This is a hash table with linear probing.
  */
 export class RowIndex {
   /** The column of the keys. Its owner replaces it when it grows. */

@@ -1,4 +1,4 @@
-// Derives what lists and surveys can learn about the tasks of a shelf without its object.
+// Derives the digest of a shelf, which lets lists and aggregates avoid reading its object.
 
 import type { TaskError } from '../../tasks/task-error.ts'
 import type { Ticket } from '../../tasks/task-id.ts'

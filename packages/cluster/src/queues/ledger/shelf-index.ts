@@ -14,11 +14,11 @@ export interface KeyCursor {
 }
 
 /**
- * For each fingerprint, the rows of the shelves that have it: by priority, then by place. There can be millions of entries, so they are
- * rings in typed arrays. Most come and go at the ends of their ring.
+ * For each fingerprint, the rows of the shelves that have it: by priority, then by place. There can be
+ * millions of entries, so they are rings in typed arrays. Most come and go at the ends of their ring.
  */
 export class ShelfIndex {
-  /** Only that of the first entry of a ring counts. */
+  /** Valid only for the first entry of each ring. */
   #fingerprints: Float64Array = new Float64Array(FIRST_CAPACITY)
   #places: Float64Array = new Float64Array(FIRST_CAPACITY)
   /** `NONE` in a free entry. */
@@ -44,9 +44,10 @@ export class ShelfIndex {
   }
 
   /**
-   * Adds the keys of shelves that have one priority. They should be in the order of their first places. `add` would miss the
-   * processor's caches several times for each entry, so an empty index keeps the ends of its rings in a small table meanwhile.
-   * It yields between short steps, and nothing may use the index before its end.
+   * Adds the keys of shelves that have one priority. They should be in the order of their first places. `add`
+   * would miss the processor's caches several times for each entry, so an empty index keeps the ends of its
+   * rings in a small table meanwhile. It yields between short steps, and nothing may use the index before its
+   * end.
    */
   *addingAll(shelves: Iterable<readonly [shelf: Row, keys: KeyCursor]>): Generator<void> {
     const ends = this.size === 0 ? new RingEnds() : undefined
@@ -90,7 +91,7 @@ export class ShelfIndex {
       yield this.#shelves[entry]!
   }
 
-  /** Returns a shelf that comes before a task, or `NONE`. It prefers the last, so that most tasks need only one look. */
+  /** Returns a shelf that precedes a task, or `NONE`. It prefers the last, which saves further look-ups. */
   before(fingerprint: Fingerprint, priority: number, place: number): Row {
     const first = this.#firsts.find(fingerprint)
     if (first === NONE || !this.#precedes(first, priority, place)) return NONE

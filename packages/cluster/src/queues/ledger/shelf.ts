@@ -4,7 +4,7 @@ import type { Row } from './columns.ts'
 import type { Bounds, Digest } from './digest-fields.ts'
 import { FINGERPRINT_BYTES, IDS_PER_RANGE, type Fingerprint } from './fingerprints.ts'
 
-/** What the tasks of a shelf were when they left the ledger. */
+/** The state of a shelf's tasks when they left the ledger. */
 export type ShelfState = 'waiting' | 'delayed' | 'dead' | 'remembered'
 
 /** What the row of a shelf says about its tasks. It is plain data. */
@@ -12,7 +12,7 @@ export interface ShelfSummary extends Digest, Bounds {
   /** The name of its object in the store. */
   readonly object: string
   readonly state: ShelfState
-  /** What the tasks would take in the ledger. */
+  /** The size that the tasks would have in the ledger. */
   readonly bytes: number
   /** The lowest id. */
   readonly firstId: TaskId
@@ -22,7 +22,7 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly dueAtMs: number
   /** The highest priority. */
   readonly priority: number
-  /** How many key queues have tasks here. */
+  /** How many key queues have tasks here. Releases have stored this field, so its name must stay. */
   readonly lines: number
   /** How many entries the indexes of the leader need. */
   readonly entries: number
@@ -34,7 +34,7 @@ export type KeyEntry = readonly [fingerprint: Fingerprint, place: Ticket]
 export const KEY_TYPES = ['orders', 'keys', 'names'] as const
 export type KeyType = (typeof KEY_TYPES)[number]
 
-/** The tasks of one kind that are in one object of the store. A row of the ledger stands for them, and its input is their header. */
+/** Tasks of one kind in one object of the store. One row stands for them, with the header as its input. */
 export class Shelf {
   readonly row: Row
   readonly kind: KindEntry
@@ -59,7 +59,7 @@ export class Shelf {
     return this.summary.state === 'waiting' || this.summary.state === 'delayed'
   }
 
-  /** Yields the ids in ascending order. The object may have further tasks, which have stayed in the ledger. */
+  /** Yields the ids in ascending order. It omits tasks of the object that have stayed in the ledger. */
   *ids(): Generator<TaskId> {
     const runs: number[] = []
     this.#visitRuns((first, last) => void runs.push(first, last))
@@ -94,8 +94,9 @@ export class Shelf {
 }
 
 /**
- * A header has four parts in base64: the runs of consecutive ids, and the entries of each `KeyType`. Numbers are differences to
- * their predecessor, with seven bits in each byte. The ids must be sorted, and the entries in the order of their places.
+ * A header has four parts in base64: the runs of consecutive ids, and the entries of each `KeyType`. Numbers
+ * are differences to their predecessor, with seven bits in each byte. The ids must be sorted, and the entries
+ * in the order of their places.
  */
 export function encodeShelfHeader(
   ids: readonly TaskId[],
@@ -121,7 +122,7 @@ export function encodeShelfHeader(
   return [runs, ...parts].map(bytes => Buffer.from(bytes).toString('base64')).join(' ')
 }
 
-/** Reads the entries of one type from a header. A takeover reads millions, so it creates no object for an entry. */
+/** Reads the entries of one type from a header. It allocates nothing, because a takeover reads millions. */
 export class KeyReader {
   fingerprint = 0 as Fingerprint
   place: number

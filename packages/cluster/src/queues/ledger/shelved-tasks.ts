@@ -35,7 +35,7 @@ export function canLeave(tasks: TaskTable, row: Row): boolean {
   return state !== undefined || !isSuspect(tasks.optionsOf(row), details)
 }
 
-/** Returns which tasks of the object are not on the shelf, like `Page.goneRows`. Throws `CorruptQueueError` if the object lacks a task. */
+/** Marks the object's tasks that are not on the shelf. Throws `CorruptQueueError` if a task is missing. */
 export function goneRowsOf(shelf: Shelf, { ids }: ShelfObject): string {
   const own = new Set(shelf.ids())
   const present = ids.filter(id => own.has(id)).length

@@ -22,9 +22,9 @@ export class Shelves {
   readonly #byRow = new Map<Row, Shelf>()
   readonly #byKind = new Map<KindEntry, KindShelves>()
   readonly #indexes: ShelfIndexes
-  /** A load finds them in any order, and its log removes some of them. So they are indexed only when somebody asks. */
+  /** Shelves are indexed lazily, because a load finds them in any order and its log removes some. */
   readonly #unindexed = new Set<Shelf>()
-  /** A shelf can have a thousand order keys, so their index has a pace of its own. */
+  /** A shelf can have a thousand order keys, so this index is built separately, in steps. */
   readonly #orders = new ShelfIndex()
   readonly #unordered = new Set<Shelf>()
   #ordering: Generator<void> | undefined
@@ -57,7 +57,7 @@ export class Shelves {
     return this.#orders
   }
 
-  /** Does this many steps of the work that `orders` needs. A step takes about a thousand keys. Returns whether the work is done. */
+  /** Builds a part of `orders`, about a thousand keys in each step. Returns whether it is complete. */
   indexOrders(steps: number): boolean {
     for (let left = steps; this.#ordering !== undefined || this.#unordered.size > 0; left--) {
       if (left === 0) return false
@@ -81,7 +81,7 @@ export class Shelves {
     return this.#byRow.get(shelf.row) === shelf
   }
 
-  /** The answer is exact. */
+  /** Unlike `withName`, this has no false positives. */
   withId(id: TaskId): Shelf | undefined {
     if (this.size === 0) return undefined
     for (const row of this.indexes.ranges.all(rangeFingerprint(id)))
@@ -89,7 +89,7 @@ export class Shelves {
     return undefined
   }
 
-  /** Returns all shelves that have this name, and very rarely one that has not. */
+  /** Returns all shelves that have this name, with very rare false positives. */
   withName(queue: QueueEntry, type: NameType, name: string): Shelf[] {
     if (queue.shelvedBytes === 0) return []
     return Array.from(this.indexes.names.all(nameFingerprint(queue, type, name)), row => this.at(row)!)
@@ -124,7 +124,7 @@ export class Shelves {
     if (all.delete(shelf) && all.size === 0) this.#byKind.delete(kind)
   }
 
-  /** The key queues of this shelf go on without it, until the next load. */
+  /** Stops the key queues from waiting for this shelf, until the next load. */
   leaveKeyQueues(shelf: Shelf): void {
     this.#catchUp()
     this.#removeKeys(shelf, 'keys')
@@ -148,7 +148,7 @@ export class Shelves {
     const shelves = takeInOrder(this.#unindexed)
     for (const [row, reader] of this.#keysOf(shelves, 'keys'))
       while (reader.next()) keys.add(reader.fingerprint, row, reader.place)
-    // The order of names and of ranges does not matter, and an equal place is the cheapest.
+    // Names and ranges need no order, and entries with equal places are the cheapest to insert.
     for (const [row, keys] of this.#keysOf(shelves, 'names'))
       while (keys.next()) names.add(keys.fingerprint, row, 0)
     for (const shelf of shelves) shelf.visitRanges(fingerprint => ranges.add(fingerprint, shelf.row, 0))

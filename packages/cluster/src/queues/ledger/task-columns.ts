@@ -4,8 +4,8 @@ import type { Row } from './columns.ts'
 import type { Details, TaskFields, TaskTable } from './task-table.ts'
 
 /**
- * The tasks of a page or of a shelf, without their inputs. One list for each column parses several times faster than rows. Ids,
- * tickets and times of adds are differences to the row before, which keeps them short.
+ * The tasks of a page or of a shelf, without their inputs. One list for each column parses several times
+ * faster than rows. Ids, tickets and times of adds are differences to the row before, which keeps them short.
  */
 export interface TaskColumns {
   readonly ids: readonly number[]

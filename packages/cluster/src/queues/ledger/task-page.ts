@@ -9,11 +9,11 @@ import { columnsOf, visitTasks, type TaskColumns } from './task-columns.ts'
 import type { TaskTable } from './task-table.ts'
 
 const MAX_PAGE_ROWS = 4_096
-/** Compressing more in one fold could block the leader until its session ends. Events for many large flows cause such a fold. */
+/** Events for many large flows make a huge fold. Compressing all of it could outlast the leader's session. */
 const MAX_COMPRESSED_BYTES = 48 * 1024 * 1024
 /** Without a backlog, a fold packs only the tasks in flight, which end a moment later. */
 const MIN_COMPRESSED_BYTES = 512 * 1024
-/** Beside shelves, tasks only pass through the pages, unless they pile up because the store is down. */
+/** With a store, tasks leave the pages soon. So compress them only if they pile up beyond this size. */
 const MAX_PASSING_BYTES = 48 * 1024 * 1024
 /** An upper limit for the numbers of a row. */
 const ROW_BYTES = 80
@@ -27,7 +27,7 @@ export interface Columns extends TaskColumns {
 
 interface LentColumns {
   readonly objects: readonly string[]
-  /** For each row: the index of its object or -1, the position of its input there, and the size of that input. */
+  /** For each row: the index of its object or -1, and the position and the size of its input there. */
   readonly lenders: readonly number[]
   readonly positions: readonly number[]
   readonly bytes: readonly number[]

@@ -14,14 +14,14 @@ import { RowIndex } from './row-index.ts'
 import type { ShelfSummary } from './shelf.ts'
 
 const FIRST_CAPACITY = 1_024
-/** What an object of details needs besides its texts. */
+/** The memory of one `Details` object, not counting its strings. */
 const DETAILS_BYTES = 96
 const OPTIONS_BYTES = 96
-/** What the summary of a shelf needs, and what each of its keys needs besides its part of the header. */
+/** The memory of a shelf's summary, and of each of its keys in the indexes. */
 const SHELF_BYTES = 256
 const SHELVED_KEY_BYTES = 24
 
-/** What only some tasks have. It is plain data. */
+/** The optional fields of a task, as plain data. */
 export interface Details {
   /** Only for a task of a mixed kind. */
   options?: RunOptions | undefined
@@ -37,7 +37,7 @@ export interface Details {
   ownIdUntilMs?: number | undefined
   /** The token of the last `ChangeRequest`. */
   changeToken?: string | undefined
-  /** Only changes have given this debounced task a new ticket, so a later task can still replace it. */
+  /** A change, not an attempt, has renewed this debounced task's ticket. So it can still be replaced. */
   isUntried?: true | undefined
   /** How often the task has started afresh. */
   restarts?: number | undefined
@@ -46,12 +46,12 @@ export interface Details {
   trace?: string | undefined
   /** See `TaskPlacing.inputOwner`. */
   inputOwner?: string | undefined
-  /** The size of a large input. It counts towards its queue's `maxBytes`, but takes none of the leader's memory. */
+  /** The size of a large input. It counts towards `maxBytes`, but is not in the leader's memory. */
   inputBytes?: number | undefined
   parentId?: TaskId | undefined
   /** The nearest ancestor that was still in the ledger when the parent left it. */
   guardianId?: TaskId | undefined
-  /** The first ticket, which orders the task. Absent while that is its ticket. */
+  /** The task's first ticket, which gives its order. Absent until the task gets another ticket. */
   place?: Ticket | undefined
   /** How many attempts have failed since its last progress. */
   attempts?: number | undefined
@@ -59,15 +59,17 @@ export interface Details {
   doubts?: number | undefined
   /** The error of the last failed attempt, as JSON. */
   error?: string | undefined
-  /** Set for a duplicate from the inbox, whose producer knows only this id. The id stands for the first task. */
+  /** The original of a duplicate from the inbox. The producer knows only the duplicate's id. */
   firstId?: TaskId | undefined
-  /** `remembered`: the row keeps only the `dedupKey` and the `ownId` of a task that has ended, or a `firstId`. */
+  /** `remembered`: the row holds only an ended task's `dedupKey` and `ownId`, or a `firstId`. */
   state?: 'dead' | 'remembered' | 'shelved' | undefined
   /** Only in the state `shelved`: the row stands for the tasks of a `Shelf`. It needs format version 2. */
   shelf?: ShelfSummary | undefined
   /**
-   * The row waits for a shelf. An `add` is a task that may prove to be a duplicate, and is at least a duplicate of `firstId`. A command
-   * is a remembered row, whose input is its line. It exists only beside shelves, so it needs no format version of its own.
+   * A deferred command, which waits for a shelf. Releases have stored this field, so its name must stay. An
+   * `add` is a task that may prove to be a duplicate, and certainly is one if it has `firstId`. Any other
+   * command is a remembered row, whose input is the command's value. Its shelf already needs format version
+   * 2.
    */
   errand?: { readonly type: 'add'; readonly firstId?: TaskId | undefined } | TaskCommand | undefined
   endedAtMs?: number | undefined
@@ -86,8 +88,8 @@ export interface TaskFields {
 }
 
 /**
- * The live tasks of all queues. Each has a row, which is its index in every column. A million objects would need twice the
- * memory, and the garbage collector would visit each of them.
+ * The live tasks of all queues. Each has a row, which is its index in every column. A million objects would
+ * need twice the memory, and the garbage collector would visit each of them.
  */
 export class TaskTable {
   ids = new Float64Array(FIRST_CAPACITY) as Column<TaskId>
@@ -112,11 +114,11 @@ export class TaskTable {
   readonly #byId = new RowIndex(this.ids)
   readonly #byTicket = new RowIndex(this.tickets)
   readonly #cache = new BlockCache()
-  /** The row that was freed last, or `NONE`. In a free row, `addedAtMs` is the row that was freed before it. */
+  /** The head of the free list, or `NONE`. In a free row, `addedAtMs` points to the next free row. */
   #free: Row = NONE
   /** No row from here on has been used. */
   #unused = FIRST_ROW
-  /** Contains each row whose task is in no page. It also contains rows that were freed, and some rows twice. */
+  /** All rows whose tasks are in no page. It may also contain free rows and duplicates. */
   #loose: Row[] = []
 
   get capacity(): number {
@@ -142,7 +144,7 @@ export class TaskTable {
     return this.details[row]?.place ?? this.tickets[row]!
   }
 
-  /** Whether an earlier attempt of a debounced task has begun. The task then has another ticket, or a journal. */
+  /** Whether a debounced task has had an attempt. A new ticket or a journal shows that. */
   hasBegun(row: Row): boolean {
     const { place, isUntried, journal } = this.details[row] ?? {}
     return (place !== undefined && isUntried !== true) || journal !== undefined
@@ -164,7 +166,7 @@ export class TaskTable {
     return this.details[row]?.options ?? this.kinds[row]!.kind
   }
 
-  /** Returns an empty text for an input whose loan is unread. */
+  /** Returns an empty string for an input whose loan is unread. */
   inputOf(row: Row): string {
     const loan = this.loans.of(row)
     return loan === undefined
@@ -172,7 +174,7 @@ export class TaskTable {
       : (loan.content?.inputAt(this.loans.positionOf(row)) ?? '')
   }
 
-  /** Returns an empty text for a lent input. */
+  /** Returns an empty string for a lent input. */
   ownInputOf(row: Row): string {
     const input = this.#inputs[row]!
     return typeof input === 'string' ? input : input.inputs.at(this.#positions[row]!, this.#cache)

@@ -8,9 +8,9 @@ interface Journal {
 
 /** Ten times what a task can read. */
 export const MAX_UNREAD_EVENTS = 10_000
-/** Only the first unread event of its name may use this room, so a flood of other events does not keep it out. */
+/** Room for the first unread event of each name, so that a flood of other events cannot keep it out. */
 const RESERVED = { events: 1_000, bytes: 64 * 1024 }
-/** Beyond this size of entries and unread events together, unread events give way. */
+/** Unread events are evicted when they and the entries together exceed this size. */
 const MAX_TOTAL_BYTES = MAX_JOURNAL_BYTES + 128 * 1024
 /** The brackets, quotes and commas of an event in a page. */
 const FRAMING_BYTES = 4
@@ -18,7 +18,7 @@ const FRAMING_BYTES = 4
 /** The size of the names and values in each list of unread events. It is derived, so nothing stores it. */
 const sizes = new WeakMap<Journal['early'], number>()
 
-/** The size of the entries. Unread events do not count, or they could kill a task that has no use for them. */
+/** The size of the entries alone. Unwanted events must not push a task over its limit. */
 export function recordedBytes({ bytes, early }: Journal): number {
   return bytes - early.length * ENTRY_BYTES - textBytes(early)
 }
@@ -38,7 +38,7 @@ export function addUnread(journal: Journal, event: string, value: string): void 
   journal.early.push([event, value])
 }
 
-/** Puts events back that waits have taken. They are older than the unread events. */
+/** Makes consumed events unread again. They go first, because they are older than the other events. */
 export function returnUnread(journal: Journal, events: Journal['early']): void {
   for (const each of events.toReversed()) {
     resize(journal, each, 1)

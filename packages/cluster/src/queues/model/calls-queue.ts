@@ -8,7 +8,7 @@ export interface CallError extends TaskError {
   readonly workerId?: string | undefined
 }
 
-/** Both errors are JSON. */
+/** Takes and returns the error as JSON. */
 export function toCallError(error: string, workerId: string): string {
   return JSON.stringify({ ...(JSON.parse(error) as TaskError), workerId } satisfies CallError)
 }

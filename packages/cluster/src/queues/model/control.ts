@@ -25,14 +25,14 @@ export interface ChangeRequest {
   readonly by: string
 }
 
-/** `unfit`: the task is in another state. `later`: the leader cannot tell yet whether a worker has the task. */
+/** `unfit`: the task is in the wrong state. `later`: a worker may still have the task, so ask again. */
 export type ChangeAnswer =
   | { readonly type: 'applied' | 'unfit' | 'later' }
   | { readonly type: 'refused' | 'full'; readonly reason: string; readonly isUploadGone?: true }
 
 export type BulkAction = 'cancel' | 'retry' | 'discard' | 'runNow'
 
-/** What an action on many tasks concerns. */
+/** An action, and the tasks that it applies to. */
 export interface Selection {
   readonly action: BulkAction
   readonly queue: string
@@ -40,15 +40,15 @@ export interface Selection {
 }
 
 /**
- * A task that an action concerns. Its ticket tells whether it has changed since. A number names its shelf, if the action may take the
- * task out of turn.
+ * A task that an action has selected. Its ticket reveals a later change. A numeric `group` identifies its
+ * shelf, and is set only if the action may handle the task out of order.
  */
 export type Target = readonly [id: TaskId, ticket: Ticket, group?: 'child' | number]
 
-/** A shelf that an action concerns as a whole: the id of its row, and of one of its tasks. */
+/** A shelf whose tasks all match. `id` belongs to its row, and `sampleId` to one of its tasks. */
 export type ShelfTarget = readonly [id: TaskId, sampleId: TaskId, count: number]
 
-/** The answer to `select`: some targets in the order of their adds. `next` is the `after` of the next request. */
+/** The answer to `select`, in the order of the adds. `next` is the `after` of the next request. */
 export interface Selected {
   readonly targets: readonly Target[]
   readonly next?: number | undefined
@@ -70,7 +70,7 @@ export interface DiscardShelvesRequest extends Pick<ApplyRequest, 'queue' | 'tot
   readonly targets: readonly ShelfTarget[]
 }
 
-/** The answer to `apply`. The leader has looked at the first `handled` targets, and `count` of them have the wanted change. */
+/** The answer to `apply`. The action has changed `count` of the first `handled` targets. */
 export interface Applied {
   readonly handled: number
   readonly count: number

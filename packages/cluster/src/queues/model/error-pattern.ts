@@ -12,8 +12,9 @@ const BEFORE_STATUS = /(?:^|\b(?:https?|status|code|error|returned|answered|resp
 const AFTER_STATUS = /^ [A-Z][a-z]/
 
 /**
- * Returns the name and the first line of an error, with `#` for the numbers, ids and addresses in it. So the failures of
- * different tasks fall into one group. A status of HTTP stays, because a 500 and a 409 have different causes.
+ * Returns the name and the first line of an error, with `#` for the numbers, ids and addresses in it. So the
+ * failures of different tasks fall into one group. A status of HTTP stays, because a 500 and a 409 have
+ * different causes.
  */
 export function errorPatternOf({ name, message }: TaskError): string {
   const line = message.slice(0, 2 * MAX_MESSAGE_CHARS).split('\n', 1)[0]!
@@ -25,6 +26,6 @@ export function errorPatternOf({ name, message }: TaskError): string {
     return isStatus ? token : '#'
   })
   const whole = `${name.slice(0, MAX_NAME_CHARS)}: ${pattern.slice(0, MAX_MESSAGE_CHARS)}`
-  // A pattern travels in addresses and arguments, which take neither half a character nor a control character.
+  // Patterns appear in URLs and arguments, which allow no lone surrogates or control characters.
   return whole.replace(/[\p{Cs}\p{Cc}]/gu, ' ').trim()
 }

@@ -92,7 +92,7 @@ export class NoQueueLeaderError extends ConclaveError {
   }
 }
 
-/** The answer is in the cluster's store, and the store has not answered the leader in time. Nothing is lost. */
+/** The request needs the cluster's store, which has not answered the leader in time. Nothing is lost. */
 export class StoreUnavailableError extends ConclaveError {
   override readonly name = 'StoreUnavailableError'
   /** What the leader has seen of the store. */

@@ -11,11 +11,11 @@ export interface AttemptLine {
 /** An attempt at a task. Times are by the servers' clock. */
 export interface AttemptInfo {
   readonly type: 'attempt'
-  /** The number that the attempt had in its context. A recorded step, and a retry of a dead letter, begin the count again. */
+  /** The `attempt` of its context. The count restarts after a recorded step or a dead letter's retry. */
   readonly attempt: number
-  /** `lost`: its worker has died. `postponed`: it has thrown `RetryLaterError`. `parked`: the flow has begun to wait. */
+  /** `lost`: its worker died. `postponed`: it threw `RetryLaterError`. `parked`: the flow began to wait. */
   readonly state: 'running' | 'succeeded' | 'failed' | 'lost' | 'postponed' | 'parked' | 'cancelled'
-  /** This time and the worker are absent if a task has succeeded at once, unless its queue has `keepDetails`. */
+  /** Absent, like the worker, if the first attempt has succeeded in a queue without `keepDetails`. */
   readonly startedAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
   readonly workerId?: string | undefined
@@ -36,7 +36,7 @@ export interface ActionInfo {
   /** `user@host`, the name of a token of the gateway, or the name given to `actingAs`. */
   readonly by?: string | undefined
   readonly atMs: number
-  /** Such as what has changed. */
+  /** More about the action, such as the fields that have changed. */
   readonly detail?: string | undefined
 }
 

@@ -1,6 +1,6 @@
 export const READS_IN_FLIGHT = 8
 
-/** Maps the items, a few at a time. After a failure it begins no more, and rejects when the others have ended. */
+/** Maps a few items at a time. A failure stops new calls, and is thrown once the running calls end. */
 export async function inParallel<Item, Result>(
   items: readonly Item[],
   read: (item: Item) => Promise<Result>,

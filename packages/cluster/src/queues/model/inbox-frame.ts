@@ -3,12 +3,12 @@ import { CorruptQueueError } from './errors.ts'
 import { isCommand, type Frame } from './messages.ts'
 import { decodeLines } from './stored-lines.ts'
 
-/** A frame counts from the creation of its znode. A copy of the znode keeps that time in `atMs`. */
+/** A frame's time is the creation time of its znode. A copied znode keeps the original time in `atMs`. */
 export interface InboxFrame extends Frame {
   readonly atMs?: number | undefined
 }
 
-/** The name of a frame in the inbox. Producers of earlier releases add up the sizes, without reading any frame. */
+/** The name includes the frame's size, so that older producers can measure the inbox from a listing. */
 export function inboxNameOf({ producer, number }: Frame, bytes: number): string {
   return `${producer}-${number}-${bytes}`
 }
@@ -30,7 +30,7 @@ export function decodeFrame(data: Buffer | null, path: string): { header: InboxF
   throw new CorruptQueueError(path)
 }
 
-/** A frame that makes the machine throw would end each term in turn. */
+/** Validates a frame. A malformed frame would crash one leader after another. */
 function isWhole({ producer, number, firstId, kinds, items }: Frame, lines: readonly string[]): boolean {
   if (![producer, number, firstId].every(isCount) || !Array.isArray(kinds) || items?.length !== lines.length)
     return false

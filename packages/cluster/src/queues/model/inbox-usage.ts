@@ -11,7 +11,7 @@ import { encodeHeader, splitHeader } from './stored-lines.ts'
 export interface Usage {
   /** The ledger has all frames up to this serial of the tally. */
   readonly serial: number
-  /** See `QueueState.fill`. */
+  /** See `Load.fill`. */
   readonly fill: number
   readonly kinds: number
   readonly queues: Readonly<Record<string, readonly [bytes: number, maxBytes: number]>>
@@ -23,14 +23,14 @@ export interface Tally {
   readonly queues: Readonly<Record<string, Unread>>
 }
 
-/** What the inbox has for one queue. It includes frames that a leader has read, until the leader has read them all. */
+/** One queue's share of the inbox. It shrinks only when a leader has read all frames of the queue. */
 export interface Unread {
-  /** The last frame that has changed this. */
+  /** The serial of the last frame for this queue. */
   serial: number
   tasks: number
-  /** What the tasks take in the inbox. */
+  /** The size of the tasks in the inbox. */
   frameBytes: number
-  /** What they will count towards `maxBytes`. */
+  /** The size that the tasks will count towards `maxBytes`. */
   bytes: number
   /** The digests of their kinds. */
   readonly kinds: string[]
@@ -41,7 +41,7 @@ export interface Unread {
 export const NO_USAGE: Usage = { serial: 0, fill: 0, kinds: 0, queues: {} }
 export const NO_TALLY: Tally = { serial: 0, queues: {} }
 
-/** Keeps both records small, however long the names are. */
+/** Hashes a name, so that long names cannot inflate the usage and the tally. */
 export function digestOf(name: string): string {
   return createHash('sha256').update(name).digest('base64').slice(0, 8)
 }
@@ -50,7 +50,7 @@ export function encodeUsage(record: Usage | Tally): string {
   return encodeHeader(record)
 }
 
-/** An unreadable record counts as `empty`, and its next writer replaces it. It only bounds the inbox, so no task is lost. */
+/** An unreadable record counts as `empty`. No task is lost, because the record only limits the inbox. */
 export function decodeUsage<Stored extends Usage | Tally>(
   data: Buffer | null | undefined,
   empty: Stored,

@@ -30,7 +30,7 @@ export interface KeyBacklog {
 /**
  * A change of a task.
  *
- * - `started`: a worker has got it. That can repeat, because a worker may return a task that it has not begun.
+ * - `started`: a worker has got it. This can repeat, because a worker may return a task before it begins.
  * - `retrying`: an attempt has ended without a result, and another will follow.
  * - `failed`: it has failed for good.
  * - `replaced`: a later task with its `debounceKey` stands for it.
@@ -56,5 +56,5 @@ export interface TaskTransition {
   readonly atMs: number
 }
 
-/** An event of `Queue.events`. With `missed`, changes may be lost here, because the reader was too slow or the leader has changed. */
+/** An event of `Queue.events`. `missed` marks a possible gap, after a slow read or a change of leader. */
 export type QueueEvent = TaskTransition | { readonly type: 'missed' }

@@ -1,6 +1,6 @@
 import type { TaskKind } from '../../tasks/step-request.ts'
 
-/** The same under every leader, because workers know their tasks by it. */
+/** Identifies a kind to the workers, so every leader must compute the same id. */
 export function kindIdOf({
   queue,
   task,

@@ -1,7 +1,7 @@
 import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import type { CachedZnode } from '@conclave/recipes'
 
-/** The node that serves the queues: the leader, or its stand-in. It writes this when it has loaded them. */
+/** The address of the queue leader. It is in the znode `keeper`, whose name all releases rely on. */
 export interface LeaderAddress {
   readonly nodeId: string
   readonly endpoint: Endpoint
@@ -12,8 +12,8 @@ export interface LeaderAddress {
 }
 
 /**
- * Returns `undefined` if no leader has served the queues yet. A znode that was never changed comes from an import, and names the
- * leader of the original cluster.
+ * Returns `undefined` if no leader has served the queues yet. A znode that was never changed comes from an
+ * import, and names the leader of the original cluster.
  */
 export function decodeLeaderAddress(
   znode: Pick<CachedZnode, 'data' | 'stat'> | undefined,

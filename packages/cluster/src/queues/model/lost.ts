@@ -1,6 +1,6 @@
 import type { Damage } from '../../znodes/damage.ts'
 
-/** What each kind of damaged record costs. */
+/** Describes the loss for each type of damaged record. */
 export const LOST = {
   head: 'all tasks, outcomes and settings of the queues, except the newest',
   log: 'its changes: tasks that it has added are gone, and tasks that it has ended run again',

@@ -1,3 +1,8 @@
+// The model is all that clients and the leader share. This file has their messages: frames carry adds and
+// commands, and requests either read (`questions.ts`) or change tasks (`control.ts`). `views.ts` and
+// `insights.ts` have the public forms of the answers. Without a leader, frames go to the inbox
+// (`inbox-*.ts`).
+
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
@@ -24,7 +29,7 @@ export type TaskCommand = Exclude<Command, { readonly type: 'configure' }>
 /** An add names its kind by the index in the frame's list. Its line is the input. */
 export type FrameItem = number | readonly [kind: number, placing: TaskPlacing] | Command
 
-/** A producer has one frame in flight. The leader applies a number only once, so the producer may send it again. */
+/** A batch from a producer, which sends one at a time. The leader ignores a repeated `number`. */
 export interface Frame {
   readonly producer: number
   readonly number: number
@@ -34,11 +39,11 @@ export interface Frame {
   readonly items: readonly FrameItem[]
 }
 
-/** Says what happened to an item that was not simply applied. Records and messages call a list of these `notes`. */
+/** The fate of an item that was not simply applied. Records and messages list these as `notes`. */
 export type ItemStatus =
   /**
-   * This item has found no room, and so have the later adds of the frame to the same queue. With `ownIds`, the leader refuses
-   * only those that have an own id. Producers of 0.4.0 know no other refusal of an add, and wait as for room.
+   * The queue had no room for this add, or for its later adds in the frame. With `ownIds`, the leader refuses
+   * only adds with own ids. That refusal uses `full`, because producers of 0.4.0 know no other.
    */
   | readonly [index: number, type: 'full', reason: string, cause?: 'ownIds']
   | readonly [index: number, type: 'duplicate', firstId: TaskId]
@@ -67,7 +72,7 @@ export function isCommand(item: FrameItem): item is Command {
 /** `moved`: a duplicate, or a debounced task. Its value is the id of the task that stands for it. */
 export type OutcomeStatus = 'succeeded' | 'failed' | 'cancelled' | 'moved'
 
-/** `inspect` answers with this. The texts are encoded values. */
+/** The answer to `inspect`. The input, the result and the error are still encoded. */
 export interface TaskView {
   readonly id: TaskId
   readonly queue: string
@@ -99,7 +104,7 @@ export interface TaskViews {
   readonly isCut?: true
 }
 
-/** Only a leader answers these. Each may be repeated. */
+/** Requests need a leader. Sending a request twice is safe. */
 export type Request =
   | Question
   | ControlRequest
@@ -114,11 +119,11 @@ export type Request =
       readonly limit: number
     }
   | { readonly type: 'cancel'; readonly id: TaskId; readonly by?: string }
-  /** The leader answers when the workers have returned the tasks that a pause or a new limit must hold back. */
+  /** Answered when the workers have returned the tasks that a pause or a new limit holds back. */
   | { readonly type: 'awaitWorkers' }
-  /** Which of the watched tasks no node can run. */
+  /** Asks for the watched tasks that no node can run. */
   | { readonly type: 'stalledWaits' }
-  /** Which of these owners of large values are gone for good. */
+  /** Asks which of these owners no longer need their large values. */
   | { readonly type: 'unusedOwners'; readonly owners: readonly string[] }
   /** Without `id`: the dead letters of the queue. `before` continues an earlier request. */
   | {
@@ -173,7 +178,7 @@ export type QueueLeaderMessage =
       readonly notes: readonly ItemStatus[]
       readonly isWatched?: boolean
     }
-  /** The znode of the producer or of an upload is gone. The leader does not apply the frame, and cannot tell whether it is a repeat. */
+  /** The znode of the producer or of an upload is gone. The frame may be a repeat, and is not applied. */
   | { readonly type: 'forgotten'; readonly number: number }
   /** Each line is the value of the outcome at its position. `statuses` is absent if all have succeeded. */
   | {
@@ -183,7 +188,7 @@ export type QueueLeaderMessage =
     }
   /** Its line is the answer as JSON. */
   | { readonly type: 'answer'; readonly number: number }
-  /** The request with this number, or the watch of these ids, needs the store, which does not answer. Release 0.3.0 ignores it. */
+  /** This request, or the watch of these ids, has failed because the store is down. 0.3.0 ignores it. */
   | {
       readonly type: 'unavailable'
       readonly reason: string

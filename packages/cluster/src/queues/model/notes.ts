@@ -3,7 +3,7 @@ import type { AttemptLog } from '../../tasks/task-event.ts'
 import type { ActionInfo, AttemptInfo, FailedStepAttempt, OmittedEntries } from './history.ts'
 
 interface Failing {
-  /** `null`: the error of the last note of this type that has one. Most attempts at a task fail in the same way. */
+  /** `null` repeats the previous error of this type of note, because most attempts fail alike. */
   error?: TaskError | null | undefined
 }
 
@@ -24,7 +24,7 @@ export function canFail(note: Note): note is AttemptNote | StepNote {
   return note.type === 'attempt' || note.type === 'step'
 }
 
-/** Returns the error that `null` stands for in a note of this type behind these notes. */
+/** Returns the last error in the notes of this type. A later `null` stands for that error. */
 export function lastErrorOf(notes: readonly Note[], type: Note['type']): TaskError | undefined {
   for (const note of notes.toReversed())
     if (note.type === type && canFail(note) && note.error) return note.error

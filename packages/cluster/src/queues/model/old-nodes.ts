@@ -5,7 +5,7 @@ export const FORMAT_2_RELEASE = '0.4.0'
 
 /** What a leader knows about nodes that read only version 1 of the queues. */
 export interface OldNodes {
-  /** Why nothing may need version 2 now. It continues a sentence such as "own ids cannot be used". */
+  /** Why version 2 is forbidden now. It completes a sentence such as "own ids cannot be used". */
   readonly reason?: string | undefined
   /** When such a node has last joined or left, by the servers' clock. */
   readonly seenAtMs?: number | undefined

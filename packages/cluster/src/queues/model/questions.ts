@@ -18,7 +18,7 @@ export interface Search {
 
 /** Where a reader is among the changes of a queue. */
 export interface FeedPosition {
-  /** Each leader has other feeds. */
+  /** Identifies the feed. A new leader starts new feeds. */
   readonly feed: number
   readonly next: number
 }
@@ -31,7 +31,7 @@ export interface Changes extends FeedPosition {
   readonly changes: readonly Change[]
 }
 
-/** Answers a survey that must read more of the store than one request may. The leader keeps what it has learned, so ask again. */
+/** An aggregate needs more reads than one request may make. The leader keeps its progress, so ask again. */
 export const UNFINISHED = { isUnfinished: true } as const
 export type Unfinished = typeof UNFINISHED
 
@@ -45,7 +45,7 @@ export type Question =
   | { readonly type: 'count' | 'failureGroups'; readonly queue: string; readonly filter: Filter }
   | { readonly type: 'backlogByKey'; readonly queue: string; readonly limit: number }
   | { readonly type: 'findByKey'; readonly key: string; readonly limit: number }
-  /** Answered with `Selected`. With `isCount`, it is a survey, and answered with the number of all targets. */
+  /** Answered with `Selected`. With `isCount`, it is an aggregate that counts all targets. */
   | (Selection & { readonly type: 'select'; readonly after: number; readonly isCount?: true })
   /** Answered with a `ShelfTarget` for each shelf whose tasks all match. */
   | (Selection & { readonly type: 'selectShelves' })

@@ -12,13 +12,16 @@ export interface QueueSettings {
   readonly keyConcurrency?: number | undefined
   /** How many tasks with the same `key` may start in a period. Default: no limit. */
   readonly keyRateLimit?: RateLimit | undefined
-  /** The queue is full when its tasks, dead letters and remembered dedup keys have this size. Default 256 MiB. */
+  /** The limit for the size of the queue's tasks, dead letters and remembered keys. Default 256 MiB. */
   readonly maxBytes: number
-  /** How long the outcome of a task can be read, in milliseconds. Without a store, all queues share 64 MiB for this. Default one hour. */
+  /**
+   * How long the outcome of a task can be read, in milliseconds. Without a store, all queues share 64 MiB for
+   * this. Default one hour.
+   */
   readonly retentionMs: number
-  /** How long a dead letter stays, in milliseconds. With 0, a failure is an outcome like any other. Default 14 days. */
+  /** How many milliseconds a dead letter stays. With 0, a failure is a plain outcome. Default 14 days. */
   readonly deadLetterMs: number
-  /** Whether each outcome also keeps the input, and the times, the worker and the logs of each attempt. Default `false`. */
+  /** Whether outcomes also keep the input, and each attempt's times, worker and logs. Default `false`. */
   readonly keepDetails?: boolean | undefined
 }
 

@@ -4,7 +4,7 @@ import type { QueuedTaskState } from './views.ts'
 
 /** Chooses tasks of a queue. A task must match each field that is given. */
 export interface TaskFilter {
-  /** Default: all tasks that have no outcome, and dead letters. `succeeded`, `failed` and `cancelled` are the retained outcomes. */
+  /** Default: all states but `succeeded`, `failed` and `cancelled`, which select the retained outcomes. */
   readonly state?: QueuedTaskState | undefined
   /** The name of the task. `charge` also matches `payments#charge`. */
   readonly task?: string | undefined
@@ -14,9 +14,9 @@ export interface TaskFilter {
   readonly since?: Date | number | undefined
   /** The task has ended before this time. For a task that has not ended, its add counts. */
   readonly until?: Date | number | undefined
-  /** A part of the name, the message or the code of an error of any attempt, or of its causes. Case does not matter. */
+  /** Text in the name, message or code of any attempt's error, or of its causes. Case does not matter. */
   readonly error?: string | undefined
-  /** The `errorPattern` of a `FailureGroup`. Only the last error of the task counts, and `task` must be its full name. */
+  /** The `errorPattern` of a `FailureGroup`. It matches the last error, and `task` must be a full name. */
   readonly errorPattern?: string | undefined
 }
 

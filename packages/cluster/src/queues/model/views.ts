@@ -38,7 +38,7 @@ export const DURATION_BOUNDS_MS: readonly number[] = [
 
 /** Durations in the term of the present leader. */
 export interface DurationHistogram {
-  /** One count for each of `DURATION_BOUNDS_MS`, and a last one for longer durations. They are not cumulative. */
+  /** One count for each of `DURATION_BOUNDS_MS`, and one for longer durations. Not cumulative. */
   readonly counts: readonly number[]
   readonly sumMs: number
 }
@@ -68,9 +68,9 @@ export interface QueueStats extends TaskCounts {
   readonly settings: QueueSettings
   /** What counts towards `maxBytes`. */
   readonly bytes: number
-  /** How many dedup keys and own ids have outlasted their tasks. They count towards `bytes`. Absent under a leader of 0.3.0. */
+  /** The dedup keys and own ids of ended tasks. They add to `bytes`. Absent under a leader of 0.3.0. */
   readonly rememberedKeys?: number | undefined
-  /** Absent if none of its tasks is in the store. They count towards `bytes` only if the queue has its own `maxBytes`. */
+  /** Its tasks in the store, if any. They count towards `bytes` only if the queue has set `maxBytes`. */
   readonly stored?: StoredTasks | undefined
   /** How many of the waiting tasks are flows that wait for room. Absent under a leader of 0.3.0. */
   readonly waitingForRoom?: number | undefined
@@ -92,7 +92,7 @@ export interface StepInfo {
   readonly startedAtMs: number
   /** When a sleep or the backoff of a step ends, or the wait for an event fails. */
   readonly dueAtMs?: number | undefined
-  /** For a step with `attempts` or `backoff`: how many of its runs have ended. While it is pending, `error` is the last error. */
+  /** The ended runs of a step with `attempts` or `backoff`. A pending step has its last error in `error`. */
   readonly attempts?: number | undefined
   readonly endedAtMs?: number | undefined
   readonly value?: unknown
@@ -127,7 +127,7 @@ export interface QueuedTaskInfo extends Omissible<{
   /** How often the task has called `restart`. Absent if it never has. */
   readonly restarts?: number | undefined
   readonly parentId?: string | undefined
-  /** Only until the task has an outcome, unless its queue has `keepDetails`. A dead letter keeps its input. */
+  /** Absent once the task has an outcome, unless its queue has `keepDetails`. Dead letters keep it. */
   readonly input?: unknown
   /** Replaces an `input` of more than 256 KiB. */
   readonly inputBytes?: number | undefined

@@ -1,5 +1,6 @@
-// Finds the rows of the ledger in the order of their places. Each page is sorted by place, so merging the pages needs no index
-// that adds and ends would have to keep. The size of a fold bounds the number of the tasks that are in no page.
+// Finds the rows of the ledger in the order of their places. Each page is sorted by place, so merging the
+// pages needs no index that adds and ends would have to keep. The size of a fold bounds the number of the
+// tasks that are in no page.
 
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
@@ -74,7 +75,7 @@ export class RowSource implements Source {
   }
 }
 
-/** Returns the next matches, perhaps none, and the place that it has reached. At the end, that is infinite. */
+/** Returns the next matches, if any, and the place that the scan has reached: infinite at the end. */
 function nextSlice(state: SearchState, search: Search, after: number): { rows: Row[]; next: number } {
   const { tasks } = state
   const { filter, limit } = search

@@ -1,7 +1,7 @@
 import type { TaskView } from '../../model/messages.ts'
 import type { Note } from '../../model/notes.ts'
 
-/** Converts the times of a view from the clock of the queues to the servers' clock, which users compare them with. */
+/** Converts the times of a view from the clock of the queues to the servers' clock, which users see. */
 export function inServerTime(view: TaskView, leadMs: number): TaskView {
   if (leadMs === 0) return view
   const convert = (atMs: number | undefined): number | undefined =>

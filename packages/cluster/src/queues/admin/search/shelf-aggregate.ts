@@ -10,7 +10,7 @@ import type { Cursor, Group, Source, Topic } from './source.ts'
 import { hasState, type Query } from './task-matching.ts'
 import type { SearchState, ShelvedView } from './task-views.ts'
 
-/** An aggregate reads the shelves whose digests are too vague, up to this total size. Beyond it, it estimates. */
+/** An aggregate reads the shelves with vague digests up to this total size. Beyond it, it estimates. */
 export const MAX_AGGREGATED_BYTES = 32 * 1024 * 1024
 
 export interface Aggregated {

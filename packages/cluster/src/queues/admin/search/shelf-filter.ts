@@ -11,7 +11,7 @@ import type { Shelving } from '../../rules/cold/shelving.ts'
 import { hasName, hasState, matches, overlaps, type Query } from './task-matching.ts'
 import { stateOf, subjectOf, type LiveState, type SearchState, type ShelvedView } from './task-views.ts'
 
-/** How many different filters a shelf remembers the matches of. */
+/** How many filters have their digests cached for each shelf. */
 const MAX_LEARNED = 8
 
 /** A shelf that may have matching tasks. */
@@ -26,7 +26,7 @@ export interface Candidate {
 /** By the JSON of a filter. `null`: no task matches. A shelf never changes, so this stays true. */
 const learned = new WeakMap<Shelf, Map<string, Digest | null>>()
 
-/** Returns a test that passes all shelves of this kind with this key, order key or own id, and rarely another. */
+/** Returns a test for the shelves with this key, order key or own id. False positives are rare. */
 export function keyTestOf(
   { indexes, orders }: Shelves,
   kind: KindEntry,
@@ -42,7 +42,7 @@ export function keyTestOf(
     rows.has(row) || (keyFilter !== undefined && mayContain(keyFilter, fingerprint))
 }
 
-/** Tells which shelves matter for a query. It learns from each read, so that a repeated query needs few. */
+/** Tells which shelves may match a query. It caches what each read shows, so a repeat reads little. */
 export class ShelfFilter {
   readonly #state: SearchState
   readonly #shelving: Pick<Shelving, 'problemOf'>
@@ -75,7 +75,7 @@ export class ShelfFilter {
     return found
   }
 
-  /** Returns those of the tasks of a shelf that match. */
+  /** Returns the matching tasks of a shelf, and caches their digest. */
   matchesOn(shelf: Shelf, tasks: readonly ShelvedView[]): readonly ShelvedView[] {
     const rest = this.#restOf(shelf.summary)
     const matching = isNarrow(rest)
@@ -122,7 +122,7 @@ export class ShelfFilter {
     return learned.get(shelf)?.get(this.#nameOf(rest))
   }
 
-  /** Leaves out of the filter what all tasks of a candidate match. So a period that moves with the clock needs few further reads. */
+  /** Drops the conditions that the whole shelf meets. A sliding period then still hits the cache. */
   #restOf(summary: ShelfSummary): Filter {
     const { key, since = -Infinity, until = Infinity, error, errorPattern } = this.#query.filter
     const [firstMs, lastMs] = this.#periodOf(summary)

@@ -1,5 +1,5 @@
-// A search sees rows, shelves, pages of outcomes and volumes as `Source`s. A place becomes a source only if
-// it may match the filter. `merge.ts` scans sources in order until a page of a list is full. `aggregate.ts`
+// A search sees rows, shelves, pages of outcomes and volumes as `Source`s. Each becomes a source only if it
+// may match the filter. `merge.ts` scans sources in order until a page of a list is full. `aggregate.ts`
 // visits all sources to count or group their tasks, and takes a summary instead of a scan where it can.
 
 import type { Shelf } from '../../ledger/shelf.ts'

@@ -53,7 +53,7 @@ export function hasName({ queue, filter }: Query, name: Outcome['name']): boolea
   return task === name.task || (errorPattern === undefined && task === functionNameOf(name.task))
 }
 
-/** Whether the filter takes any time of this period. */
+/** Whether the period of the filter overlaps this period. */
 export function overlaps(
   { since = -Infinity, until = Infinity }: Filter,
   firstMs: number,

@@ -1,4 +1,4 @@
-// Gives a row, a task on a shelf and an outcome the same face, for filters and for people.
+// Converts rows, shelved tasks and outcomes into one form for filters, and one for people.
 
 import type { TaskId } from '../../../tasks/task-id.ts'
 import type { Row } from '../../ledger/columns.ts'
@@ -40,7 +40,7 @@ export const STATES: Readonly<Partial<Record<Phase, LiveState>>> = {
   [Phase.dead]: 'dead',
 }
 
-/** A copy of a task that stays on its shelf. It is true for as long as the ledger has the shelf. */
+/** A copy of a task on a shelf. It is valid for as long as the ledger has the shelf. */
 export interface ShelvedView extends TaskFields {
   readonly shelf: Shelf
   readonly input: string
@@ -49,16 +49,16 @@ export interface ShelvedView extends TaskFields {
 export type LiveTask = Row | ShelvedView
 export type FoundTask = LiveTask | Outcome
 
-/** What filters and aggregates see of a task, whether it has ended or not. Times are by the servers' clock. */
+/** A task or an outcome, as filters and aggregates see it. Times are by the servers' clock. */
 export interface Subject {
   readonly id: TaskId
   /** An outcome has no place, so its id stands in. */
   readonly place: number
   readonly task: string
   readonly state: TaskView['state']
-  /** Its end, or else its add. */
+  /** When the task ended, or else when it was added. */
   readonly atMs: number
-  /** Its end, or else the end of its last attempt. */
+  /** When the task ended, or else when its last attempt ended. */
   readonly failedAtMs: number
   readonly key: string | undefined
   readonly orderKey: string | undefined

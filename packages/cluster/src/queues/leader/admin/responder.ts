@@ -1,3 +1,6 @@
+// The `Responder` passes lists and aggregates to `Searches`, and actions to the machine. `Searches` reads
+// shelves through the `ShelfReader`, and outcomes through `OutcomeSources`.
+
 import { deferred, type Clock, type Timer } from '@conclave/core'
 import type { TaskId } from '../../../tasks/task-id.ts'
 import { MAX_AHEAD, shelvesWith } from '../../admin/bulk-actions.ts'
@@ -15,7 +18,7 @@ const POLL_MS = 10_000
 /** The leader stops keeping the changes of a queue when nobody has asked for them for this long. */
 const IDLE_MS = 300_000
 
-/** Answers the requests that may visit many tasks. It works in slices, and lets the leader do its other work in between. */
+/** Answers the requests that may visit many tasks, in slices that do not block the leader. */
 export class Responder {
   readonly #shelves: ShelfReader
   readonly #machine: QueueMachine
@@ -79,7 +82,7 @@ export class Responder {
     return this.#shelves.bring(shelves, () => this.#machine.control(request))
   }
 
-  /** Retries or discards some dead letters of a queue. Shelves return only when the ledger has nothing left to take. */
+  /** Retries or discards some dead letters. It brings shelves back only when no row can be handled. */
   sweep(request: SweepRequest): Swept | Promise<Swept> {
     const machine = this.#machine
     const swept = machine.sweepDeadLetters(request)

@@ -22,7 +22,7 @@ export interface ShelfReaderOptions {
   readonly whileStill: ShelfAccess['whileStill']
 }
 
-/** Gets the tasks of shelves for requests that cover many tasks. Each wait for the store is bounded, and then throws `StoreUnavailableError`. */
+/** Reads shelves for searches and bulk actions. A slow store causes a `StoreUnavailableError`. */
 export class ShelfReader implements ShelfAccess {
   readonly whileStill: ShelfReaderOptions['whileStill']
   readonly #options: ShelfReaderOptions
@@ -32,13 +32,13 @@ export class ShelfReader implements ShelfAccess {
     this.whileStill = options.whileStill
   }
 
-  /** Resolves to the tasks in the order of their places. It may resolve to none if the shelf has returned or has a problem. */
+  /** Resolves to the tasks in the order of their places. See `ShelfAccess`. */
   async read(shelf: Shelf): Promise<readonly ShelvedView[]> {
     const { shelves, cache, objects, clock } = this.#options
     if (!shelves.has(shelf) || this.problemOf(shelf) !== undefined) return []
     const tasks =
       cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock, [shelf.summary.object]))
-    // The object may be gone because the shelf has returned. Otherwise the machine finds the same problem, and reports it.
+    // The object is unusable. Unless the shelf has returned, bringing it back makes the machine report that.
     return tasks ?? this.#untilBack([shelf], () => [])
   }
 
@@ -63,8 +63,8 @@ export class ShelfReader implements ShelfAccess {
   }
 
   /**
-   * Brings the shelves back, and acts as soon as the first is back or has a problem. A moment later, its tasks may be on another shelf.
-   * The others follow.
+   * Brings the shelves back. It calls `act` as soon as the first shelf is back or proves lost, because its
+   * tasks may move to another shelf a moment later.
    */
   async bring<Result>(shelves: readonly (Shelf | undefined)[], act: () => Result): Promise<Result> {
     const { machine, objects } = this.#options

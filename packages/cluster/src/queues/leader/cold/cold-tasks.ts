@@ -1,3 +1,6 @@
+// The I/O of shelves. The `ShelfMover` moves tasks to the store and back. `ColdTasks` finds single tasks
+// there, through the `ShelfCache`. `store-time.ts` limits how long a request waits for the store.
+
 import { deferred, type Clock } from '@conclave/core'
 import type { TermObjects } from '../../../store/term-objects.ts'
 import type { TaskAddress } from '../../../tasks/own-id.ts'
@@ -20,7 +23,7 @@ const READERS = 4
 /** Enough for a million short names. */
 const MAX_NAME_BYTES = 48 * 1024 * 1024
 
-/** What has been read about some names: by shelf, and by `nameKeyOf`. */
+/** The holders of the names that have been looked up, by shelf and by `nameKeyOf`. */
 export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
 
 export interface ColdTasksOptions {
@@ -39,8 +42,8 @@ interface Needs {
 }
 
 /**
- * Does the I/O for frames and requests that name tasks on shelves. A question only reads a shelf. A change brings the shelf back.
- * The methods for requests throw `StoreUnavailableError`.
+ * Does the I/O for frames and requests that name tasks on shelves. A question only reads a shelf. A change
+ * brings the shelf back. The methods for requests throw `StoreUnavailableError`.
  */
 export class ColdTasks {
   readonly #options: ColdTasksOptions
@@ -48,7 +51,7 @@ export class ColdTasks {
   /** In the order of their reads. */
   readonly #names = new Map<Shelf, ShelvedNames>()
   #nameBytes = 0
-  /** The waits that have outlasted the patience of their frames, and still go on. Other frames of their queues do not wait. */
+  /** The queues of each read that has exceeded `FRAME_PATIENCE_MS`. Their frames do not wait meanwhile. */
   readonly #overdue = new Set<ReadonlySet<string>>()
   /** Each ends a wait when its shelf becomes unreadable. */
   readonly #waits = new Map<() => void, Shelf>()
@@ -62,8 +65,8 @@ export class ColdTasks {
   }
 
   /**
-   * Calls `admit` when the leader can answer each item exactly, or should wait no longer. Returns a promise unless it has done so
-   * at once. `notes` belongs to an open link, and serves the items that its producer must send again.
+   * Calls `admit` once the shelves that the frame needs are read, or the wait has timed out. Returns a
+   * promise only if it waits. `notes` caches the reads of one link, for items that the producer sends again.
    */
   admit(
     frame: Frame,

@@ -6,7 +6,7 @@ import type { Shelf } from '../../ledger/shelf.ts'
 import type { Shelves } from '../../ledger/shelves.ts'
 import { contentOf } from '../../rules/cold/shelving.ts'
 
-/** Enough for an exact survey, and for a page whose tasks each lie on another shelf. */
+/** Enough for an exact aggregate, and for a page whose tasks all lie on different shelves. */
 const MAX_BYTES = 64 * 1024 * 1024
 /** The cache is emptied when nobody has used it for this long. */
 const IDLE_MS = 120_000

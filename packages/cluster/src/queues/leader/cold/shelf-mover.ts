@@ -73,7 +73,7 @@ export class ShelfMover {
     }
   }
 
-  /** Gives up the shelves with the paths in `lost`, and reads again those with a problem whose objects are back. */
+  /** Drops the shelves whose paths are in `lost`, and tries the other damaged shelves again. */
   repair(lost: ReadonlySet<string>): void {
     const { shelving, shelves, objects } = this.#options
     shelving.loans.repair(object => lost.has(objects.describe(object)))
@@ -83,7 +83,7 @@ export class ShelfMover {
     }
   }
 
-  /** Runs the work after all earlier work. The end of each read and write takes such a turn, so no shelf comes or goes meanwhile. */
+  /** Serializes the work with the ends of all reads and writes, so no shelf comes or goes meanwhile. */
   inTurn<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     const turn = this.#lastTurn.then(work)
     this.#lastTurn = turn.catch(() => {})
@@ -99,14 +99,14 @@ export class ShelfMover {
   }
 }
 
-/** What is lost with an object that lends inputs. */
+/** Describes the tasks that are lost with the object of a loan. */
 export function describeLoan(tasks: TaskTable, loan: Loan): string {
   const rows = tasks.loans.rowsOf(loan)
   if (rows.length === 0) return LOST.nothing
   return `${describeIds(rows.map(row => tasks.ids[row]!))} in ${tasks.kinds[rows[0]!]!.queue.name}`
 }
 
-/** What is lost with the object of a shelf. */
+/** Describes the tasks that are lost with the object of a shelf. */
 export function describeShelf(shelf: Shelf): string {
   const { state } = shelf.summary
   const what = state === 'remembered' ? 'the own ids and dedup keys of ' : ''

@@ -8,7 +8,7 @@ export const STORE_TIME_MS = 8_000
 
 export type StoreView = Pick<TermObjects, 'trouble' | 'unreadable' | 'describe'>
 
-/** Returns the error for a question that needs one of these copies of an object, if all of them are unreadable. */
+/** Returns an error if all these copies of an object are unreadable. */
 export function unreadableError(
   objects: StoreView,
   copies: readonly string[],
@@ -21,8 +21,8 @@ export function unreadableError(
 }
 
 /**
- * Limits the wait of a question for the store. Throws `StoreUnavailableError`, at once if the `copies` that the work reads are
- * unreadable. The work goes on.
+ * Limits the wait of a question for the store. Throws `StoreUnavailableError`, at once if the `copies` that
+ * the work reads are unreadable. The work goes on.
  */
 export function withinStoreTime<T>(
   work: Promise<T>,

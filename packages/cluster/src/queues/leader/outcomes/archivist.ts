@@ -100,7 +100,7 @@ export class Archivist {
     this.advance()
   }
 
-  /** Resolves when the ledger no longer names the objects at these paths of `Damage`, unless they have come back. */
+  /** Drops the objects at these paths of `Damage` from the ledger, unless they are readable again. */
   async giveUp(paths: ReadonlySet<string>): Promise<void> {
     const { ledger, archive, objects, signal } = this.#options
     for (const path of paths) this.#repaired.add(path)
@@ -230,7 +230,7 @@ export class Archivist {
     return volumes.flatMap((volume, at) => (all[at] === undefined ? [] : [{ volume, contents: all[at] }]))
   }
 
-  /** The ledger no longer names these. They go with the first fold after the questions that have begun before. */
+  /** Lets a fold delete these objects and pages, once the requests that may still read them have ended. */
   #free(objects: readonly string[], pages: readonly number[] = []): void {
     const { ledger, archive, clock, foldSoon, signal } = this.#options
     this.#run(async () => {

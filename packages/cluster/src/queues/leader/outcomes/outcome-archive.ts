@@ -1,3 +1,6 @@
+// The `OutcomeArchive` looks for outcomes in the pages on the servers. It then asks `StoredOutcomes`, which
+// uses the `VolumeReader`. The `Archivist` moves old pages to the store with the `VolumeWriter`.
+
 import { NewerFormatError, onNextTurn } from '@conclave/core'
 import { CHANGED, type Damage } from '../../../znodes/damage.ts'
 import type { Term } from '../../../znodes/duty.ts'
@@ -13,7 +16,7 @@ import { problemOf } from '../records/ledger-loader.ts'
 import type { LedgerWriter } from '../records/ledger-writer.ts'
 
 interface KnownPage {
-  /** Sorted. Unknown until somebody needs a page of an earlier leader, so that a takeover reads no outcomes. */
+  /** Sorted. For the page of an earlier leader it is loaded lazily, so a takeover reads no outcomes. */
   ids: Float64Array | undefined
   /** What the manifest tells about the ids. */
   readonly ranges?: IdRanges | undefined
@@ -64,7 +67,7 @@ export class OutcomeArchive {
     for (const { number } of pages) if (this.#pages.has(number)) this.#pages.get(number)!.data = undefined
   }
 
-  /** Runs a question. The pages and volumes that the ledger has now stay readable until its end, even if they move or merge. */
+  /** Keeps the present pages and volumes readable during the call, even if they move or merge. */
   reading<T>(question: () => Promise<T>): Promise<T> {
     const answer = question().finally(() => this.#readers.delete(answer))
     this.#readers.add(answer)
@@ -116,8 +119,8 @@ export class OutcomeArchive {
   }
 
   /**
-   * Resolves to `undefined` if the page is gone or damaged. The outcomes of a damaged page count as expired. Ending the term would
-   * not help, because the next leader reads the same.
+   * Resolves to `undefined` if the page is gone or damaged. The outcomes of a damaged page count as expired.
+   * Ending the term would not help, because the next leader reads the same.
    */
   async use<T>(number: number, decode: (data: Buffer, path: string) => T): Promise<T | undefined> {
     const path = this.#layout.page(number)

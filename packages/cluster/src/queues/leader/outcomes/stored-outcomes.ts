@@ -29,7 +29,7 @@ export interface StoredOutcomesOptions {
   readonly now: () => number
 }
 
-/** A bundle, and those of the wanted numbers that it has. */
+/** A bundle, and the wanted ids or key hashes that it contains. */
 export interface Located {
   readonly volume: Volume
   readonly bundle: BundleEntry
@@ -46,19 +46,19 @@ export class StoredOutcomes {
     this.#options = options
   }
 
-  /** The volumes that have not expired, the newest first. Their objects stay during `OutcomeArchive.reading`. */
+  /** The unexpired volumes, the newest first. Their objects stay during `OutcomeArchive.reading`. */
   get volumes(): Volume[] {
     const nowMs = this.#options.now()
     return this.#options.ledger.archive.volumes.filter(({ expiresAtMs }) => expiresAtMs > nowMs).reverse()
   }
 
-  /** Finds the bundles of these sorted ids. It takes two rounds of reads, and none if no volume covers an id. */
+  /** Finds the bundles of these sorted ids, in at most two rounds of reads. */
   async locate(volumes: readonly Volume[], ids: Float64Array): Promise<Located[]> {
     const covering = volumes.filter(volume => coversAny(volume.ids, ids))
     return (await inParallel(covering, volume => this.#locateIn(volume, 'ids', ids))).flat()
   }
 
-  /** Hands over the outcomes of each bundle as it arrives. An unreadable object fails the search only after all others are read. */
+  /** Reports each bundle's outcomes as they arrive. An unreadable object throws only at the end. */
   async find(
     volumes: readonly Volume[],
     ids: Float64Array,

@@ -18,11 +18,11 @@ export interface ObjectDamage extends Omit<Damage, 'path'> {
   readonly part: 'bundle' | 'block' | 'contents' | 'copy'
 }
 
-/** Reads the objects of volumes through a small cache. Each method resolves to `undefined` for a damaged object, and reports it. */
+/** Reads the objects of volumes through a cache. A damaged object is reported, and reads as `undefined`. */
 export class VolumeReader {
   readonly #objects: Pick<TermObjects, 'read'>
   readonly #onDamage: (damage: ObjectDamage) => void
-  /** The least recently used first. All who need an object share one read, however long the store is down. */
+  /** The least recently used first. Callers share one read of an object, however long the store is down. */
   readonly #cache = new Map<string, { readonly value: Promise<unknown>; bytes: number }>()
   #cachedBytes = 0
 

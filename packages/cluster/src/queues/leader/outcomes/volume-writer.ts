@@ -19,7 +19,7 @@ import type { VolumeReader } from './volume-reader.ts'
 
 /** How many blocks of an index are on their way to the store. */
 const BLOCKS_IN_FLIGHT = 4
-/** The index of keys has a row for each outcome, and few questions read it. Larger blocks save requests in each move and merge. */
+/** The index of keys is large and rarely read. Larger blocks save requests in each move and merge. */
 const KEY_BLOCK_FACTOR = 4
 
 export interface OpenVolume {

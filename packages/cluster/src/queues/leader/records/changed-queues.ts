@@ -1,12 +1,12 @@
-// Notes among the pages say which queues the commits have changed. If a commit is lost, only these queues must stop. A note holds
-// from its commit to the next note of its generation, so most commits need none. A commit that needs one creates it in the
-// same transaction.
+// Notes among the pages say which queues the commits have changed. If a commit is lost, only these queues
+// must stop. A note holds from its commit to the next note of its generation, so most commits need none. A
+// commit that needs one creates it in the same transaction.
 
 import { encodeBody, splitHeader } from '../../model/stored-lines.ts'
 import type { RecordReader } from './record-reader.ts'
 import { ownerOfGeneration, type Part } from './split-records.ts'
 
-/** A generation has this many exact notes, and one more for each `COMMITS_PER_NOTE` commits. Further notes only add queues. */
+/** A generation may have this many exact notes, plus one per `COMMITS_PER_NOTE`. Later notes only add. */
 const EXACT_NOTES = 32
 const COMMITS_PER_NOTE = 16
 /** A note must fit into the transaction of the largest commit. */
@@ -19,7 +19,7 @@ interface Note {
   readonly isAddition?: boolean | undefined
 }
 
-/** Returns the first commit that a znode among the pages describes, or `undefined` if that znode is no note. */
+/** Returns the first commit that a note describes, or `undefined` if the name belongs to no note. */
 export function parseNoteName(
   name: string,
 ): { readonly generation: number; readonly index: number } | undefined {
@@ -67,8 +67,8 @@ export class NoteWriter {
 }
 
 /**
- * Returns the queues that a commit may have changed, or without an `index` all commits of its generation. Returns `undefined` if
- * the notes do not tell. Leaders of release 0.3.0 write none.
+ * Returns the queues that a commit may have changed, or without an `index` all commits of its generation.
+ * Returns `undefined` if the notes do not tell. Leaders of release 0.3.0 write none.
  */
 export async function queuesChangedBy(
   reader: RecordReader,

@@ -30,7 +30,7 @@ const COMMITS_AHEAD = 128
 
 /** The queues as the servers have them. */
 export interface StoredQueues {
-  /** It lacks what the damaged records had. */
+  /** The content of damaged records is missing from the ledger. */
   readonly ledger: Ledger
   readonly position: LogPosition
   readonly damage: readonly QueueDamage[]
@@ -50,7 +50,7 @@ export interface LoadOptions {
   readonly minRetentionMs?: number | undefined
 }
 
-/** Loads the last fold and the log behind it, and goes past each damaged record. Throws `NewerFormatError`. */
+/** Loads the last fold and the log after it, and skips damaged records. Throws `NewerFormatError`. */
 export function loadLedger(reader: RecordReader, options: LoadOptions): Promise<StoredQueues> {
   return new LedgerLoader(reader, options).load()
 }
@@ -68,7 +68,7 @@ export async function problemOf(
     return undefined
   } catch (error) {
     if (error instanceof NoAuthError) return FORBIDDEN
-    // Nonsense makes the decoders throw errors of JavaScript and of zlib.
+    // Corrupt data makes the decoders throw plain errors of JavaScript and of zlib.
     const isNonsense =
       error instanceof InvariantError || (znode !== undefined && !(error instanceof ConclaveError))
     if (isNonsense || error instanceof CorruptQueueError) return CHANGED
@@ -243,7 +243,7 @@ class LedgerLoader {
       const { czxid = 0n } = (await read.catch(() => undefined))?.stat ?? {}
       if (czxid > newestZxid) newestZxid = czxid
     }
-    // Leaders delete nothing here. So if the last change was no create, the last commits are gone. `cversion` counts both kinds.
+    // Leaders only create here, so a final delete means lost commits. `cversion` counts creates and deletes.
     const { pzxid, cversion } = listing.stat
     const foreign = listing.children.length - numbersIn(listing).length
     const created = Math.min((cversion + listing.children.length) / 2 - foreign, length + COMMITS_AHEAD)
@@ -288,7 +288,7 @@ function numbersIn(listing: Listing | undefined): number[] {
   return numbers.filter(number => number < MAX_NUMBER).sort((a, b) => a - b)
 }
 
-/** The generations that a leader has noted in the znode `pages`. In a copy of the cluster, the note may be ahead of the log. */
+/** The generations that the znode `pages` lists. In a copied cluster, they may be ahead of the log. */
 function generationsIn(pages: Znode | undefined): number[] {
   const list = pages === undefined || pages.stat.version === 0 ? [] : parseJson(pages.data)
   return Array.isArray(list) ? list.filter(isCount) : []

@@ -1,3 +1,6 @@
+// Keeps the ledger in znodes. The `LedgerWriter` writes commits and folds. At a takeover, `ledger-loader.ts`
+// reads them back through the `RecordReader`, and `losses.ts` works around damaged records.
+
 import type { TransactionOp } from '@conclave/client'
 import { codeOf, uuid } from '@conclave/core'
 import { applyFenced } from '../../../znodes/apply-fenced.ts'
@@ -28,14 +31,14 @@ export class LedgerWriter {
   readonly #layout: QueueLayout
   readonly #term: StoreTerm
   readonly #notes = new NoteWriter()
-  /** What the next fold makes obsolete: the number of commits in each generation, and the spare and the parts of the manifest. */
+  /** The next fold deletes these: each generation's commits, and the manifest's spare and parts. */
   readonly #generations = new Map<number, number>()
   #parts: readonly string[] = []
   /** The parts of the pages and commits that are split, and the notes about commits. */
   #splitParts: string[] = []
   /** The damaged pages that the manifest lists. They stay until a fold replaces it. */
   #lostPages: number[] = []
-  /** What earlier leaders have left behind. Only a fold needs it gone, because it may use the same names. */
+  /** The znodes that earlier leaders have left. A fold deletes them first, as it may reuse their names. */
   #leftovers: { readonly generations: number[]; readonly pages: string[] } = { generations: [], pages: [] }
 
   constructor(term: StoreTerm) {
@@ -45,8 +48,8 @@ export class LedgerWriter {
   }
 
   /**
-   * Throws `NewerFormatError`. With `salvage`, it goes past damaged records, and gives new tickets to the tasks whose tickets depend
-   * on them. Otherwise it throws `CorruptQueueError`.
+   * Throws `NewerFormatError`. With `salvage`, it goes past damaged records, and gives new tickets to the
+   * tasks whose tickets depend on them. Otherwise it throws `CorruptQueueError`.
    */
   async load(salvage?: { readonly firstTicket: number }): Promise<StoredQueues> {
     const minRetentionMs = this.#term.platform.clock instanceof SkippingClock ? TEST_RETENTION_MS : 0
@@ -95,7 +98,7 @@ export class LedgerWriter {
     return needsZxid ? this.#reader.czxidOf(path) : undefined
   }
 
-  /** Writes the pages, and then the manifest that makes them valid. A leader that dies in between has changed nothing. */
+  /** Writes the pages, and then the manifest that commits them. A crash in between changes nothing. */
   async writeFold(fold: Fold): Promise<void> {
     await this.#removeLeftovers()
     const { head, spare, parts } = encodeManifest(fold)

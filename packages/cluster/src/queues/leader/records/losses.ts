@@ -1,4 +1,4 @@
-// What the damaged records of the queues have cost, and how the rest goes on without them.
+// Describes the losses from damaged records, and loads the rest of the queues without those records.
 
 import { isRecord, parseJson } from '@conclave/core'
 import type { Damage } from '../../../znodes/damage.ts'
@@ -19,8 +19,8 @@ const TAKE_TICKETS: readonly LogRecord[0][] = ['add', 'shelve', 'retry', 'bury',
 
 export interface QueueDamage extends Damage {
   /**
-   * The queues that must wait for an operator, because going on would undo changes that callers have relied on, such as a pause
-   * or a cancellation. A page only takes its tasks away.
+   * The queues that must wait for an operator, because going on would undo changes that callers have relied
+   * on, such as a pause or a cancellation. A page only takes its tasks away.
    */
   readonly stops: readonly string[] | 'all'
   /** Whether a fold must replace the record before the queues go on. */
@@ -33,7 +33,7 @@ export class Salvage {
   readonly droppedIds: TaskId[] = []
   readonly #ledger: Ledger
   readonly #firstTicket: number
-  /** The numbers of the kinds that the log has added again, and those under which the ledger still has them. */
+  /** Maps the number of a kind that the log has added twice to its number in the ledger. */
   readonly #sameKinds = new Map<number, number>()
   readonly #returnedIds = new Set<TaskId>()
   readonly #endedIds = new Set<TaskId>()
@@ -52,8 +52,9 @@ export class Salvage {
   }
 
   /**
-   * Call this before each commit, and after the last one. Tickets follow from the order of the records, so after a gap a worker's
-   * result would go to another task. `ticket` closes the gap. Without it, the later tasks get tickets that no worker has.
+   * Call this before each commit, and after the last one. Tickets follow from the order of the records, so
+   * after a gap a worker's result would go to another task. `ticket` closes the gap. Without it, the later
+   * tasks get tickets that no worker has.
    */
   resume(ticket: number | undefined): void {
     if (!this.#isAtGap) return
@@ -87,7 +88,7 @@ export class Salvage {
     if (ledger.nextTicket < nextTicket) ledger.nextTicket = nextTicket
   }
 
-  /** A task on two shelves would return twice. The older shelf had returned in a lost commit, so its object may be gone. */
+  /** Drops older shelves with the same tasks. They returned in a lost commit, and must not return twice. */
   #dropOverlapping(shelf: Shelf): void {
     const ledger = this.#ledger
     const ids = new Set(shelf.ids())
@@ -103,7 +104,7 @@ export class Salvage {
     for (const id of ids) this.#returnedIds.delete(id)
   }
 
-  /** The tasks that such a shelf had, and of which no later record tells. */
+  /** The tasks of the dropped shelves that no later record mentions. */
   get unshelvedIds(): TaskId[] {
     return [...this.#returnedIds].filter(id => !this.#endedIds.has(id))
   }
@@ -134,7 +135,7 @@ function withKind(record: LogRecord, renumber: (kind: number) => number): LogRec
   return ['change', record[1], { ...record[2], kind: renumber(record[2].kind) }]
 }
 
-/** Makes the next fold drop these pages. It packs their tasks into new pages. Outcomes are not in memory, so they expire. */
+/** Makes the next fold replace these pages. Tasks are rewritten from memory, but outcomes are lost. */
 export function releasePages(ledger: Ledger, numbers: ReadonlySet<number>): void {
   for (const { rows } of ledger.pages.filter(({ number }) => numbers.has(number)))
     for (const row of rows as Iterable<Row>) if (row !== NONE) ledger.tasks.unpage(row)

@@ -6,15 +6,15 @@ import { LOST } from '../../model/lost.ts'
 import type { RecordReader } from './record-reader.ts'
 
 /**
- * Finds out whether frames have left the inbox before a leader has read them. The tally counts each frame, and a leader deletes a
- * frame only after its usage covers that count. `serial` is what the usage covers.
+ * Finds out whether frames have left the inbox before a leader has read them. The tally counts each frame,
+ * and a leader deletes a frame only after its usage covers that count. `serial` is what the usage covers.
  */
 export async function checkInbox(
   reader: RecordReader,
 ): Promise<{ readonly serial: number; readonly damage: readonly Damage[] }> {
   const { inbox, usage: usagePath, keeper: addressPath, head: headPath, log: logPath } = reader.layout
   // In this order, a frame that comes or goes meanwhile never counts as missing.
-  const [tally, frames, usage, keeper, log] = await Promise.all([
+  const [tally, frames, usage, leader, log] = await Promise.all([
     reader.read(inbox).catch(ignore),
     reader.list(inbox).catch(ignore),
     reader.read(usagePath).catch(ignore),
@@ -27,7 +27,7 @@ export async function checkInbox(
   const missing = decodeUsage(tally?.data, NO_TALLY).serial - serial - present
   if (missing <= 0) return { serial, damage: [] }
   // Leaders of release 0.3.0 take frames without a usage.
-  const address = parseJson(keeper?.data ?? null)
+  const address = parseJson(leader?.data ?? null)
   const isUsageCurrent =
     covered === NO_USAGE
       ? log?.children.length === 0 && (await reader.read(headPath).catch(ignore))?.stat.dataLength === 0
@@ -36,7 +36,7 @@ export async function checkInbox(
   return { serial, damage: isUsageCurrent ? [{ path: inbox, problem, lost: LOST.inbox }] : [] }
 }
 
-/** Whoever needs the znode reports that it may not be read. */
+/** The code that needs the znode reports a refused read. */
 function ignore(): undefined {
   return undefined
 }

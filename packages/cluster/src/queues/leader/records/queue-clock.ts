@@ -1,22 +1,22 @@
 import type { Clock } from '@conclave/core'
 import { SkippingClock } from './skipping-clock.ts'
 
-/** The clocks of an ensemble differ a little, and so do two measurements. A smaller difference is no change of the clock. */
+/** Servers' clocks and measurements vary a little. Only a larger difference means that a clock was set. */
 const TOLERANCE_MS = 1_000
 
 /**
- * The time of the queues in one term. It begins at the servers' time, but never goes back, so delays keep their length when
- * somebody sets the servers' clock. It is then ahead of that clock by `leadMs`.
+ * The time of the queues in one term. It begins at the servers' time, but never goes back, so delays keep
+ * their length when somebody sets the servers' clock. It is then ahead of that clock by `leadMs`.
  */
 export class QueueClock {
   readonly #clock: Clock
   /** What to add to this process's clock. */
   #offsetMs: number
-  /** The part of the offset that a test has skipped. For users, the servers' clock has skipped that time too. */
+  /** The part of the offset that a test has skipped. Users see the servers' clock skip it too. */
   #skippedMs: number
   #leadMs = 0
 
-  /** `serverOffsetMs` turns the time of `clock` into that of the servers. `lastAtMs` is the time of the last record. */
+  /** `serverOffsetMs` converts `clock` to the servers' time. `lastAtMs` is the last record's time. */
   constructor(clock: Clock, serverOffsetMs: number, lastAtMs: number) {
     this.#clock = clock
     this.#skippedMs = clock instanceof SkippingClock ? clock.skippedMs : 0
@@ -43,7 +43,7 @@ export class QueueClock {
     this.#offsetMs += ms
   }
 
-  /** The servers have stamped a write that was sent at `sentAtMs`, by this clock. Returns whether `leadMs` has changed. */
+  /** Compares the servers' time of a write with the time of its send. Returns whether `leadMs` changed. */
   compare(serverMs: number, sentAtMs: number): boolean {
     const atMs = this.fromServerTime(serverMs)
     const errorMs = Math.min(Math.max(atMs, sentAtMs), this.nowMs()) - atMs

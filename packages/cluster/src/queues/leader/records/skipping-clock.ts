@@ -13,8 +13,8 @@ interface ServedQueues {
 }
 
 /**
- * The clock of the nodes of a test cluster, and the only way to move the time of queues. Sessions, leases and links see the
- * underlying clock, because they would not survive a jump.
+ * The clock of the nodes of a test cluster, and the only way to move the time of queues. Sessions, leases and
+ * links see the underlying clock, because they would not survive a jump.
  *
  * @internal
  */

@@ -12,8 +12,9 @@ export interface Part {
 }
 
 /**
- * Splits a page or a commit that is too large for one znode. The stub takes the place of the record, and lists its parts.
- * `owner` tells how long the parts stay, and `nonce` keeps them apart from the parts that a dead leader has left.
+ * Splits a page or a commit that is too large for one znode. The stub takes the place of the record, and
+ * lists its parts. `owner` tells how long the parts stay, and `nonce` keeps them apart from the parts that a
+ * dead leader has left.
  */
 export function splitRecord(data: Buffer, owner: string, nonce: string): { stub: Buffer; parts: Part[] } {
   const parts: Part[] = []
@@ -23,7 +24,7 @@ export function splitRecord(data: Buffer, owner: string, nonce: string): { stub:
   return { stub: Buffer.from(encodeHeader({ format: STUB_FORMAT, split })), parts }
 }
 
-/** Returns the names of the parts, or `undefined` if the data are the record itself. Throws `CorruptQueueError`. */
+/** Returns the names of a stub's parts, or `undefined` for a whole record. Throws `CorruptQueueError`. */
 export function partsOf(data: Buffer | null, path: string): readonly string[] | undefined {
   if (data?.subarray(0, STUB_START.length).equals(STUB_START) !== true) return undefined
   return splitHeader<{ split: string[] }>(data, path).header.split

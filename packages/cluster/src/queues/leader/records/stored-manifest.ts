@@ -1,5 +1,5 @@
-// The manifest begins in the znode `head`, and continues in parts among the pages. All tasks depend on it, so each fold also writes
-// a spare: a second head with parts of its own.
+// The manifest begins in the znode `head`, and continues in parts among the pages. All tasks depend on it, so
+// each fold also writes a spare: a second head with parts of its own.
 
 import { crc32 } from 'node:zlib'
 import type { Fold, Manifest } from '../../ledger/fold.ts'
@@ -20,7 +20,7 @@ export interface Head {
   readonly spare?: string
 }
 
-/** The parts must exist before the heads. One transaction writes both heads, so a spare is never ahead of the manifest. */
+/** Write the parts first. Then write both heads in one transaction, so that the spare is never ahead. */
 export function encodeManifest({ format, generation, manifest }: Fold): {
   readonly head: Buffer
   readonly spare: Part
@@ -65,13 +65,13 @@ export async function joinManifest(
   return { head, parse: () => JSON.parse(whole.toString()) as Manifest }
 }
 
-/** A leader may have died before it deleted an older spare. Leaders of release 0.3.0 delete all spares before they fold. */
+/** A crash can leave several spares. A leader of 0.3.0 leaves none, as it deletes them before a fold. */
 export function newestSpare(pageNames: readonly string[]): string | undefined {
   const generations = pageNames.flatMap(name => /^spare-(\d+)$/.exec(name)?.[1] ?? []).map(Number)
   return generations.length === 0 ? undefined : `spare-${Math.max(...generations)}`
 }
 
-/** Returns the names of the znodes among the pages that belong to the manifest of this generation, or to its spare. */
+/** Returns the names of the znodes that belong to this generation's manifest or to its spare. */
 export function partsOfManifest(pageNames: readonly string[], generation: number): string[] {
   return pageNames.filter(name => /^(?:manifest|spare)-(\d+)/.exec(name)?.[1] === String(generation))
 }

@@ -10,11 +10,11 @@ export interface NamedObjects {
   readonly names: ReadonlySet<string>
   /** The objects that have outcomes. */
   readonly bundles: ReadonlySet<string>
-  /** `false` if the contents of a volume cannot be read. Its other objects are then unknown, so nobody may sweep. */
+  /** `false` if a volume's contents are unreadable. Some names are then missing, so do not sweep. */
   readonly isComplete: boolean
 }
 
-/** Lists the objects of the store that the ledger needs at the time of the call. It reads one object of each volume of outcomes. */
+/** Lists the objects that the ledger needs at the time of the call. It reads each volume's contents. */
 export async function namedObjects(
   ledger: Ledger,
   read: (name: string) => Promise<Found>,

@@ -6,7 +6,7 @@ import { lossesOfObjects } from './named-objects.ts'
 import type { QueueRepair } from './queue-repair.ts'
 import { describeShelf } from '../cold/shelf-mover.ts'
 
-/** The pause between two lists. S3 takes one request for each 1,000 objects, so a large store gets longer pauses. */
+/** The pause between two listings. It grows with the store, because S3 lists 1,000 objects per request. */
 const EVERY = { ms: 60_000, objects: 5_000 }
 /** Losses come in bursts. */
 const GAP_MS = 1_000
@@ -20,7 +20,7 @@ export interface CensusParts {
   readonly signal: AbortSignal
 }
 
-/** Reports the objects that are unreadable, and all shelves that are missing, also those that no queue has asked for yet. */
+/** Reports unreadable objects and missing shelves, even before a queue needs them. */
 export class ObjectCensus {
   readonly #parts: CensusParts
   readonly #unreadable = new Set<string>()
@@ -55,7 +55,7 @@ export class ObjectCensus {
   /** Resolves to the length of the list. */
   async #count(): Promise<number> {
     const { ledger, objects, repair } = this.#parts
-    // A shelf that is older than the list, and outlasts it, must be in it.
+    // Only a shelf that exists both before and after the listing must appear in it.
     const shelves = [...ledger.shelves.values()]
     // The node's report names a store that fails.
     const names = shelves.length === 0 ? [] : await objects.listPages().catch(() => undefined)

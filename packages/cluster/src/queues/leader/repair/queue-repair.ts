@@ -1,3 +1,6 @@
+// `QueueRepair` collects the damage that loads and reads find. The `ObjectCensus` looks for missing objects
+// in the background. `named-objects.ts` tells which objects the ledger needs, and what their loss costs.
+
 import { NoNodeError, type Watcher } from '@conclave/client'
 import { codeOf, isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../../znodes/apply-fenced.ts'
@@ -24,7 +27,7 @@ export interface RepairRequest {
   readonly intact?: readonly string[]
 }
 
-/** Resolves when the stored queues no longer need these records, to the paths of the objects that are intact after all. */
+/** Makes the queues independent of these records. Resolves to the paths of objects that prove intact. */
 type SetAside = (paths: readonly string[]) => Promise<ReadonlySet<string>>
 
 export function decodeRepair(data: Uint8Array | null): RepairRequest | undefined {
@@ -32,7 +35,7 @@ export function decodeRepair(data: Uint8Array | null): RepairRequest | undefined
   return isRecord(value) && Array.isArray(value['paths']) ? (value as unknown as RepairRequest) : undefined
 }
 
-/** The leader's part in a repair. It logs and publishes the damaged records of the queues, and answers `conclave repair`. */
+/** Logs and publishes the damaged records of the queues, and answers `conclave repair`. */
 export class QueueRepair {
   readonly #term: Term
   readonly #signal: AbortSignal
@@ -52,7 +55,7 @@ export class QueueRepair {
     signal.addEventListener('abort', () => term.zk.forgetWatcher(term.layout.repair, this.#onChange))
   }
 
-  /** Creates the missing znodes that the queues can do without. Only a fold that follows may replace the others. */
+  /** Recreates missing znodes. It recreates `head` and `log` only if a fold follows to fill them. */
   async restoreFolders(isBeforeFold: boolean): Promise<void> {
     const { zk, layout, lease, logger } = this.#term
     const { root, head, log, keeper, producers, pages, inbox } = layout.queues
@@ -68,8 +71,8 @@ export class QueueRepair {
   }
 
   /**
-   * Resolves when the damage that a load has found is published, with copies of its records. What a fold has dropped stays in
-   * the list, because no load finds it again.
+   * Resolves when the damage that a load has found is published, with copies of its records. What a fold has
+   * dropped stays in the list, because no load finds it again.
    */
   announce(found: readonly Damage[], listedPages: readonly number[]): Promise<void> {
     const { layout } = this.#term
@@ -94,7 +97,7 @@ export class QueueRepair {
     if (this.#note(damage)) this.#publishSoon()
   }
 
-  /** The leader has read an object after all, or no longer needs it. With `problem`, a report of another problem stays. */
+  /** Withdraws the report about an object that is readable or unused. `problem` limits it to one cause. */
   withdraw(path: string, problem = ''): void {
     if (this.#known.get(path)?.problem.startsWith(problem) !== true) return
     this.#known.delete(path)
