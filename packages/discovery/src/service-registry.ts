@@ -24,9 +24,6 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
   onlyLeaderWatches: true,
 }
 
-/** A registry whose instances announce no departure, because no provider follows them. @internal */
-export let registryWithoutProviders: (zk: ZooKeeper, basePath: string) => ServiceRegistry
-
 /**
  * Services and their instances, below one path.
  *
@@ -47,19 +44,10 @@ export let registryWithoutProviders: (zk: ZooKeeper, basePath: string) => Servic
 export class ServiceRegistry {
   readonly #zk: ZooKeeper
   readonly #basePath: string
-  #hasProviders = true
 
   constructor(zk: ZooKeeper, basePath: string) {
     this.#zk = zk
     this.#basePath = basePath
-  }
-
-  static {
-    registryWithoutProviders = (zk, basePath) => {
-      const registry = new ServiceRegistry(zk, basePath)
-      registry.#hasProviders = false
-      return registry
-    }
   }
 
   /**
@@ -75,7 +63,7 @@ export class ServiceRegistry {
     const registration = new Registration<Payload>(this.#zk, path, {
       instance,
       health: description.health,
-      hasProviders: this.#hasProviders,
+      hasProviders: !(this instanceof RegistryWithoutProviders),
       failingPath: this.#failingPath(instance.serviceName, instance.id),
     })
     await registration.start(options)
@@ -222,6 +210,13 @@ export class ServiceRegistry {
     }
     return childPath(this.#basePath, serviceName)
   }
+}
+
+class RegistryWithoutProviders extends ServiceRegistry {}
+
+/** A registry whose instances announce no departure, because no provider follows them. @internal */
+export function registryWithoutProviders(zk: ZooKeeper, basePath: string): ServiceRegistry {
+  return new RegistryWithoutProviders(zk, basePath)
 }
 
 function emptyIfNoNode(error: unknown): { readonly children: readonly string[] } {

@@ -23,8 +23,12 @@ export interface ServiceCacheOptions {
   readonly onlyLeaderWatches?: boolean | undefined
 }
 
+const originals = new WeakMap<ServiceCache, ReadonlyMap<string, ServiceInstance>>()
+
 /** Like `current`, without the cost of copies. Nobody may modify these instances. @internal */
-export let originalInstances: (cache: ServiceCache) => ServiceInstance[]
+export function originalInstances(cache: ServiceCache): ServiceInstance[] {
+  return [...originals.get(cache)!.values()]
+}
 
 /** The instances of one service, kept up to date. It keeps its last state while no server can be reached. */
 export class ServiceCache {
@@ -38,15 +42,12 @@ export class ServiceCache {
   constructor(zk: ZooKeeper, path: string)
   constructor(...parameters: [InstanceSource] | [ZooKeeper, string]) {
     this.#source = parameters.length === 2 ? new WatchedInstances(...parameters) : parameters[0]
+    originals.set(this, this.#instances)
   }
 
   /** The instances that are known now, in no order. */
   get current(): ServiceInstance[] {
     return [...this.#instances.values()].map(lend)
-  }
-
-  static {
-    originalInstances = cache => [...cache.#instances.values()]
   }
 
   /** Calls the listener at each change. The returned function removes the listener. */

@@ -41,17 +41,24 @@ interface Revision {
 
 type Revise = (stored: DurableDescription | undefined) => Revision | undefined
 
+const revisers = new WeakMap<
+  DurableRegistry,
+  (proposed: DurableDescription, decide: Revise) => Promise<boolean>
+>()
+
 /**
  * Like `register`, but `decide` chooses what to store, given what is stored. `decide` runs again if another process has
  * written first. It must build its result from `proposed` and the stored description.
  *
  * @internal It is no method, because users would see a method.
  */
-export let reviseInstance: (
+export function reviseInstance(
   registry: DurableRegistry,
   proposed: DurableDescription,
   decide: Revise,
-) => Promise<boolean>
+): Promise<boolean> {
+  return revisers.get(registry)!(proposed, decide)
+}
 
 const OPTIONS: OptionNames<DurableRegistryOptions> = { maxInstances: true, maxBytes: true, admitCheck: true }
 
@@ -84,6 +91,7 @@ export class DurableRegistry {
     this.#room = new RegistryRoom(catalog, options)
     this.#store = new RecordStore(zk, catalog.basePath)
     this.#expiry = new Expiry(zk, catalog, this.#store)
+    revisers.set(this, (proposed, decide) => this.#revise(proposed, decide))
   }
 
   /** Begins to expire what nobody renews. This process runs no HTTP or TCP checks: see `serveRegistry`. */
@@ -103,10 +111,6 @@ export class DurableRegistry {
   /** Adds or replaces an instance, and renews it. Rejects with `UsageError` and `RegistryFullError`. */
   async register(description: DurableDescription): Promise<void> {
     await this.#revise(description, () => ({ description }))
-  }
-
-  static {
-    reviseInstance = (registry, proposed, decide) => registry.#revise(proposed, decide)
   }
 
   async #revise(proposed: DurableDescription, decide: Revise): Promise<boolean> {
