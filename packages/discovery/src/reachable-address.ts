@@ -15,6 +15,8 @@ const CONNECT_TIMEOUT_MS = 1_000
  * told only `localhost` or such an address, and if no other host can reach the server.
  */
 export async function reachableAddress(zk: ZooKeeper): Promise<string> {
+  // Any request waits for the first connection.
+  if (zk.state === 'connecting' && zk.sessionId === undefined) await zk.sync('/')
   const { localAddress, endpoint } = zk
   if (localAddress === undefined) return LOOPBACK
   if (!isLoopback(localAddress)) return localAddress

@@ -1,5 +1,5 @@
 import type { Data, ZooKeeper } from '@conclave/client'
-import { checkOptions, TypedEmitter, UsageError, type OptionNames } from '@conclave/core'
+import { checkOptions, Lifecycle, TypedEmitter, UsageError, type OptionNames } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
 import type { CachedZnode } from './caches/cached-tree.ts'
 import { TreeCache } from './caches/tree-cache.ts'
@@ -49,6 +49,7 @@ export class GroupMembership {
   readonly #cache: TreeCache
   readonly #node: PersistentNode | undefined
   readonly #events = new TypedEmitter<GroupMembershipEvents>()
+  readonly #lifecycle: Lifecycle
 
   constructor(zk: ZooKeeper, path: string, options: GroupMembershipOptions = {}) {
     checkOptions('GroupMembership', options, OPTIONS)
@@ -57,6 +58,7 @@ export class GroupMembership {
       throw new UsageError(`${JSON.stringify(id)} cannot be the id of a member`)
     this.#zk = zk
     this.#path = path
+    this.#lifecycle = new Lifecycle(`the group ${path}`)
     this.#node = id === undefined ? undefined : new PersistentNode(zk, childPath(path, id), { data })
     this.#cache = new TreeCache(zk, path, { maxDepth: 1 })
     const report =
@@ -85,6 +87,7 @@ export class GroupMembership {
 
   /** Joins the group. Resolves when `members` is complete. Rejects if the server refuses it, which closes the object. */
   async start(options: WaitOptions = {}): Promise<void> {
+    this.#lifecycle.start()
     try {
       await limited(this.#zk.platform.clock, `joining ${this.#path}`, options, async signal => {
         await this.#node?.start({ signal })
@@ -103,8 +106,10 @@ export class GroupMembership {
   }
 
   /** Leaves the group. Resolves when the others can see that this member has left. */
-  async close(): Promise<void> {
-    await Promise.all([this.#node?.close(), this.#cache.close()])
+  close(): Promise<void> {
+    return this.#lifecycle.close(async () => {
+      await Promise.all([this.#node?.close(), this.#cache.close()])
+    })
   }
 
   [Symbol.asyncDispose](): Promise<void> {

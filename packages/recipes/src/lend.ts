@@ -4,7 +4,7 @@ const copies = new WeakMap<object, unknown>()
 
 /**
  * Returns a copy that a user may modify. The copy stays the same object until somebody modifies it, so users can compare
- * values by identity. Instances of other classes than `Buffer`, `Date`, `Map` and `Set` are shared.
+ * values by identity. Instances of other classes than `Buffer`, `Uint8Array`, `Date`, `Map` and `Set` are shared.
  *
  * @internal
  */
@@ -20,6 +20,7 @@ export function copyOf(value: unknown, seen: Map<object, object> = new Map()): u
   if (seen.has(value)) return seen.get(value)
   if (Buffer.isBuffer(value)) return Buffer.from(value)
   const prototype = Object.getPrototypeOf(value) as object | null
+  if (prototype === Uint8Array.prototype) return (value as Uint8Array).slice()
   if (prototype === Date.prototype) return new Date(value as Date)
   if (prototype === Set.prototype) return new Set(value as Set<unknown>)
   if (prototype === Map.prototype) return new Map(value as Map<unknown, unknown>)

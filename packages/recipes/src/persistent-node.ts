@@ -11,16 +11,19 @@ import {
 import {
   Backoff,
   checkOptions,
+  ClosedError,
+  deferred,
   Lifecycle,
   orAborted,
   sleep,
   TypedEmitter,
+  type Deferred,
   type OptionNames,
 } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { awaitCleanUp } from './clean-up.ts'
 import { ensureContainer } from './ensure-container.ts'
-import { lend } from './lend.ts'
+import { copyOf, lend } from './lend.ts'
 import { limited, limitsOf, orGivenUp, type WaitOptions } from './wait.ts'
 
 export interface PersistentNodeOptions {
@@ -78,13 +81,15 @@ export class PersistentNode {
   #createdIn: bigint | undefined
   #isStale = false
   #working: Promise<void> | undefined
+  /** The callers of `start` and `setData` who wait for the znode. */
+  readonly #waiters = new Set<Deferred<'closed'>>()
   #offState = (): void => {}
 
   constructor(zk: ZooKeeper, path: string, options: PersistentNodeOptions = {}) {
     checkOptions('PersistentNode', options, OPTIONS)
     this.path = path
     this.#zk = zk
-    this.#data = options.data ?? null
+    this.#data = copyOf(options.data ?? null) as Data
     this.#ensureParent = options.ensureParent ?? (() => ensureContainer(zk, parentPath(path)))
     this.#merge = options.merge
     this.#lifecycle = new Lifecycle(`the persistent node ${path}`)
@@ -111,9 +116,10 @@ export class PersistentNode {
       if (change.state === 'connected' && change.isNewSession) void this.#refresh()
     })
     try {
-      await limited(this.#zk.platform.clock, `the creation of ${this.path}`, options, signal =>
-        orAborted(this.#refresh(), signal),
-      )
+      await limited(this.#zk.platform.clock, `the creation of ${this.path}`, options, async signal => {
+        const end = await orAborted(this.#refreshUntilClosed(), signal)
+        if (end === 'closed') throw new ClosedError(`the persistent node ${this.path}`)
+      })
     } catch (error) {
       // The caller learns why the start has failed, and not whether the clean-up fails, too.
       void this.#lifecycle.close(() => this.#remove().catch(() => {}))
@@ -131,8 +137,9 @@ export class PersistentNode {
     this.#lifecycle.assertOpen()
     await limited(this.#zk.platform.clock, `changing ${this.path}`, limitsOf(options), async signal => {
       signal.throwIfAborted()
-      this.#data = data
-      if (this.#isWanted) await orGivenUp(this.#refresh(), signal)
+      // The caller may modify its buffer, and pass it again.
+      this.#data = copyOf(data) as Data
+      if (this.#isWanted) await orGivenUp(this.#refreshUntilClosed(), signal)
     })
   }
 
@@ -150,7 +157,16 @@ export class PersistentNode {
 
   #remove(): Promise<void> {
     this.#offState()
-    return awaitCleanUp(this.#zk, this.#refresh())
+    return awaitCleanUp(this.#zk, this.#refresh()).finally(() => {
+      for (const waiter of this.#waiters) waiter.resolve('closed')
+    })
+  }
+
+  /** Without a server, the loop outlasts `close`, but no caller should. */
+  #refreshUntilClosed(): Promise<'closed' | void> {
+    const waiter = deferred<'closed'>()
+    this.#waiters.add(waiter)
+    return Promise.race([this.#refresh(), waiter.promise]).finally(() => this.#waiters.delete(waiter))
   }
 
   get #isWanted(): boolean {

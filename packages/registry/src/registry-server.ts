@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { Lifecycle, type Endpoint } from '@conclave/core'
-import { DurableRegistry, catalogWithoutCopies, type ServiceCatalog } from '@conclave/discovery'
+import { CatalogWithoutCopies, DurableRegistry, type ServiceCatalog } from '@conclave/discovery'
 import { CheckRunner } from './checks/check-runner.ts'
 import { admitCheck } from './checks/probes.ts'
 import { consulProtocol } from './consul/consul-protocol.ts'
@@ -55,7 +55,7 @@ export class RegistryServer {
     this.#settings = settingsOf(options)
     const { basePath, datacenter, logger, maxInstances, maxBytes, maxWaiting, allowed } = this.#settings
     const { clock } = zk.platform
-    const catalog = catalogWithoutCopies(zk, basePath)
+    const catalog = new CatalogWithoutCopies(zk, basePath)
     const registry = new DurableRegistry(zk, catalog, {
       maxInstances,
       maxBytes,

@@ -1,5 +1,5 @@
 import { isTransient, MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import { Backoff, deferred, orAborted, sleep } from '@conclave/core'
+import { Backoff, deferred, Lifecycle, orAborted, sleep } from '@conclave/core'
 import {
   LeaderElection,
   limited,
@@ -31,6 +31,7 @@ export class SharedList implements InstanceSource {
   readonly #list: NodeCache
   readonly #first = deferred()
   readonly #closing = new AbortController()
+  readonly #lifecycle: Lifecycle
   #known: ReadonlySet<string> = new Set()
 
   constructor(zk: ZooKeeper, servicePath: string, path: string) {
@@ -39,10 +40,12 @@ export class SharedList implements InstanceSource {
     this.#path = path
     this.#listPath = `${path}/list`
     this.#list = new NodeCache(zk, this.#listPath)
+    this.#lifecycle = new Lifecycle(`the list ${this.#listPath}`)
     this.#first.promise.catch(() => {})
   }
 
   async start(onInstance: OnInstance, options: WaitOptions): Promise<void> {
+    this.#lifecycle.start()
     const take = ({ data }: CachedZnode): void => {
       const instances = decodeList(data)
       if (instances === undefined) return
@@ -70,7 +73,7 @@ export class SharedList implements InstanceSource {
 
   close(): Promise<void> {
     this.#closing.abort()
-    return this.#list.close()
+    return this.#lifecycle.close(() => this.#list.close())
   }
 
   /** Campaigns until `close`, and publishes the list while this process leads. */

@@ -25,6 +25,7 @@ export class CatalogReader {
   #isRunning = false
   #refusedSinceMs: number | undefined
   #retry: Timer | undefined
+  #round: Deferred<void> | undefined
   #nextRound: Deferred<void> | undefined
 
   constructor(zk: ZooKeeper, machine: CatalogMachine, onRound: (changes: readonly InstanceChange[]) => void) {
@@ -49,6 +50,8 @@ export class CatalogReader {
   close(): void {
     this.#retry?.cancel()
     this.#closing.abort(new ClosedError('the catalogue'))
+    // Without a server, the reads of a round can take long.
+    for (const waiting of [this.#round, this.#nextRound]) waiting?.reject(this.#closing.signal.reason)
     for (const path of this.#machine.paths()) {
       for (const level of LEVELS) this.#zk.forgetWatcher(path, this.#watchers[level])
     }
@@ -69,6 +72,7 @@ export class CatalogReader {
   async #run(): Promise<void> {
     while (this.#machine.hasStale || this.#nextRound !== undefined) {
       const round = this.#nextRound
+      this.#round = round
       this.#nextRound = undefined
       try {
         for (const level of LEVELS) await this.#readAll(level)

@@ -1,4 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
+import { ClientClosedError, type ZooKeeper } from '@conclave/client'
 import { ClosedError, deferred, Lifecycle, orAborted, TypedEmitter } from '@conclave/core'
 import { lend, limited, type WaitOptions } from '@conclave/recipes'
 import { bytesOf, type CatalogInstance } from './catalog-instance.ts'
@@ -24,11 +24,14 @@ interface Waiter {
   readonly wake: () => void
 }
 
-/** A catalogue that copies nothing, for a server that modifies none of its values. @internal */
-export let catalogWithoutCopies: (zk: ZooKeeper, basePath: string) => ServiceCatalog
+type Originals = Pick<ServiceCatalog, 'current' | 'service' | 'on'>
+
+const originals = new WeakMap<ServiceCatalog, Originals>()
 
 /** The values of which users get copies. Nobody may modify them. @internal */
-export let originalsOf: (catalog: ServiceCatalog) => Pick<ServiceCatalog, 'current' | 'service' | 'on'>
+export function originalsOf(catalog: ServiceCatalog): Originals {
+  return originals.get(catalog)!
+}
 
 /**
  * A copy of all services below a path, with an index that rises at each change. Reading it costs no request. Names of
@@ -52,7 +55,7 @@ export class ServiceCatalog {
   readonly #waiters = new Map<string | undefined, Set<Waiter>>()
   readonly #byId = new MultiMap<CatalogInstance>()
   readonly #byCheck = new MultiMap<CatalogInstance>()
-  #lend: <T>(value: T) => T = lend
+  readonly #lend: <T>(value: T) => T = this instanceof CatalogWithoutCopies ? value => value : lend
   #size = 0
   #bytes = 0
   #staleSinceMs: number | undefined
@@ -66,20 +69,13 @@ export class ServiceCatalog {
     this.#machine = new CatalogMachine(basePath)
     this.#reader = new CatalogReader(zk, this.#machine, changes => this.#onRound(changes))
     this.#lifecycle = new Lifecycle(`the catalogue of ${basePath}`)
-  }
-
-  static {
-    catalogWithoutCopies = (zk, basePath) => {
-      const catalog = new ServiceCatalog(zk, basePath)
-      catalog.#lend = value => value
-      return catalog
-    }
-    originalsOf = catalog => ({
+    const machine = this.#machine
+    originals.set(this, {
       get current() {
-        return catalog.#machine.snapshot
+        return machine.snapshot
       },
-      service: name => catalog.#machine.service(name),
-      on: (name, listener) => catalog.#events.on(name, listener),
+      service: name => machine.service(name),
+      on: (name, listener) => this.#events.on(name, listener),
     })
   }
 
@@ -182,9 +178,19 @@ export class ServiceCatalog {
     const woken = deferred()
     const cancel = this.onIndexAbove(index, serviceName, woken.resolve)
     const what = `the wait for an index above ${index}`
-    await limited(this.#zk.platform.clock, what, options, signal => orAborted(woken.promise, signal)).finally(
-      cancel,
-    )
+    const endIfClosed = (): void => {
+      if (this.#zk.state === 'closed') woken.reject(new ClientClosedError({ operation: what }))
+    }
+    const off = this.#zk.on('state', endIfClosed)
+    try {
+      await limited(this.#zk.platform.clock, what, options, signal => {
+        endIfClosed()
+        return orAborted(woken.promise, signal)
+      })
+    } finally {
+      off()
+      cancel()
+    }
     if (this.#lifecycle.state !== 'started') throw new ClosedError(`the catalogue of ${this.basePath}`)
   }
 
@@ -260,3 +266,6 @@ export class ServiceCatalog {
     )
   }
 }
+
+/** A catalogue for a server that modifies none of its values. @internal */
+export class CatalogWithoutCopies extends ServiceCatalog {}

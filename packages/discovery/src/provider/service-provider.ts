@@ -1,4 +1,11 @@
-import { checkOptions, nodePlatform, UsageError, type OptionNames, type Platform } from '@conclave/core'
+import {
+  checkOptions,
+  codeOf,
+  nodePlatform,
+  UsageError,
+  type OptionNames,
+  type Platform,
+} from '@conclave/core'
 import { lend, type CachedZnode, type NodeCache, type WaitOptions } from '@conclave/recipes'
 import { originalInstances, ServiceCache, type ServiceCacheOptions } from '../cache/service-cache.ts'
 import { decodeDepartures } from '../departures.ts'
@@ -91,14 +98,19 @@ export class ServiceProvider {
 
   /** Resolves when the present instances are known. */
   async start(options: WaitOptions = {}): Promise<void> {
+    // The cache refuses a second start, which must not harm the first.
+    if (this.#isStarted) return this.#cache.start(options)
     this.#isStarted = true
-    // A provider also works without the permission to read the departures.
-    const reading = this.#service?.start(options).catch(() => {})
-    await this.#cache.start(options).catch((error: unknown) => {
-      if (!(error instanceof UsageError)) void this.#service?.close()
-      throw error
+    const reading = this.#service?.start(options).catch((error: unknown) => {
+      // A provider also works without the permission to read the departures.
+      if (codeOf(error) === 'ABORTED' || codeOf(error) === 'TIMEOUT') throw error
     })
-    await reading
+    try {
+      await Promise.all([this.#cache.start(options), reading])
+    } catch (error) {
+      await this.close()
+      throw error
+    }
   }
 
   /** Ends the updates. Idempotent. */

@@ -2,6 +2,7 @@ import { ClientClosedError, isTransient, type ZooKeeper } from '@conclave/client
 import {
   Backoff,
   checkOptions,
+  ClosedError,
   deferred,
   Lifecycle,
   orAborted,
@@ -68,6 +69,8 @@ export class ConfigWatch<T> {
     this.#zk = zk
     this.#path = path
     this.#validate = validate
+    // Avoid an unhandled rejection if nobody calls `start`.
+    this.#known.promise.catch(() => {})
   }
 
   /** The last valid version, or `null` if there is no configuration. */
@@ -116,6 +119,7 @@ export class ConfigWatch<T> {
   close(): Promise<void> {
     return this.#lifecycle.close(() => {
       this.#closing.abort()
+      this.#known.reject(new ClosedError(`the watch of ${this.#path}`))
       return this.#following
     })
   }
