@@ -20,6 +20,7 @@ import { exitOnSignal } from './shutdown/exit-on-signal.ts'
 import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
 import { Session, type ClientEvents } from './session/session.ts'
+import { reportSessions } from './session/report-sessions.ts'
 import { StateHistory } from './session/state-history.ts'
 import { walk, type WalkedZnode, type WalkOptions } from './helpers/walk.ts'
 
@@ -65,6 +66,7 @@ export class ZooKeeper extends Operations {
    */
   static async connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<ZooKeeper> {
     const zk = new ZooKeeper(target, resolveOptions(options))
+    reportSessions(zk.#session, target, options)
     await zk.#open()
     return zk
   }

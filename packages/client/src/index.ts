@@ -49,6 +49,7 @@ export type {
   PersistentWatchOptions,
 } from './watches/persistent-watch.ts'
 export type { ClientEvents, Stall } from './session/session.ts'
+export type { OpenedSession } from './session/report-sessions.ts'
 export type { SaslCredentials } from './session/sasl-digest-md5.ts'
 export * from './server-errors.ts'
 export { exitOnSignal } from './shutdown/exit-on-signal.ts'

@@ -35,6 +35,9 @@ export {
   type TokenEntry,
   type TokenScope,
 } from './platform/access/token-file.ts'
+export * from './platform/agent/agent-link.ts'
+export * from './platform/agent/process-family.ts'
+export * from './platform/agent/working-folder.ts'
 export { actingAs, AUDIT_MESSAGE, currentActor, logAudit, type AuditEntry } from './platform/audit.ts'
 export * from './platform/blocking-file.ts'
 export * from './platform/console-logger.ts'

@@ -1,5 +1,12 @@
 import { ClientClosedError, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { checkOptions, Lifecycle, orAborted, TypedEmitter, type OptionNames } from '@conclave/core'
+import {
+  sendToAgent,
+  checkOptions,
+  Lifecycle,
+  orAborted,
+  TypedEmitter,
+  type OptionNames,
+} from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import {
   awaitBriefly,
@@ -204,6 +211,8 @@ export class Registration<Payload = unknown> {
     this.#node = node
     try {
       await node.start(options)
+      // A restart keeps the old copy until clients can find this one.
+      if (this.#hasProviders) sendToAgent({ type: 'registered' })
     } catch (error) {
       if (this.#node === node) this.#node = undefined
       throw error

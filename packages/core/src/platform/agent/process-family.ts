@@ -1,0 +1,181 @@
+import { spawn, type ChildProcess } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { readdirSync, readFileSync } from 'node:fs'
+import { sleep } from '../../clock.ts'
+import { codeOf } from '../../errors.ts'
+import { nodeClock } from '../node-clock.ts'
+import { pidScope } from '../pid-scope.ts'
+import { AGENT_LINK_VARIABLE } from './agent-link.ts'
+
+/** Lists the families of a process. There are several if an agent runs an agent. An empty value leaves them all. */
+const FAMILY_VARIABLE = 'CONCLAVE_FAMILY'
+
+/** A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user. */
+const MAX_KILL_MS = 5_000
+
+/**
+ * Reads the group, and waits. If its input ends without a further line, the owner has died. The group then gets SIGTERM after
+ * `$1` seconds, and the whole family SIGKILL within five more. `$2` is the mark of the family, if `/proc` can be searched.
+ */
+const DEPUTY = `trap '' INT TERM HUP
+read group; read done && exit
+sleep "$1"; kill -s TERM -- "-$group"; kill -s CONT -- "-$group"
+for second in 1 2 3 4 5; do kill -s 0 -- "-$group" && sleep 1; done
+kill -s KILL -- "-$group"
+[ "$2" ] && for round in 1 2; do for file in $(grep -ls "$2" /proc/[0-9]*/environ); do
+  pid=\${file#/proc/}; kill -s KILL -- "-\${pid%/*}" "\${pid%/*}"
+done; done`
+
+/** The environment for a detached server that others share, and that must outlive the copy that starts it. @internal */
+export function environmentWithoutOwner(): NodeJS.ProcessEnv {
+  return { ...process.env, [FAMILY_VARIABLE]: '', [AGENT_LINK_VARIABLE]: undefined }
+}
+
+/**
+ * A child process and all that it starts. The family ends if this process dies, even by SIGKILL. On Linux, a mark in the
+ * environment also finds the processes that have left the child's group. Elsewhere the family is the group, and on Windows only
+ * the child.
+ *
+ * @internal
+ */
+export class ProcessFamily {
+  readonly child: ChildProcess
+  readonly #mark = randomUUID()
+  readonly #canSearch = process.platform === 'linux' && pidScope() !== undefined
+  readonly #deputy: ChildProcess
+  readonly #startTicks: number
+  /** These processes have got SIGTERM. Many programs end at once at the second one. */
+  readonly #asked = new Set<number>()
+
+  /** After the death of this process, the child has `noticeSeconds` to end by itself. */
+  constructor(
+    start: (options: { readonly detached: boolean; readonly env: NodeJS.ProcessEnv }) => ChildProcess,
+    noticeSeconds: number,
+  ) {
+    const args = ['-c', DEPUTY, 'deputy', String(noticeSeconds), this.#canSearch ? this.#mark : '']
+    this.#deputy = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true, cwd: '/' })
+    // Some containers have no shell. They end with their first process.
+    this.#deputy.on('error', () => {}).stdin?.on('error', () => {})
+    const env = { [FAMILY_VARIABLE]: `${process.env[FAMILY_VARIABLE] ?? ''}/${this.#mark}` }
+    try {
+      this.child = start({ detached: process.platform !== 'win32', env })
+    } catch (error) {
+      this.#deputy.kill('SIGKILL')
+      throw error
+    }
+    this.#deputy.stdin?.write(`${this.child.pid ?? ''}\n`)
+    this.#startTicks = readStat(String(this.child.pid))?.startTicks ?? 0
+  }
+
+  /** Returns whether there was a process. */
+  signal(name: NodeJS.Signals): boolean {
+    const members = this.#members()
+    for (const { pid } of members) send(pid, name)
+    return members.length > 0
+  }
+
+  /**
+   * Sends SIGTERM to the child, which may still need its own children. After the child's end, sends it to the processes whose
+   * parents have gone, because wrappers such as `sh -c` pass no signal on. Returns whether there was a process.
+   */
+  askToEnd(): boolean {
+    const members = this.#isChildRunning ? [{ pid: this.child.pid!, parent: 0 }] : this.#members()
+    for (const { pid, parent } of members) {
+      if (this.#asked.has(pid) || members.some(each => each.pid === parent)) continue
+      this.#asked.add(pid)
+      send(pid, 'SIGTERM')
+      // A stopped process handles SIGTERM only after it continues.
+      send(pid, 'SIGCONT')
+    }
+    return members.length > 0
+  }
+
+  /** Returns a cheap test for whether a signal has stopped one of the present processes. */
+  watchForStops(): () => boolean {
+    const pids = this.#canSearch ? this.#members().map(({ pid }) => String(pid)) : []
+    return () => pids.some(pid => readStat(pid)?.state === 'T')
+  }
+
+  /** Kills all processes. Resolves with `false` if one of them survives. */
+  async close(): Promise<boolean> {
+    let waitedMs = 0
+    while (this.signal('SIGKILL') && waitedMs < MAX_KILL_MS) {
+      const pauseMs = 1 + waitedMs / 2
+      await sleep(nodeClock, pauseMs)
+      waitedMs += pauseMs
+    }
+    this.#deputy.stdin?.end('\n')
+    return waitedMs < MAX_KILL_MS
+  }
+
+  get #isChildRunning(): boolean {
+    const { pid, exitCode, signalCode } = this.child
+    return pid !== undefined && exitCode === null && signalCode === null
+  }
+
+  /** A negative id stands for the whole group. */
+  #members(): readonly Pick<Stat, 'pid' | 'parent'>[] {
+    const { pid } = this.child
+    if (pid === undefined) return []
+    if (process.platform === 'win32') return this.#isChildRunning ? [{ pid, parent: 0 }] : []
+    const all = this.#canSearch ? listProcesses() : undefined
+    if (all === undefined) return send(-pid, 0) ? [{ pid: -pid, parent: 0 }] : []
+    const younger = all
+      .filter(({ state, startTicks }) => !'ZX'.includes(state) && startTicks >= this.#startTicks)
+      .map(stat => ({ ...stat, marks: readMarks(stat.pid) }))
+    const members = new Set(younger.filter(each => each.session === pid || each.marks?.includes(this.#mark)))
+    // A program may clear the environment of its children. The loop also visits what it adds.
+    for (const member of members)
+      for (const each of younger) if (each.parent === member.pid && each.marks !== '') members.add(each)
+    return [...members]
+  }
+}
+
+interface Stat {
+  readonly pid: number
+  readonly state: string
+  readonly parent: number
+  readonly session: number
+  readonly startTicks: number
+}
+
+/** Returns `undefined` if this process has run out of file descriptors. */
+function listProcesses(): readonly Stat[] | undefined {
+  try {
+    return readdirSync('/proc').flatMap(name => (/^\d+$/.test(name) ? (readStat(name) ?? []) : []))
+  } catch {
+    return undefined
+  }
+}
+
+function readStat(pid: string): Stat | undefined {
+  const text = readOrEmpty(`/proc/${pid}/stat`)
+  if (text === '') return undefined
+  // See proc(5). The name is in parentheses and may contain anything.
+  const [state = '', ...fields] = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  const numbers = fields.map(Number)
+  return { pid: Number(pid), state, parent: numbers[0]!, session: numbers[2]!, startTicks: numbers[18]! }
+}
+
+function readMarks(pid: number): string | undefined {
+  const pairs = readOrEmpty(`/proc/${pid}/environ`).split('\0')
+  return pairs.find(pair => pair.startsWith(`${FAMILY_VARIABLE}=`))?.slice(FAMILY_VARIABLE.length + 1)
+}
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, 'latin1')
+  } catch {
+    // The process has ended, or belongs to another user.
+    return ''
+  }
+}
+
+/** Returns whether the process exists. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal)
+  } catch (error) {
+    return codeOf(error) === 'EPERM'
+  }
+}

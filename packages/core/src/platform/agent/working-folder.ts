@@ -1,0 +1,49 @@
+import { existsSync, mkdtempSync, realpathSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve, sep } from 'node:path'
+import { nodeClock } from '../node-clock.ts'
+
+/** A deployment removes the folder for less than this time. */
+const MAX_GAP_MS = 5_000
+
+/**
+ * The working folder by the name that the user has given it. A process stays in its folder when a deployment replaces that
+ * folder, or moves a link such as `current`. Its new children must start in the new folder.
+ *
+ * @internal
+ */
+export class WorkingFolder {
+  readonly #real = process.cwd()
+  readonly path: string = givenName(this.#real)
+  #missingSinceMs: number | undefined
+  #substitute: string | undefined
+
+  /**
+   * Returns the folder for a new process. Throws if it has only just disappeared. After that, an empty folder lets a program with
+   * absolute paths work, because Node.js cannot work in a deleted folder.
+   */
+  forChild(): string {
+    this.#missingSinceMs = existsSync(this.path) ? undefined : (this.#missingSinceMs ?? nodeClock.nowMs())
+    if (this.#missingSinceMs === undefined) return this.path
+    if (nodeClock.nowMs() - this.#missingSinceMs < MAX_GAP_MS)
+      throw new Error(`the working folder ${this.path} does not exist`)
+    if (this.#substitute === undefined || !existsSync(this.#substitute))
+      this.#substitute = mkdtempSync(join(tmpdir(), 'conclave-missing-folder-'))
+    return this.#substitute
+  }
+
+  /** Returns the absolute path of a file. It leads through the folder's name if the file is there. */
+  locate(file: string): string {
+    const real = resolve(this.#real, file)
+    const named = real.startsWith(this.#real + sep) ? join(this.path, real.slice(this.#real.length)) : real
+    return existsSync(named) ? named : real
+  }
+}
+
+/** Shells set `PWD`. Under systemd, only the path of this program may contain the name. */
+function givenName(real: string): string {
+  const names = [process.env['PWD'], process.argv[1]?.split(`${sep}node_modules${sep}`)[0]].map(name =>
+    resolve(name ?? real),
+  )
+  return names.find(name => name !== real && existsSync(name) && realpathSync(name) === real) ?? real
+}
