@@ -120,7 +120,10 @@ describe('agent', () => {
 
   test('death without reachable servers - a replacement starts, and the session is closed later', async () => {
     await using proxy = await FaultProxy.start(server.endpoint)
-    await using agent = await start('join', { connect: proxy.connectString })
+    await using agent = await start('join', {
+      connect: proxy.connectString,
+      args: ['join', proxy.connectString],
+    })
     const [pid] = await up(agent)
     const exited = next(agent, 'exited')
     proxy.refuse()

@@ -56,6 +56,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     schema: { args: ['status'], says: /json-schema\.org/ },
     completion: { args: ['bash'], says: /complete/ },
     help: { args: ['run'], says: /Usage: conclave run/ },
+    restart: { args: ['--trial', '0s'], says: /All copies are replaced/ },
     // The other commands have no password, so this one comes last.
     protect: { args: ['--cluster', 'restored', '--out', 'client.json'], says: /is protected/ },
   }

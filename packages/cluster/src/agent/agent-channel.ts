@@ -1,12 +1,7 @@
 import type { SessionCredentials } from '@conclave/client'
-import { nodeClock } from '@conclave/core'
+import { ALIVE_MS, nodeClock, sendToAgent } from '@conclave/core'
 import { shareSession } from '../members/member-process.ts'
-import {
-  ALIVE_MS,
-  AGENT_ENVIRONMENT_VARIABLE,
-  wrapAgentMessage,
-  type AgentMessage,
-} from './agent-messages.ts'
+import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage, type AgentMessage } from './agent-messages.ts'
 
 /** The node's side of the channel to its agent. */
 export interface AgentChannel {
@@ -27,7 +22,7 @@ export interface AgentChannel {
 
 let channel: AgentChannel | undefined
 
-/** The channel to the agent that started this process, or `undefined` if no agent did. */
+/** The channel to the agent that started this process as its `program`. Otherwise `undefined`. */
 export function agentChannel(): AgentChannel | undefined {
   if (
     channel === undefined &&
@@ -41,6 +36,20 @@ export function agentChannel(): AgentChannel | undefined {
   return channel
 }
 
+/** Uses the channel of a module, which agents of all releases read, and otherwise the link of the copy. @internal */
+export function tellAgent(message: AgentMessage): void {
+  if (agentChannel() === undefined) sendToAgent(message)
+  else void send(message)
+}
+
+function send(message: AgentMessage): Promise<void> {
+  return new Promise(resolve => {
+    // `agentGone` reports that the agent has gone, so a failed send needs no report.
+    if (process.connected) process.send!(wrapAgentMessage(message), undefined, undefined, () => resolve())
+    else resolve()
+  })
+}
+
 function openChannel(): AgentChannel {
   const agentGone = new Promise<void>(resolve => {
     if (!process.connected) resolve()
@@ -48,12 +57,6 @@ function openChannel(): AgentChannel {
   })
   // A listener for 'disconnect' would keep the process alive for as long as the agent lives.
   process.channel?.unref()
-  const send = (message: AgentMessage): Promise<void> =>
-    new Promise(resolve => {
-      // `agentGone` reports that the agent has gone, so a failed send needs no report.
-      if (process.connected) process.send!(wrapAgentMessage(message), undefined, undefined, () => resolve())
-      else resolve()
-    })
   const showLife = (): void => {
     if (!process.connected) return
     void send({ type: 'alive' })

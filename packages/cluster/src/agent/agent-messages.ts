@@ -1,6 +1,7 @@
+import type { OpenedSession } from '@conclave/client'
 import type { SharedSession } from '../members/member-process.ts'
 
-/** What a node tells the agent that started it, as JSON over the IPC channel of `child_process`. */
+/** What a copy tells its agent, as JSON over the IPC channel of a module, or with `sendToAgent`. Agents ignore unknown types. */
 export type AgentMessage =
   /** The agent closes this session when the process dies. The node sends this message again for each new session. */
   | ({ readonly type: 'session' } & SharedSession)
@@ -11,13 +12,21 @@ export type AgentMessage =
       /** In decimal. Set only for a leader. */
       readonly fencingToken?: string | undefined
     }
+  | OpenedSession
+  /** The session has ended, or belongs to another process now. */
+  | { readonly type: 'released'; readonly sessionId: string }
+  /** A node starts. The copy is not up before the node has reported its role. */
+  | { readonly type: 'joining'; readonly cluster: string }
+  /** The verdict of the node's own checks. */
+  | { readonly type: 'health'; readonly problem: string | undefined }
+  /** The copy is listed as an instance of a service. */
+  | { readonly type: 'registered' }
+  /** The program expects its event loop to be blocked for up to this time. */
+  | { readonly type: 'mayBlock'; readonly forMs: number }
   /** The node's event loop is running. Sent every `ALIVE_MS`. */
   | { readonly type: 'alive' }
   /** The node can never work as it was started. It exits with `USAGE_EXIT_CODE` right after this message. */
   | { readonly type: 'unusable'; readonly message: string }
-
-/** The heartbeat interval. */
-export const ALIVE_MS = 2_000
 
 /** The exit code of a node that would fail again with the same arguments. @internal */
 export const USAGE_EXIT_CODE = 2

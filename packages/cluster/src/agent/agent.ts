@@ -1,104 +1,51 @@
+// An agent keeps copies of one program alive on its host. `HealerMachine` decides when they start, and `Places` runs them. Each
+// `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
+
 import { availableParallelism, hostname } from 'node:os'
-import { ZooKeeper, type SessionCredentials } from '@conclave/client'
+import { ZooKeeper } from '@conclave/client'
 import {
   adaptLogger,
   checkOptions,
   ClosedError,
   Lifecycle,
-  MachineRunner,
   messageOf,
   nodePlatform,
-  TypedEmitter,
+  orAborted,
   UsageError,
   uuid,
   withFields,
+  WorkingFolder,
   type Logger,
-  type OptionNames,
   type Platform,
 } from '@conclave/core'
 import { PersistentNode, SharedValue } from '@conclave/recipes'
+import { sessionOptions } from '../connect/options.ts'
+import { FleetView } from '../fleet/fleet-view.ts'
+import {
+  serveRestarts,
+  trialOf,
+  type RestartAnswer,
+  type AgentRestartOptions,
+} from '../fleet/restart-request.ts'
+import { shareOf } from '../fleet/shares.ts'
+import type { AgentRecord } from '../members/agent-record.ts'
 import { ensureCluster } from '../znodes/access.ts'
-import { endSession } from '../death/end-session.ts'
-import { credentialsOf } from '../members/member-process.ts'
 import { decodePlan } from '../znodes/fleet-records.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
-import { sessionOptions, type ClusterOptions } from '../connect/options.ts'
-import { USAGE_EXIT_CODE, type AgentMessage } from './agent-messages.ts'
-import type { AgentRecord } from '../members/agent-record.ts'
-import {
-  HealerMachine,
-  type HealerDecision,
-  type HealerEffect,
-  type HealerEvent,
-  type HealerOptions,
-} from './healer-machine.ts'
-import { NodeProcess, type NodeExit, type NodeProgram } from './node-process.ts'
-
-/** The connection options apply to the agent's own session. */
-export interface AgentOptions extends NodeProgram, ClusterOptions {
-  /** How many nodes to keep alive on this host. */
-  readonly nodes: number
-  /** The name of the agent's znode. Default: the host name, the pid and a random part. */
-  readonly agentId?: string | undefined
-  /**
-   * How long a node may take to shut down before the agent kills it. Default 15,000 ms, which is longer than the
-   * `drainTimeoutMs` of nodes.
-   */
-  readonly graceMs?: number | undefined
-  /** When and how often the agent restarts nodes. */
-  readonly healing?: HealerOptions | undefined
-}
-
-/** One place of an agent, and the node in it. */
-export interface AgentNode {
-  readonly place: number
-  /**
-   * `starting`: the process runs and has not joined yet. `up`: the node is a member of the cluster. `down`: the process
-   * has ended, and the agent will start another. `unusable`: the node can never work as it was started, so the agent
-   * does not replace it.
-   */
-  readonly state: 'starting' | 'up' | 'down' | 'unusable'
-  readonly pid?: number | undefined
-  readonly nodeId?: string | undefined
-  readonly role?: 'leader' | 'worker' | undefined
-  /** Set only for a leader. */
-  readonly fencingToken?: bigint | undefined
-  /** How many processes were started at this place after the first one. */
-  readonly restarts: number
-}
-
-/** The events of an agent. */
-export interface AgentEvents {
-  /** A place changed: its state, or the role of its node. */
-  node: AgentNode
-  /**
-   * A process ended, and the agent closed its session. `sessionClosed` is `false` if there was no session left to
-   * close, or if no server could be reached.
-   */
-  exited: {
-    readonly place: number
-    readonly pid?: number | undefined
-    readonly sessionClosed: boolean
-    /** Set if the agent killed the process because its event loop had not run for this long. */
-    readonly frozenForMs?: number
-  } & NodeExit
-  /** A node can never work as it was started. `message` is the reason that the node gave. */
-  unusable: { readonly place: number; readonly message: string }
-  decision: HealerDecision
-}
-
-const DEFAULT_GRACE_MS = 15_000
-const DEFAULT_MAX_SILENCE_MS = 20_000
-
-/** The agent waits at most this long for the end of a dead node's session. Then it starts the next node anyway. */
-const MAX_HAND_OVER_MS = 1_000
+import type { AgentEvents, AgentNode } from './agent-events.ts'
+import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
+import { CopyPorts, isListening } from './copy-ports.ts'
+import type { CopySessions } from './copy-sessions.ts'
+import { isCommand } from './node-process.ts'
+import { Places } from './places.ts'
+import { StartTimeout } from './readiness.ts'
+import { RollingRestart } from './rolling-restart.ts'
 
 /**
- * Starts an agent, which keeps `nodes` processes of `program` alive on this host. It closes the session of each process
- * that dies, so that the other nodes need not wait for the session timeout. Resolves when the agent is registered in
- * the cluster. The nodes start at the same time.
+ * Starts an agent, which keeps `nodes` copies of `command` or `program` alive on this host. It closes the sessions of each copy
+ * that dies, so that the others need not wait for the session timeout. Resolves when the agent is registered in the cluster.
  */
-export async function startAgent(options: AgentOptions): Promise<Agent> {
+export async function startAgent(options: AgentOptions | CommandAgentOptions): Promise<Agent> {
   const agent = new Agent(options)
   try {
     await agent.start(options.signal)
@@ -109,80 +56,64 @@ export async function startAgent(options: AgentOptions): Promise<Agent> {
   return agent
 }
 
-interface Place {
-  node: AgentNode
-  process: NodeProcess | undefined
-  session: SessionCredentials | undefined
-  message: string | undefined
-  frozenForMs?: number
-}
-
-const OPTIONS: OptionNames<AgentOptions> = {
-  nodes: true,
-  agentId: true,
-  graceMs: true,
-  healing: true,
-  program: true,
-  args: true,
-  env: true,
-  execArgv: true,
-  connect: true,
-  cluster: true,
-  sessionTimeoutMs: true,
-  auth: true,
-  cron: true,
-  store: true,
-  openS3: true,
-  storeFolder: true,
-  valueStore: true,
-  logger: true,
-  platform: true,
-  signal: true,
-  sasl: true,
-  tls: true,
-  maxStallMs: true,
-}
-
 /** See `startAgent`. */
 export class Agent {
   /** The name of the agent's znode. */
   readonly id: string
-  readonly #options: AgentOptions
+  readonly #options: AgentOptions | CommandAgentOptions
   readonly #platform: Platform
   readonly #logger: Logger
   readonly #layout: ClusterLayout
-  readonly #healer: MachineRunner<HealerEvent, HealerEffect>
-  readonly #places = new Map<number, Place>()
-  readonly #emitter = new TypedEmitter<AgentEvents>()
+  readonly #places: Places
+  readonly #ports: CopyPorts
+  readonly #startTimeout: StartTimeout
   readonly #lifecycle = new Lifecycle('the agent')
+  /** Aborts when `close` begins. */
   readonly #closing = new AbortController()
-  /** The hand-overs in progress. Each one ends a dead node's session. */
-  readonly #handOvers = new Set<Promise<unknown>>()
-  /** How many nodes this agent keeps alive while the leader has no plan for it. */
+  /** Aborts when all copies have ended. */
+  readonly #closed = new AbortController()
+  /** How many copies this agent keeps alive while the cluster has no target. */
   #ownSize = 0
-  /** How many nodes the leader wants here. */
+  /** How many copies the cluster wants here. */
   #plannedSize: number | undefined
+  #drained: readonly string[] = []
   #zk: ZooKeeper | undefined
   /** The agent's znode in the cluster. */
   #registration: PersistentNode | undefined
+  /** Set if the copies need not be nodes. There may be no leader then, so the agent computes its own share. */
+  #fleet: FleetView | undefined
+  #lastRestart: Promise<unknown> = Promise.resolve()
+  #restartAnswer: RestartAnswer | undefined
 
-  constructor(options: AgentOptions) {
-    checkOptions('startAgent', options, OPTIONS)
+  constructor(options: AgentOptions | CommandAgentOptions) {
+    checkAgentOptions(options)
     this.#options = options
     this.#platform = { ...nodePlatform, ...options.platform }
     this.id = options.agentId ?? `${hostname()}-${process.pid}-${uuid(this.#platform.random).slice(0, 8)}`
     this.#logger = withFields(adaptLogger(options.logger), { agent: this.id })
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
-    const healer = new HealerMachine(this.#platform.random, options.healing)
-    this.#healer = new MachineRunner(healer, this.#platform.clock, {
-      run: effect => this.#run(effect),
-      wakeEvent: () => ({ type: 'woke' }),
+    this.#ports = new CopyPorts(options.ports)
+    this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)
+    this.#places = new Places({
+      options,
+      cluster: this.#layout.cluster,
+      platform: this.#platform,
+      logger: this.#logger,
+      folder: new WorkingFolder(),
+      ports: this.#ports,
+      startTimeout: this.#startTimeout,
+      isListening: port => isListening(port, this.#zk?.localAddress),
+      hasServers: () => this.#zk?.state === 'connected',
+      endSessions: sessions => this.#endSessions(sessions),
+      onChange: () => this.#onChange(),
     })
   }
 
-  /** Starts the nodes, and resolves when the agent is registered. */
+  /** Starts the copies, and resolves when the agent is registered. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
+    // A command must not run on a drained host. Nodes get no work there, so they start at once.
+    if (isCommand(this.#options)) this.#plannedSize = 0
     this.scale(this.#options.nodes)
     const zk = await ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
@@ -195,87 +126,139 @@ export class Agent {
     }
     this.#zk = zk
     await this.#register(zk)
-    void this.#followPlan(zk)
+    if (isCommand(this.#options)) await orAborted(this.#followFleet(zk), signal)
+    else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
+    serveRestarts(zk, this.#layout, {
+      agentId: this.id,
+      signal: this.#closing.signal,
+      restart: options => this.restart(options),
+      answer: answer => ((this.#restartAnswer = answer), this.#onChange()),
+    }).catch(this.#warn('the agent cannot take requests to restart'))
+    await Promise.all(this.#places.running.map(({ spawned }) => spawned))
   }
 
-  /** The agent keeps working if the registration fails. Only the cluster status is incomplete. */
+  /** An agent of nodes keeps working if the registration fails. Only the cluster status is incomplete. */
   async #register(zk: ZooKeeper): Promise<void> {
-    const warn = (error: unknown): void =>
-      this.#logger.log('warn', 'the agent could not register itself', { error: messageOf(error) })
+    const warn = this.#warn('the agent could not register itself')
+    // No node would report wrong credentials.
+    if (isCommand(this.#options)) await ensureCluster(zk, this.#layout)
     this.#registration = new PersistentNode(zk, `${this.#layout.agents}/${this.id}`, {
-      data: JSON.stringify(this.#record()),
+      data: this.#record(),
       ensureParent: async () => void (await ensureCluster(zk, this.#layout)),
     })
     this.#registration.on('refused', warn)
-    await this.#registration.start().catch(warn)
+    await this.#registration.start().catch(isCommand(this.#options) ? undefined : warn)
   }
 
-  /** Follows the leader's plan. Without it, the agent keeps its own number of nodes. */
+  #warn(message: string): (error: unknown) => void {
+    return error => this.#logger.log('warn', message, { error: messageOf(error) })
+  }
+
   async #followPlan(zk: ZooKeeper): Promise<void> {
-    try {
-      for await (const { data } of new SharedValue(zk, this.#layout.plan).observe({
-        signal: this.#closing.signal,
-      })) {
-        const planned = decodePlan(data).agents[this.id]
-        if (planned === this.#plannedSize) continue
-        this.#plannedSize = planned
-        this.#healer.step({ type: 'desired', count: this.size })
-      }
-    } catch (error) {
-      this.#logger.log('warn', 'the agent cannot follow the plan', { error: messageOf(error) })
+    for await (const { data } of new SharedValue(zk, this.#layout.plan).observe({
+      signal: this.#closing.signal,
+    })) {
+      if (this.#fleet !== undefined) return
+      this.#plan(decodePlan(data).agents[this.id], [])
     }
   }
 
-  /** How many nodes the agent keeps alive. */
+  async #followFleet(zk: ZooKeeper): Promise<void> {
+    this.#fleet = new FleetView(zk, this.#layout)
+    await this.#fleet.start(state => {
+      // Between two sessions, the agent is not in the list.
+      const self = state.agents.find(({ agentId }) => agentId === this.id)
+      if (self !== undefined) this.#plan(shareOf(self, this.size, state), state.settings.drained)
+    }, this.#warn('the settings of the fleet are not applied'))
+    this.#onChange()
+  }
+
+  #plan(size: number | undefined, drained: readonly string[]): void {
+    if (size === this.#plannedSize && drained.join('\n') === this.#drained.join('\n')) return
+    this.#plannedSize = size
+    this.#drained = drained
+    this.#places.desire(this.size, drained)
+  }
+
+  /** How many copies the agent keeps alive. */
   get size(): number {
     return this.#plannedSize ?? this.#ownSize
   }
 
   /**
-   * Changes how many nodes the agent keeps alive. Surplus nodes leave gracefully. If the cluster has a target
+   * Changes how many copies the agent keeps alive. Surplus copies leave gracefully. If the cluster has a target
    * (`Cluster.scale`), `size` applies only after the target is removed.
    */
   scale(size: number): void {
     if (!Number.isSafeInteger(size) || size < 0) throw new UsageError(`an agent cannot run ${size} nodes`)
     this.#ownSize = size
-    this.#healer.step({ type: 'desired', count: this.size })
+    this.#places.desire(this.size, this.#drained)
   }
 
-  /** Replaces every node gracefully, the leader last. Resolves when the old processes have ended. */
-  async restart(): Promise<void> {
-    const places = [...this.#places.values()]
-    const leaders = places.filter(({ node }) => node.role === 'leader')
-    for (const group of [places.filter(place => !leaders.includes(place)), leaders]) {
-      if (this.#lifecycle.state !== 'started') return
-      const ends = group.filter(({ process }) => process !== undefined).map(place => this.#untilExited(place))
-      for (const { node } of group) this.#healer.step({ type: 'outdated', place: node.place })
-      await Promise.all(ends)
-    }
+  /**
+   * Replaces one copy at a time, the leader of the cluster last. Each new copy must be up and stay healthy for `trialMs`.
+   * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining copies keep running.
+   */
+  restart(options: AgentRestartOptions = {}): Promise<void> {
+    const restarting = orAborted(this.#lastRestart, options.signal).then(() => this.#restart(options))
+    this.#lastRestart = Promise.all([
+      this.#lastRestart,
+      restarting.catch(this.#warn('a restart has failed')),
+    ]).then(() => {})
+    return restarting
+  }
+
+  async #restart(options: AgentRestartOptions): Promise<void> {
+    checkOptions('restart', options, { trialMs: true, signal: true })
+    const closing = this.#closing.signal
+    const restart = new RollingRestart(this.#places, {
+      clock: this.#platform.clock,
+      trialMs: trialOf(options),
+      startTimeoutMs: this.#startTimeout.ms,
+      isListening: port => isListening(port, this.#zk?.localAddress),
+      canOverlap: listens => this.#ports.hasSpare && (this.#options.overlap ?? listens),
+      signal: AbortSignal.any([closing, options.signal ?? closing]),
+    })
+    await restart.run().catch((error: unknown) => {
+      if (!closing.aborted) throw error
+    })
   }
 
   /** Every place, in order. */
   nodes(): readonly AgentNode[] {
-    return [...this.#places.values()].map(({ node }) => node)
+    return this.#places.nodes()
+  }
+
+  /**
+   * Sends a signal to all processes of the copy with this `nodeId`. SIGTERM stops the copy in good order instead. Returns
+   * `false` if there is no such copy.
+   */
+  signalCopy(name: string, signal: NodeJS.Signals): boolean {
+    const copy = this.#places.running.find(
+      each => each.state !== 'down' && this.#places.nameOf(each) === name,
+    )
+    if (signal === 'SIGTERM') copy?.stop()
+    else copy?.signal(signal)
+    return copy !== undefined
   }
 
   /** Calls the listener for each event of this name. Returns a function that removes the listener. */
   on<Name extends keyof AgentEvents>(name: Name, listener: (event: AgentEvents[Name]) => void): () => void {
-    return this.#emitter.on(name, listener)
+    return this.#places.events.on(name, listener)
   }
 
   /**
-   * Shuts every node down, by force after `graceMs`, and then closes the agent's own session. The leader ends last, so
+   * Shuts every copy down, by force after `graceMs`, and then closes the agent's own session. The leader ends last, so
    * that it can record the workers' last results.
    */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
-      this.#healer.close()
-      await this.#stopAll(({ node }) => node.role !== 'leader')
-      await this.#stopAll(() => true)
       this.#closing.abort(new ClosedError('the agent'))
-      await Promise.all(this.#handOvers)
+      await this.#places.close()
+      this.#closed.abort(new ClosedError('the agent'))
       // The znode of the agent disappears with the session.
       await this.#zk?.close()
+      await this.#fleet?.close()
     })
   }
 
@@ -283,145 +266,37 @@ export class Agent {
     return this.close()
   }
 
-  async #stopAll(isMeant: (place: Place) => boolean): Promise<void> {
-    const running = [...this.#places.values()].filter(place => place.process !== undefined && isMeant(place))
-    const ends = running.map(place => this.#untilExited(place))
-    for (const place of running) place.process!.stop(this.#options.graceMs ?? DEFAULT_GRACE_MS)
-    await Promise.all(ends)
-  }
-
-  #untilExited({ node }: Place): Promise<void> {
-    return new Promise(resolve => {
-      const off = this.#emitter.on('exited', ({ place }) => place === node.place && (off(), resolve()))
-    })
-  }
-
-  #run(effect: HealerEffect): void {
-    switch (effect.type) {
-      case 'launch':
-        return this.#launch(effect.place)
-      case 'stop':
-        return this.#places.get(effect.place)?.process?.stop(this.#options.graceMs ?? DEFAULT_GRACE_MS)
-      case 'kill':
-        return this.#places.get(effect.place)?.process?.kill()
-      case 'decided':
-        this.#logger.log('info', `healer: ${effect.decision} at place ${effect.place}: ${effect.reason}`)
-        return this.#emitter.emit('decision', effect)
-    }
-  }
-
-  #launch(index: number): void {
-    const restarts = (this.#places.get(index)?.node.restarts ?? -1) + 1
-    const place: Place = {
-      node: { place: index, state: 'starting', restarts },
-      process: undefined,
-      session: undefined,
-      message: undefined,
-    }
-    this.#places.set(index, place)
-    const { clock } = this.#platform
-    const { maxSilenceMs = DEFAULT_MAX_SILENCE_MS } = this.#options.healing ?? {}
-    place.process = new NodeProcess(
-      this.#options,
-      { clock, maxSilenceMs },
-      {
-        onSilent: () => {
-          const { nodeId, pid } = place.node
-          const reason = `its event loop has not run for ${maxSilenceMs} ms`
-          this.#logger.log('warn', 'the agent kills a node that froze', { nodeId, pid, reason })
-          place.frozenForMs = maxSilenceMs
-          this.#healer.step({ type: 'silent', place: index })
-        },
-        onMessage: message => this.#onMessage(place, message),
-        onExit: exit => this.#onExit(place, exit),
-      },
-    )
-    const { pid } = place.process
-    this.#change(place, { pid })
-  }
-
-  #onMessage(place: Place, message: AgentMessage): void {
-    switch (message.type) {
-      case 'session':
-        place.session = credentialsOf(message)
-        break
-      case 'role': {
-        const { nodeId, role, fencingToken } = message
-        this.#change(place, {
-          state: 'up',
-          nodeId,
-          role,
-          fencingToken: fencingToken === undefined ? undefined : BigInt(fencingToken),
-        })
-        this.#healer.step({ type: 'reported', place: place.node.place })
-        break
-      }
-      case 'unusable':
-        place.message = message.message
-        break
-      // `NodeProcess` handles heartbeats.
-      case 'alive':
-    }
-  }
-
-  /** Close the dead node's session first: until then, the cluster may be without a leader. */
-  #onExit(place: Place, exit: NodeExit): void {
-    const handOver = this.#endSession(place.session)
-    const { place: index, pid, restarts } = place.node
-    place.process = undefined
-    const isUsage = exit.code === USAGE_EXIT_CODE
-    place.node = { place: index, state: isUsage ? 'unusable' : 'down', restarts }
-    this.#change(place, {})
-    this.#track(handOver)
-    this.#track(
-      Promise.race([handOver, this.#afterHandOverTime()]).then(sessionClosed => {
-        const { code, signal } = exit
-        this.#logger.log('info', 'a node has ended', { place: index, pid, code, signal, sessionClosed })
-        this.#healer.step({ type: 'exited', place: index, how: isUsage ? 'usage' : 'died' })
-        if (isUsage) {
-          const message =
-            place.message ?? `the process at place ${index} ended with exit code ${USAGE_EXIT_CODE}`
-          this.#emitter.emit('unusable', { place: index, message })
-        }
-        const frozen = place.frozenForMs === undefined ? {} : { frozenForMs: place.frozenForMs }
-        this.#emitter.emit('exited', { place: index, pid, sessionClosed, ...exit, ...frozen })
-      }),
-    )
-  }
-
-  #track(handOver: Promise<unknown>): void {
-    this.#handOvers.add(handOver)
-    void handOver.finally(() => this.#handOvers.delete(handOver))
-  }
-
-  #afterHandOverTime(): Promise<false> {
-    return new Promise(resolve =>
-      this.#platform.clock.setTimer(MAX_HAND_OVER_MS, () => resolve(false), { unref: true }),
-    )
-  }
-
-  /** Resolves with `false` if the session had already ended, or if no server could be reached. */
-  async #endSession(session: SessionCredentials | undefined): Promise<boolean> {
-    if (session === undefined) return false
-    return endSession(session, {
+  #endSessions(sessions: CopySessions): Promise<boolean> {
+    return sessions.end({
       connect: this.#options.connect,
       session: sessionOptions(this.#options),
       platform: this.#platform,
       logger: this.#logger,
       zk: this.#zk,
-      signal: this.#closing.signal,
+      signal: this.#closed.signal,
     })
   }
 
-  #change(place: Place, change: Partial<AgentNode>): void {
-    place.node = { ...place.node, ...change }
-    this.#emitter.emit('node', place.node)
+  #onChange(): void {
+    if (this.#registration === undefined) return
+    if (
+      this.#fleet === undefined &&
+      this.#places.running.some(({ isHealthy, member }) => isHealthy && member === undefined)
+    )
+      this.#followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
     // The registration reports refusals itself.
-    this.#registration?.setData(JSON.stringify(this.#record())).catch(() => {})
+    this.#registration.setData(this.#record()).catch(() => {})
   }
 
-  #record(): AgentRecord {
-    const nodes = this.nodes().flatMap(({ nodeId }) => (nodeId === undefined ? [] : [nodeId]))
-    return { host: hostname(), pid: process.pid, capacity: availableParallelism(), nodes }
+  #record(): string {
+    const record: AgentRecord = {
+      host: hostname(),
+      pid: process.pid,
+      capacity: availableParallelism(),
+      nodes: this.nodes().flatMap(({ nodeId }) => nodeId ?? []),
+      copies: this.#places.describe(),
+      runsService: isCommand(this.#options) || this.#fleet !== undefined,
+    }
+    return JSON.stringify({ ...record, restart: this.#restartAnswer })
   }
 }

@@ -3,7 +3,7 @@ import { assert, Backoff, type BackoffOptions, type Machine, type Random } from 
 /** When and how often nodes are restarted. */
 export interface HealerOptions {
   /**
-   * A node is stable after this time as a member of the cluster. Its next death then counts as the first one. Default
+   * A node is stable after it has been up for this time. Its next death then counts as the first one. Default
    * 10,000 ms.
    */
   readonly stableMs?: number
@@ -16,15 +16,20 @@ export interface HealerOptions {
    * that a node can return after a pause that has cost its session.
    */
   readonly maxSilenceMs?: number
+  /**
+   * A copy that is not up after this time is killed and replaced. Default: 30,000 ms or twice the slowest start so far,
+   * doubling while copies exceed it.
+   */
+  readonly startTimeoutMs?: number
 }
 
 export type HealerEvent =
-  /** The desired number of nodes. Sending it again retries the places that gave up. */
-  | { readonly type: 'desired'; readonly count: number }
-  /** The node at this place is a member of the cluster. */
+  /** The desired number of places, and those that get no node. Sending it again retries the places that gave up. */
+  | { readonly type: 'desired'; readonly count: number; readonly vacant?: readonly number[] }
+  /** The node at this place is up. The program can work, so the places that gave up try again. */
   | { readonly type: 'reported'; readonly place: number }
-  /** The process at this place has been silent for `maxSilenceMs`. */
-  | { readonly type: 'silent'; readonly place: number }
+  /** The process at this place is frozen, or hangs in its start. */
+  | { readonly type: 'silent'; readonly place: number; readonly reason?: string | undefined }
   /** The process at this place has ended. `usage`: it can never work as it was started. */
   | { readonly type: 'exited'; readonly place: number; readonly how: 'died' | 'usage' }
   /** The node at this place must be replaced, for example because its code has changed. */
@@ -68,7 +73,8 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   readonly #backoffOptions: BackoffOptions
   readonly #maxLaunchesPerMinute: number
   #desired = 0
-  /** Every place below `desired`, and those above it whose process is still stopping. */
+  #vacant: readonly number[] = []
+  /** Every wanted place, and the others whose process is still stopping. */
   readonly #places = new Map<number, PlaceState>()
   /** Restarts of each place since it was last stable. */
   readonly #backoffs = new Map<number, Backoff>()
@@ -87,6 +93,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
     const effects: HealerEffect[] = []
     switch (event.type) {
       case 'desired':
+        this.#vacant = event.vacant ?? []
         this.#setDesired(event.count, event.nowMs, effects)
         break
       case 'reported': {
@@ -95,11 +102,15 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
         if (place?.state === 'running' && place.reportedAtMs === undefined) {
           this.#places.set(event.place, { state: 'running', reportedAtMs: event.nowMs })
         }
+        this.#fillPlaces(event.nowMs)
         break
       }
       case 'silent':
         // The usual `exited` event follows the kill.
-        effects.push(decided(event.place, 'kill', 'it is frozen'), { type: 'kill', place: event.place })
+        effects.push(decided(event.place, 'kill', event.reason ?? 'it is frozen'), {
+          type: 'kill',
+          place: event.place,
+        })
         break
       case 'exited':
         this.#onExit(event.place, event.how, event.nowMs, effects)
@@ -118,7 +129,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
     assert(Number.isSafeInteger(count) && count >= 0, 'the desired number of nodes is a whole number')
     this.#desired = count
     for (const [index, place] of this.#places) {
-      if (index < count) continue
+      if (this.#isWanted(index)) continue
       if (place.state === 'running') {
         this.#places.set(index, { state: 'stopping' })
         effects.push(decided(index, 'stop', 'fewer nodes are wanted'), { type: 'stop', place: index })
@@ -126,7 +137,16 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
         this.#forget(index)
       }
     }
-    for (let index = 0; index < count; index++) {
+    this.#fillPlaces(nowMs)
+  }
+
+  #isWanted(index: number): boolean {
+    return index < this.#desired && !this.#vacant.includes(index)
+  }
+
+  #fillPlaces(nowMs: number): void {
+    for (let index = 0; index < this.#desired; index++) {
+      if (!this.#isWanted(index)) continue
       const state = this.#places.get(index)?.state
       if (state === undefined || state === 'gave-up') this.#wait(index, nowMs, 0, 'the node is wanted')
     }
@@ -145,7 +165,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   #onExit(index: number, how: 'died' | 'usage', nowMs: number, effects: HealerEffect[]): void {
     const place = this.#places.get(index)
     assert(place?.state === 'running' || place?.state === 'stopping', `no process runs at place ${index}`)
-    if (index >= this.#desired) return this.#forget(index)
+    if (!this.#isWanted(index)) return this.#forget(index)
     if (place.state === 'stopping') return this.#wait(index, nowMs, 0, 'the node is wanted again')
     if (how === 'usage') {
       this.#places.set(index, { state: 'gave-up' })
@@ -204,10 +224,10 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   validate(): void {
     assert(this.#launchesMs.length <= this.#maxLaunchesPerMinute, 'launches per minute are bounded')
     for (let index = 0; index < this.#desired; index++) {
-      assert(this.#places.has(index), `place ${index} is wanted and kept`)
+      assert(this.#places.has(index) || !this.#isWanted(index), `place ${index} is wanted and kept`)
     }
     for (const [index, place] of this.#places) {
-      assert(index < this.#desired || place.state === 'stopping', `place ${index} is not wanted and ends`)
+      assert(this.#isWanted(index) || place.state === 'stopping', `place ${index} is not wanted and ends`)
     }
   }
 

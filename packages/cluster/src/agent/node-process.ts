@@ -1,21 +1,22 @@
-import { fork, type ChildProcess } from 'node:child_process'
-import type { Clock, Timer } from '@conclave/core'
-import {
-  AGENT_ENVIRONMENT_VARIABLE,
-  ALIVE_MS,
-  parseAgentMessage,
-  type AgentMessage,
-} from './agent-messages.ts'
+import { fork, spawn } from 'node:child_process'
+import { ProcessFamily, sleep, type Clock, type Timer, type WorkingFolder } from '@conclave/core'
+import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from './agent-messages.ts'
 
 /** How to start the process of a node. */
 export interface NodeProgram {
-  /** The path of a JavaScript module that calls `joinCluster`, or uses `agentChannel` itself. */
+  /** The path of a JavaScript module, which usually calls `joinCluster`. */
   readonly program: string
   readonly args?: readonly string[] | undefined
   /** Variables to add to the agent's own environment. */
   readonly env?: Readonly<Record<string, string>> | undefined
   /** Options of Node.js itself. Default: those of this process. */
   readonly execArgv?: readonly string[] | undefined
+}
+
+/** How to start a program in any language. */
+export interface NodeCommand extends Pick<NodeProgram, 'env'> {
+  /** The program and its arguments, such as `['npm', 'start']`. No shell reads them. */
+  readonly command: readonly string[]
 }
 
 /** How the process of a node ended. */
@@ -27,87 +28,100 @@ export interface NodeExit {
   readonly error?: Error | undefined
 }
 
-export interface NodeProcessHandler {
-  onMessage(message: AgentMessage): void
-  /** The process has sent no heartbeat for `maxSilenceMs`. */
-  onSilent(): void
-  /** The process has ended. Called once. */
-  onExit(exit: NodeExit): void
-}
-
 export interface NodeProcessOptions {
   readonly clock: Clock
-  readonly maxSilenceMs: number
+  readonly folder: WorkingFolder
+  readonly variables: NodeJS.ProcessEnv
+  /** Receives the messages of a module's IPC channel. */
+  readonly onMessage: (message: AgentMessage) => void
 }
 
-/** One running process of a node. */
+export function isCommand(program: NodeProgram | NodeCommand): program is NodeCommand {
+  return (program as Partial<NodeCommand>).command !== undefined
+}
+
+/** No event reports the end of a grandchild. */
+const POLL_MS = 50
+
+/** The processes of one copy. */
 export class NodeProcess {
-  readonly #child: ChildProcess
+  readonly family: ProcessFamily
+  /** Resolves when all processes have ended, with the exit of the first process. */
+  readonly ended: Promise<{ readonly exit: NodeExit; readonly hasSurvivors: boolean }>
   readonly #clock: Clock
-  #hasExited = false
-  /**
-   * The number of checks since the last heartbeat. Elapsed time would mislead: when a suspended machine resumes, the
-   * agent must first read the pending heartbeats.
-   */
-  #silentChecks = 0
-  #check: Timer | undefined
+  /** Set from `stop` until the kill. */
+  #grace: Timer | undefined
+  #isKilled = false
 
-  constructor(
-    program: NodeProgram,
-    { clock, maxSilenceMs }: NodeProcessOptions,
-    handler: NodeProcessHandler,
-  ) {
-    this.#clock = clock
-    this.#child = fork(program.program, [...(program.args ?? [])], {
-      env: { ...process.env, ...program.env, [AGENT_ENVIRONMENT_VARIABLE]: '1' },
-      ...(program.execArgv === undefined ? {} : { execArgv: [...program.execArgv] }),
-      // A node's output is for people, but the agent's own standard output may be data.
-      stdio: ['ignore', process.stderr.fd, process.stderr.fd, 'ipc'],
-    })
-    const exited = (exit: NodeExit): void => {
-      if (this.#hasExited) return
-      this.#hasExited = true
-      this.#check?.cancel()
-      handler.onExit(exit)
-    }
-    this.#child.on('message', message => {
+  constructor(program: NodeProgram | NodeCommand, options: NodeProcessOptions) {
+    this.#clock = options.clock
+    this.family = startFamily(program, options)
+    const { child } = this.family
+    child.on('message', message => {
       const parsed = parseAgentMessage(message)
-      if (parsed?.type === 'alive') {
-        this.#silentChecks = 0
-        this.#check ??= this.#scheduleCheck(maxSilenceMs, handler)
-      } else if (parsed !== undefined) {
-        handler.onMessage(parsed)
-      }
+      if (parsed !== undefined) options.onMessage(parsed)
     })
-    this.#child.on('exit', (code, signal) => exited({ code, signal }))
-    this.#child.on('error', error => {
+    this.ended = new Promise<NodeExit>(resolve => {
+      child.on('exit', (code, signal) => resolve({ code, signal }))
       // Node.js also emits this event if it cannot send a message. Only a process without a pid has never started.
-      if (this.#child.pid === undefined) exited({ code: null, signal: null, error })
+      child.on('error', error => child.pid === undefined && resolve({ code: null, signal: null, error }))
+    }).then(async exit => {
+      // The first process of a command may be a wrapper.
+      while (isCommand(program) && this.#grace !== undefined && this.family.askToEnd())
+        await sleep(this.#clock, POLL_MS)
+      this.#endGrace()
+      return { exit, hasSurvivors: !(await this.family.close()) }
     })
   }
 
-  /** `undefined` when the process could not be started. */
-  get pid(): number | undefined {
-    return this.#child.pid
-  }
-
-  #scheduleCheck(maxSilenceMs: number, handler: NodeProcessHandler): Timer {
-    return this.#clock.setTimer(ALIVE_MS, () => {
-      this.#check = this.#scheduleCheck(maxSilenceMs, handler)
-      if (++this.#silentChecks === Math.ceil(maxSilenceMs / ALIVE_MS)) handler.onSilent()
-    })
-  }
-
-  /** Kills an unresponsive process. */
   kill(): void {
-    this.#child.kill('SIGKILL')
+    if (!this.#isKilled) this.family.signal('SIGKILL')
+    this.#endGrace()
   }
 
-  /** Asks the process to end, and kills it if it still runs after `graceMs`. */
+  /** Asks the processes to end, and kills those that still run after `graceMs`. */
   stop(graceMs: number): void {
-    if (this.#hasExited) return
-    this.#child.kill('SIGTERM')
-    const timer = this.#clock.setTimer(graceMs, () => this.#child.kill('SIGKILL'))
-    this.#child.once('exit', () => timer.cancel())
+    if (this.#isKilled || this.#grace !== undefined) return
+    this.#grace = this.#clock.setTimer(graceMs, () => this.kill())
+    this.family.askToEnd()
   }
+
+  #endGrace(): void {
+    this.#isKilled = true
+    this.#grace?.cancel()
+    this.#grace = undefined
+  }
+}
+
+function startFamily(
+  program: NodeProgram | NodeCommand,
+  { folder, variables }: NodeProcessOptions,
+): ProcessFamily {
+  const cwd = folder.forChild()
+  const inherited = { ...process.env, ...variables, ...program.env }
+  if (isCommand(program)) {
+    const [file, ...args] = program.command
+    return new ProcessFamily(
+      ({ detached, env }) =>
+        spawn(file!, args, { detached, cwd, env: { ...inherited, ...env }, stdio: ['ignore', 1, 2] }),
+      0,
+    )
+  }
+  return new ProcessFamily(
+    ({ detached, env }) =>
+      fork(
+        typeof program.program === 'string' ? folder.locate(program.program) : program.program,
+        [...(program.args ?? [])],
+        {
+          detached,
+          cwd,
+          env: { ...inherited, ...env, [AGENT_ENVIRONMENT_VARIABLE]: '1' },
+          ...(program.execArgv === undefined ? {} : { execArgv: [...program.execArgv] }),
+          // A node's output is for people, but the agent's own standard output may be data.
+          stdio: ['ignore', process.stderr.fd, process.stderr.fd, 'ipc'],
+        },
+      ),
+    // A module may clean up after `agentGone`.
+    2,
+  )
 }

@@ -9,6 +9,7 @@ import { ensureCluster, ensureWholeCluster } from '../znodes/access.ts'
 import { resolveCall, type CallOptions } from '../calls/call-options.ts'
 import { Caller } from '../calls/caller.ts'
 import { DurableCalls } from '../calls/durable-call.ts'
+import type { ClusterRestartOptions } from '../fleet/restart-fleet.ts'
 import { FleetControl } from '../fleet/fleet-control.ts'
 import type { FleetTarget } from '../znodes/fleet-records.ts'
 import { Budget, DEFAULT_BUDGET_BYTES } from '../jobs/budget.ts'
@@ -132,10 +133,16 @@ export interface Cluster<Tasks = AnyTaskModule> {
   /**
    * Drains a node, or all nodes of a host. A drained node gets no new tasks and does not lead. Resolves when no work is
    * left there, and other hosts have its large values. If `signal` aborts the wait, the node stays drained.
+   * Agents stop the drained copies of a service.
    */
   drain(name: string, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
   /** Lets a drained node or host work again. */
   undrain(name: string): Promise<void>
+  /**
+   * Replaces the copies of all agents, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` at the first
+   * new copy that fails, and if another restart is running.
+   */
+  restart(options?: ClusterRestartOptions): Promise<void>
   /**
    * Replaces the secret with which the nodes encrypt their links. Resolves when the old secret is removed. The nodes refuse
    * it as soon as they notice that, which takes milliseconds. Jobs continue, and running calls begin again on another node. If
@@ -328,6 +335,10 @@ export class ConnectedCluster<Tasks> implements Cluster<Tasks> {
 
   undrain(name: string): Promise<void> {
     return this.#fleet.undrain(name)
+  }
+
+  restart(options: ClusterRestartOptions = {}): Promise<void> {
+    return this.#fleet.restart(options)
   }
 
   async rotateSecret(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {

@@ -5,7 +5,14 @@ import {
   type ConnectOptions,
   type ConnectTarget,
 } from '@conclave/client'
-import { adaptLogger, nodePlatform, UsageError, type Logger, type Platform } from '@conclave/core'
+import {
+  agentVariable,
+  adaptLogger,
+  nodePlatform,
+  UsageError,
+  type Logger,
+  type Platform,
+} from '@conclave/core'
 import type { OpenS3 } from '../store/object-store.ts'
 import { checkedStoreUrl } from '../store/store-url.ts'
 import type { CronParser } from '../schedules/schedule-record.ts'
@@ -22,7 +29,7 @@ export const CLOSE_TIMEOUT_MS = 1_000
 export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'maxStallMs'> {
   /** The ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
-  /** The cluster's name. Several clusters can use the same servers. Default `default`. */
+  /** The cluster's name. Several clusters can use the same servers. Default: that of this process's agent, or `default`. */
   readonly cluster?: string | undefined
   /** How long a process may be silent before the servers consider it dead. Default 10,000 ms. */
   readonly sessionTimeoutMs?: number | undefined
@@ -102,7 +109,15 @@ export function resolveConnection(
   others: readonly string[] = [],
 ): ResolvedConnection {
   rejectUnknown(options, [...CONNECTION_OPTIONS, ...others])
-  const { connect, cluster = 'default', cron, openS3, storeFolder, valueStore, signal } = options
+  const {
+    connect,
+    cluster = defaultCluster(connect),
+    cron,
+    openS3,
+    storeFolder,
+    valueStore,
+    signal,
+  } = options
   if (valueStore !== undefined) checkValueStore(valueStore)
   const storeUrl = options.store === undefined ? undefined : checkedStoreUrl(options.store, openS3)
   return {
@@ -118,6 +133,13 @@ export function resolveConnection(
     platform: { ...nodePlatform, ...options.platform },
     signal,
   }
+}
+
+/** The agent's cluster means nothing on other servers. */
+function defaultCluster(connect: ConnectTarget): string {
+  const isElsewhere =
+    typeof connect === 'string' && connect !== (agentVariable('CONCLAVE_CONNECT') ?? connect)
+  return (isElsewhere ? undefined : agentVariable('CONCLAVE_CLUSTER')) ?? 'default'
 }
 
 /** Returns the options for `ZooKeeper.connect`. */

@@ -13,8 +13,8 @@ export interface EndSessionContext {
   readonly session: ConnectOptions
   readonly platform: Platform
   readonly logger: Logger
-  /** This process's own client. */
-  readonly zk: ZooKeeper | undefined
+  /** A client of the same servers. */
+  readonly zk: Pick<ZooKeeper, 'endpoint'> | undefined
   readonly signal: AbortSignal
 }
 

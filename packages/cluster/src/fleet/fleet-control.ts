@@ -1,10 +1,13 @@
 import type { ZooKeeper } from '@conclave/client'
-import { UsageError, type Logger } from '@conclave/core'
+import { deferred, orAborted, UsageError, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { encodeRecord } from '../znodes/record-format.ts'
-import { decodePlan, decodeSettings, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
+import { decodeSettings, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
+import { FleetView } from './fleet-view.ts'
+import { restartFleet, type ClusterRestartOptions } from './restart-fleet.ts'
+import { isEmpty } from './shares.ts'
 
 /** A sanity limit: a larger node count is probably a typo. */
 const MAX_NODES = 10_000
@@ -44,10 +47,22 @@ export class FleetControl {
       drained: [...new Set([...drained, name])],
     }))
     await this.#trail.record('node.drain', name)
-    for await (const { data } of new SharedValue(this.#zk, this.#layout.plan).observe({ signal })) {
-      if (decodePlan(data).empty.includes(name)) return
+    const view = new FleetView(this.#zk, this.#layout)
+    const emptied = deferred()
+    const off = this.#zk.on('state', ({ state }) => state === 'closed' && emptied.resolve())
+    try {
+      view.start(state => isEmpty(name, state) && emptied.resolve(), emptied.reject).catch(emptied.reject)
+      await orAborted(emptied.promise, signal)
+    } finally {
+      off()
+      void view.close()
     }
-    signal?.throwIfAborted()
+  }
+
+  restart(options: ClusterRestartOptions): Promise<void> {
+    const onBegin = (): Promise<void> =>
+      this.#trail.record('nodes.restart', options.host ?? this.#layout.cluster)
+    return restartFleet({ zk: this.#zk, layout: this.#layout, onBegin }, options)
   }
 
   async undrain(name: string): Promise<void> {

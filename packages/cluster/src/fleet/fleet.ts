@@ -1,14 +1,13 @@
 import { hostname } from 'node:os'
 import type { TransactionOp, ZooKeeper } from '@conclave/client'
 import { MachineRunner, messageOf, type Clock, type Logger, type Timer } from '@conclave/core'
-import { baseName } from '@conclave/protocol'
 import { NodeCache, TreeCache } from '@conclave/recipes'
-import { decodeAgentRecord } from '../members/agent-record.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { failsChecksum } from '../znodes/checksum.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
 import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../znodes/fleet-records.ts'
+import { agentsIn } from './fleet-view.ts'
 import { HandOvers, type HandOver } from './hand-overs.ts'
 import type { FleetAgent } from './spread.ts'
 
@@ -138,12 +137,7 @@ export class Fleet {
   }
 
   #readAgents(): readonly FleetAgent[] {
-    return [...this.#agents.current.values()].flatMap(({ path, data }) => {
-      const record = decodeAgentRecord(data)
-      if (record === undefined) return []
-      const { host, capacity, nodes } = record
-      return [{ agentId: baseName(path), host, capacity, nodes: nodes.length }]
-    })
+    return agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
   }
 
   #sampleLoad(): void {

@@ -1,5 +1,29 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
 
+const COPY_STATES = ['starting', 'up', 'stopping', 'down', 'drained'] as const
+
+/** One copy of an agent's program. */
+export interface CopyInfo {
+  /** The id of its node. Other copies are named after their place. */
+  readonly name: string
+  /** Its number on its host, from 0. */
+  readonly place: number
+  /** A copy that is `down` or `drained` has no process. */
+  readonly state: 'starting' | 'up' | 'stopping' | 'down' | 'drained'
+  /** Whether it has joined the cluster. */
+  readonly isNode: boolean
+  /** How many copies were started at this place after the first one. */
+  readonly restarts: number
+  /** Its first process. */
+  readonly pid?: number | undefined
+  /** The free port that it got. */
+  readonly port?: number | undefined
+  /** In milliseconds since the Unix epoch. */
+  readonly startedAtMs?: number | undefined
+  /** Why it is not healthy, or why it has ended. */
+  readonly problem?: string | undefined
+}
+
 /** The content of an agent's znode, as JSON. */
 export interface AgentRecord {
   /** The name of the machine. */
@@ -7,22 +31,43 @@ export interface AgentRecord {
   readonly pid: number
   /** How many processors the machine has. The leader spreads the nodes in this proportion. */
   readonly capacity: number
-  /** The ids of the agent's nodes that are members of the cluster. */
+  /** The names of the agent's copies that are up. */
   readonly nodes: readonly string[]
+  /** Absent up to 0.4.0. */
+  readonly copies?: readonly CopyInfo[] | undefined
+  /** Whether the copies have other work than the cluster's tasks, so that a drain stops them. */
+  readonly runsService?: boolean | undefined
 }
 
 /** Returns `undefined` if another program has written the znode. */
 export function decodeAgentRecord(data: Uint8Array | null): AgentRecord | undefined {
   const value = parseJson(data)
   if (!isRecord(value)) return undefined
-  const { host, pid, capacity, nodes } = value
+  const { host, pid, capacity, nodes, copies, runsService } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
     isCount(capacity) &&
     Array.isArray(nodes) &&
     nodes.every(isText)
-  return isAgent ? { host, pid, capacity, nodes } : undefined
+  if (!isAgent) return undefined
+  const details = Array.isArray(copies) && {
+    copies: copies.filter(isCopy),
+    runsService: runsService === true,
+  }
+  return { host, pid, capacity, nodes, ...details }
+}
+
+function isCopy(value: unknown): value is CopyInfo {
+  if (!isRecord(value)) return false
+  const { name, place, state, isNode, restarts, pid = 0, port = 0, startedAtMs = 0, problem = '' } = value
+  return (
+    [name, problem].every(isText) &&
+    [place, restarts, pid, port].every(isCount) &&
+    typeof startedAtMs === 'number' &&
+    typeof isNode === 'boolean' &&
+    COPY_STATES.some(each => each === state)
+  )
 }
 
 function isText(value: unknown): value is string {

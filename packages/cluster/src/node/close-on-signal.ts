@@ -9,7 +9,7 @@ export function closeOnSignal(close: () => Promise<void>): () => void {
   return exitOnSignal(close, agentChannel() === undefined ? onStopSignal : onAgentSignal)
 }
 
-/** Ctrl-C reaches the nodes of an agent, too, but the agent stops its nodes in sequence, with SIGTERM. */
+/** On Windows, Ctrl-C reaches the nodes of an agent, too, but the agent stops its nodes in sequence, with SIGTERM. */
 function onAgentSignal(closeAll: () => void): () => void {
   const ignore = (): void => {}
   process.on('SIGINT', ignore).on('SIGHUP', ignore).on('SIGTERM', closeAll)

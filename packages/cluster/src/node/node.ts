@@ -16,7 +16,7 @@ import {
 import { reachableAddress, registryWithoutProviders, type ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
 import { ensureCluster, warnOfExposure, watchClusterRoot } from '../znodes/access.ts'
-import { agentChannel } from '../agent/agent-channel.ts'
+import { agentChannel, tellAgent } from '../agent/agent-channel.ts'
 import { DeathWatch } from '../death/death-watch.ts'
 import { endSession } from '../death/end-session.ts'
 import { askWitnesses } from '../death/witnesses.ts'
@@ -166,6 +166,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
 
   async start(): Promise<void> {
     this.#lifecycle.start()
+    tellAgent({ type: 'joining', cluster: this.#options.layout.cluster })
     await this.#serveProbes()
     await this.#join()
     this.#isMember = true
@@ -322,7 +323,7 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
     await campaign.register()
     await this.#takePartitions(zk)
     // The agent counts the node as a cluster member once the node reports its first role.
-    agentChannel()?.role({ nodeId, role: 'worker' })
+    tellAgent({ type: 'role', nodeId, role: 'worker' })
     if (onLeaderless === undefined) return campaign.start()
     this.#dialer = new LeaderDialer({
       zk,
@@ -456,12 +457,15 @@ class MemberNode<Tasks> implements ClusterNode<Tasks>, PoolNode {
 
   /** The agent closes this session when the process dies, so it must know the latest id and password. */
   #tellAgent(zk: ZooKeeper): void {
+    this.on('role', ({ role, fencingToken }) =>
+      tellAgent({ type: 'role', nodeId: this.id, role, fencingToken: fencingToken?.toString() }),
+    )
+    this.#health.on('problem', () => tellAgent({ type: 'health', problem: this.healthProblem }))
     const channel = agentChannel()
     if (channel === undefined) return
     channel.session(zk.session)
     // An agent that has gone would neither replace this node nor end it.
     void channel.agentGone.then(() => this.#closeAtOnce())
-    this.on('role', change => channel.role({ nodeId: this.id, ...change }))
   }
 
   /** Tells the agent and the leader, who end this session if the process dies. */

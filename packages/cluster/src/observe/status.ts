@@ -12,6 +12,7 @@ import {
   type FleetSettings,
   type FleetTarget,
 } from '../znodes/fleet-records.ts'
+import { isEmpty } from '../fleet/shares.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
 import { CHANGED, decodeDamage, totalsOf, type Damage } from '../znodes/damage.ts'
@@ -120,18 +121,25 @@ export function statusOf(
     cache.current.get(layout.leaderToken),
   )
   const { target, drained } = settingsOf(cache.current.get(layout.fleet), refuse)
-  const { empty } = decodePlan(cache.current.get(layout.plan)?.data ?? null)
+  const plan = decodePlan(cache.current.get(layout.plan)?.data ?? null)
   const reasons = reasonsOf(cache.current.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
   const damage = [
     ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.current.get(path)?.data ?? null)),
     ...childrenOf(layout.schedules).flatMap(({ path, data }) => scheduleDamage(path, data)),
     ...fleetDamage(layout.fleet, cache.current.get(layout.fleet)?.data ?? null),
   ]
+  const agents = childrenOf(layout.agents).flatMap(znode => {
+    const record = decodeAgentRecord(znode.data)
+    return record === undefined ? leaveOut('an agent', znode) : [{ ...record, agentId: baseName(znode.path) }]
+  })
   const status: ClusterStatus = {
     cluster,
     leader,
     target,
-    drained: drained.map(name => ({ name, isEmpty: empty.includes(name) })),
+    drained: drained.map(name => ({
+      name,
+      isEmpty: isEmpty(name, { plan, agents, hasCandidates: candidates.length > 0 }),
+    })),
     candidates: candidates.flatMap(({ data }) => candidateOf(data)?.nodeId ?? []),
     successor: successorOf(candidates.slice(1)),
     workers: childrenOf(`${layout.root}/${WORKERS_SERVICE}`)
@@ -140,12 +148,7 @@ export function statusOf(
         return worker === undefined ? leaveOut('a worker', znode) : [withReason(worker, reasons)]
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
-    agents: childrenOf(layout.agents).flatMap(znode => {
-      const record = decodeAgentRecord(znode.data)
-      return record === undefined
-        ? leaveOut('an agent', znode)
-        : [{ ...record, agentId: baseName(znode.path) }]
-    }),
+    agents,
     partitions: decodeOwners(cache.current.get(layout.partitions)?.data ?? null),
     jobs: childrenOf(layout.jobs)
       .flatMap(znode => {

@@ -53,6 +53,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /partitions          the owner of each partition
  *                        /fleet               how many nodes people want, and which ones are drained
  *                        /plan                how many nodes each agent keeps alive, as the leader has decided
+ *                        /restart             ephemeral, while a command asks one agent after the other to replace its copies
  *                        /usage               the bytes of all jobs, as the leader has counted them
  *                        /queues              see `QueueLayout`
  *                        /jobs/<id>           the job's record
@@ -96,6 +97,7 @@ export class ClusterLayout {
   readonly partitions: string
   readonly fleet: string
   readonly plan: string
+  readonly restart: string
   readonly usage: string
   readonly jobs: string
   readonly queues: QueueLayout
@@ -137,6 +139,7 @@ export class ClusterLayout {
     this.schedules = `${this.root}/schedules`
     this.fleet = `${this.root}/fleet`
     this.plan = `${this.root}/plan`
+    this.restart = `${this.root}/restart`
     this.usage = `${this.root}/usage`
     this.jobs = `${this.root}/jobs`
     this.queues = new QueueLayout(`${this.root}/queues`)

@@ -200,3 +200,23 @@ test('healer - replaces an outdated node at once, also after failures of its old
   host.step({ type: 'outdated', place: 0 })
   expect([...host.running]).toEqual([0])
 })
+
+test('healer - a place that gave up tries again when the program works at another place', () => {
+  const host = new Host()
+  host.desired(2)
+  host.exit(1, 'usage')
+  host.reported(0)
+  expect([...host.running]).toEqual([0, 1])
+})
+
+test('healer - a vacant place gets no node until it is wanted again', () => {
+  const host = new Host()
+  host.desired(2)
+  host.step({ type: 'desired', count: 2, vacant: [0] })
+  expect(host.decisions.at(-1)).toMatchObject({ place: 0, decision: 'stop' })
+  host.exit(0)
+  host.reported(1)
+  expect([...host.running]).toEqual([1])
+  host.desired(2)
+  expect([...host.running]).toEqual([1, 0])
+})

@@ -20,6 +20,7 @@ import { logCommand } from './commands/log/command.ts'
 import { nodesCommand } from './commands/nodes/command.ts'
 import { protectCommand } from './commands/protect/command.ts'
 import { queuesCommand } from './commands/queues/command.ts'
+import { restartCommand } from './commands/restart/command.ts'
 import { restoreCommand } from './commands/restore/command.ts'
 import { repairCommand } from './commands/repair/command.ts'
 import { runCommand } from './commands/run/command.ts'
@@ -52,6 +53,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     joinCommand,
     scaleCommand,
     drainCommand,
+    restartCommand,
     protectCommand,
     secretCommand,
     jobsCommand,

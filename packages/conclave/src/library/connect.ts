@@ -1,8 +1,9 @@
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
-import { adaptLogger, type LevelLogger, type Logger } from '@conclave/core'
+import { agentVariable, definedOf, adaptLogger, type LevelLogger, type Logger } from '@conclave/core'
 import { builtModule } from './built-module.ts'
+import { readClientConfig, type ClientConfig } from './client-config.ts'
 import { cron as parseCron } from './cron.ts'
 import { defaultDataFolder } from '../servers/default-data-folder.ts'
 import { defaultStoreOf } from '../servers/default-store.ts'
@@ -15,14 +16,32 @@ const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtM
 
 /**
  * Resolves a connect string. `embedded:DIR` is the embedded server on that folder, relative to the working directory.
- * Without a connect string, it is the embedded server on the project's own folder (`defaultDataFolder`). The client
- * handles every other target.
+ * The default is the servers of this process's agent, or else the embedded server on the project's own folder
+ * (`defaultDataFolder`). The client handles every other target.
  */
 export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
+  connect ??= agentVariable('CONCLAVE_CONNECT')
   if (connect === undefined) return new EmbeddedEngine(defaultDataFolder())
   if (typeof connect !== 'string' || !connect.startsWith(SCHEME)) return connect
   const folder = connect.slice(SCHEME.length)
   return new EmbeddedEngine(folder === '' ? defaultDataFolder() : folder)
+}
+
+/** A copy that names no servers also takes the credentials and the session timeout of its agent. */
+function withAgentDefaults<Options extends object>(
+  connect: ConnectTarget | undefined,
+  options: Options,
+): Options {
+  if (connect !== undefined) return options
+  const file = agentVariable('CONCLAVE_CLIENT_CONFIG')
+  const { connect: _, ...config }: ClientConfig = file === undefined ? {} : readClientConfig(file)
+  const timeoutMs = /^(\d+)ms$/.exec(agentVariable('CONCLAVE_SESSION_TIMEOUT') ?? '')?.[1]
+  return {
+    ...options,
+    ...config,
+    ...(timeoutMs && { sessionTimeoutMs: Number(timeoutMs) }),
+    ...definedOf(options),
+  }
 }
 
 /** What this package adds to the options of a connection. */
@@ -43,7 +62,7 @@ export type ZooKeeper = client.ZooKeeper
  */
 export const ZooKeeper: DefaultConnect & typeof client.ZooKeeper = Object.assign(aliasOf(client.ZooKeeper), {
   connect: (target?: ConnectTarget, options: WithAnyLogger<ConnectOptions> = {}) =>
-    client.ZooKeeper.connect(resolveTarget(target), withLogger(options)),
+    client.ZooKeeper.connect(resolveTarget(target), withAgentDefaults(target, withLogger(options))),
 })
 
 /** Returns a class with the same instances, whose static members can differ. A subclass would have other instances. */
@@ -58,7 +77,8 @@ function aliasOf(
 
 interface DefaultConnect {
   /**
-   * Opens a session on ZooKeeper servers, on `embedded:DIR`, or by default on the project's embedded server. Rejects with
+   * Opens a session on ZooKeeper servers, on `embedded:DIR`, or by default on the project's embedded server. Under
+   * `conclave up`, the default is the servers and the credentials of that command. Rejects with
    * `ConnectionLossError` if no server answers within `establishTimeoutMs`, and with `AuthFailedError` if the server refuses
    * the credentials.
    *
@@ -87,7 +107,7 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
   return cluster.joinCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withLogger(options),
+    ...withAgentDefaults(options.connect, withLogger(options)),
     tasks,
     connect,
     threadImports: [...loaders, ...(options.threadImports ?? [])],
@@ -106,20 +126,32 @@ export function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ClusterOptions>> = {},
 ): Promise<cluster.Cluster<Tasks>> {
   const connect = resolveTarget(options.connect)
-  return cluster.connectCluster<Tasks>({ cron, ...storeOptionsOf(connect), ...withLogger(options), connect })
+  return cluster.connectCluster<Tasks>({
+    cron,
+    ...storeOptionsOf(connect),
+    ...withAgentDefaults(options.connect, withLogger(options)),
+    connect,
+  })
 }
 
 /**
- * Starts an agent, which keeps `nodes` processes of `program` alive on this host. Resolves when the agent is registered in
- * the cluster. `connect` may be `embedded:DIR`, and defaults to the project's embedded server.
+ * Starts an agent, which keeps `nodes` copies of `command` or `program` alive on this host. Resolves when the agent is
+ * registered in the cluster. `connect` may be `embedded:DIR`, and defaults to the project's embedded server.
  *
  * @example
- * const agent = await startAgent({ connect: 'zk1:2181', nodes: 4, program: './node.js' })
+ * const agent = await startAgent({ connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
  */
 export function startAgent(
-  options: WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>,
+  options:
+    | WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>
+    | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>,
 ): Promise<cluster.Agent> {
-  return cluster.startAgent({ ...withLogger(options), connect: resolveTarget(options.connect) })
+  const connect = resolveTarget(options.connect)
+  const env = {
+    ...(connect instanceof EmbeddedEngine && { CONCLAVE_CONNECT: SCHEME + connect.folder }),
+    ...options.env,
+  }
+  return cluster.startAgent({ ...options, logger: withLogger(options).logger, connect, env })
 }
 
 /** The same options, whose `logger` may also be a logger of pino. */

@@ -1,4 +1,4 @@
-import type { Agent, AgentNode } from '@conclave/cluster'
+import type { Agent } from '@conclave/cluster'
 import { nodeClock } from '@conclave/core'
 import type { NodeControls } from '@conclave/gateway'
 
@@ -7,10 +7,7 @@ const FROZEN_MS = 15_000
 
 /** Lets a dashboard kill, freeze, isolate, restart and add the nodes of an agent. */
 export function nodeControls(agent: Agent): NodeControls {
-  const signal = (nodeId: string, name: NodeJS.Signals): boolean => {
-    const pid = agent.nodes().find((node: AgentNode) => node.nodeId === nodeId)?.pid
-    return pid !== undefined && process.kill(pid, name)
-  }
+  const signal = (nodeId: string, name: NodeJS.Signals): boolean => agent.signalCopy(nodeId, name)
   return {
     kill: nodeId => signal(nodeId, 'SIGKILL'),
     freeze(nodeId) {
@@ -19,7 +16,10 @@ export function nodeControls(agent: Agent): NodeControls {
       return isFrozen
     },
     // The program `node-main` then cuts its network for a while.
-    isolate: nodeId => signal(nodeId, 'SIGUSR2'),
+    isolate(nodeId) {
+      const pid = agent.nodes().find(node => node.nodeId === nodeId)?.pid
+      return pid !== undefined && process.kill(pid, 'SIGUSR2')
+    },
     restart: nodeId => signal(nodeId, 'SIGTERM'),
     add: () => agent.scale(agent.size + 1),
   }

@@ -1,4 +1,4 @@
-import { messageOf, UsageError } from '@conclave/core'
+import { forShell, messageOf, UsageError } from '@conclave/core'
 import type { HealthCheck, HealthOptions } from '@conclave/discovery'
 
 /** The `health` option of a node, or `undefined` without checks. */
@@ -9,14 +9,38 @@ export async function healthOf(
   return checks.length === 0 ? undefined : { check: await Promise.all(checks.map(parseCheck)), intervalMs }
 }
 
+/** Puts the variables of one copy into a check. A command runs in `folder`, which a deployment may have replaced. */
+export function checkOfCopy(
+  text: string,
+  { place, port }: { readonly place: number; readonly port: number },
+  folder: string,
+): Promise<HealthCheck> {
+  const variables: Record<string, number> = { PORT: port, CONCLAVE_PORT: port, CONCLAVE_COPY: place }
+  if (/^\w+:\/\/[^/]*:(\/|$)/.test(text))
+    throw new UsageError(
+      `the check '${text}' has no port: put it in single quotes, so that your shell leaves $PORT alone`,
+    )
+  if (/^(https?|tcp):\/\//.test(text))
+    return parseCheck(
+      text.replace(/\$\{?(\w+)\}?/g, (whole, name: string) => String(variables[name] ?? whole)),
+    )
+  const pairs = Object.entries(variables).map(pair => pair.join('='))
+  return parseShellCheck(text, `export ${pairs.join(' ')}; cd ${forShell(folder)}; `)
+}
+
+async function parseShellCheck(text: string, preamble = ''): Promise<HealthCheck> {
+  const { commandCheck } = await import('@conclave/discovery')
+  return namedAfter(text, commandCheck('sh', ['-c', preamble + text]))
+}
+
 /** `text` is an HTTP URL, an address such as `tcp://127.0.0.1:80`, or a shell command. */
 export async function parseCheck(text: string): Promise<HealthCheck> {
-  const { commandCheck, httpCheck, tcpCheck } = await import('@conclave/discovery')
+  const { httpCheck, tcpCheck } = await import('@conclave/discovery')
   if (/^https?:\/\//.test(text)) {
     if (!URL.canParse(text)) throw new UsageError(`the check '${text}' is no valid URL`)
     return httpCheck(text)
   }
-  if (!text.startsWith('tcp://')) return namedAfter(text, commandCheck('sh', ['-c', text]))
+  if (!text.startsWith('tcp://')) return parseShellCheck(text)
   const [, host = '', port] = /^tcp:\/\/\[?(.+?)\]?:(\d+)$/.exec(text) ?? []
   if (port === undefined || Number(port) > 65_535)
     throw new UsageError(`'${text}' has no port: write tcp://HOST:PORT`)

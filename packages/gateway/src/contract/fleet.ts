@@ -8,6 +8,18 @@ export const FleetTarget = z
   })
   .refine(({ min, max }) => min <= max, 'the minimum is above the maximum')
 
+const Copy = z.object({
+  name: z.string().describe('The id of its node. Other copies are named after their place.'),
+  place: z.int().describe('Its number on its host, from 0.'),
+  state: z.enum(['starting', 'up', 'stopping', 'down', 'drained']),
+  isNode: z.boolean().describe('Whether it has joined the cluster.'),
+  restarts: z.int(),
+  pid: z.int().optional(),
+  port: z.int().optional().describe('The free port that it got.'),
+  startedAtMs: z.number().optional(),
+  problem: z.string().optional().describe('Why it is not healthy, or why it has ended.'),
+})
+
 /** The agents of a cluster, and the desired state of its nodes. */
 export const Fleet = z.object({
   target: FleetTarget.nullable().describe('`null`: each agent keeps its own number of nodes.'),
@@ -23,7 +35,12 @@ export const Fleet = z.object({
       host: z.string(),
       pid: z.int(),
       capacity: z.int().describe('The number of processors.'),
-      nodes: z.array(z.string()).describe('The ids of its nodes.'),
+      nodes: z.array(z.string()).describe('The names of its copies that are up.'),
+      copies: z.array(Copy).optional().describe('Absent up to 0.4.0.'),
+      runsService: z
+        .boolean()
+        .optional()
+        .describe('Whether its copies have other work than tasks, so that a drain stops them.'),
     }),
   ),
 })

@@ -56,6 +56,21 @@ function numbersAnd<Whole>(...fields: Parameters<typeof only<Whole>>): View {
   return view
 }
 
+type Agent = Fleet['agents'][number]
+
+const AGENT = only<Agent>(['agentId', 'host', 'pid', 'capacity', 'nodes', 'runsService'], {
+  copies: only<NonNullable<Agent['copies']>[number]>([
+    'name',
+    'place',
+    'state',
+    'isNode',
+    'restarts',
+    'pid',
+    'port',
+    'startedAtMs',
+  ]),
+})
+
 /** The details of other troubles can quote errors and znodes. */
 const PLAIN_TROUBLES: ReadonlySet<TroubleKind> = new Set([
   'quorumLost',
@@ -174,7 +189,7 @@ export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<st
   ['/cluster', clusterView],
   ['/events', 'asAnswered'],
   ['/figures', numbers],
-  ['/fleet', only<Fleet>(['target', 'drained', 'agents'])],
+  ['/fleet', only<Fleet>(['target', 'drained'], { agents: AGENT })],
   ['/jobs', job],
   ['/jobs/{id}', job],
   ['/metrics', 'asAnswered'],

@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
-import { ClosedError, TypedEmitter, UsageError } from '@conclave/core'
+import { sendToAgent, ClosedError, TypedEmitter, UsageError } from '@conclave/core'
 import { poolIdOf } from '../../link/messages.ts'
 import { ThreadMemory } from '../../run/thread-memory.ts'
 import type { ThreadCommand } from '../../run/thread-messages.ts'
@@ -78,6 +78,7 @@ export class HandlerWorker implements QueueWorker {
       slots: this.#concurrency,
       handlers: { names: handlers.names, host: { port, memory } },
     }
+    sendToAgent({ type: 'mayBlock', forMs: Math.min(maxBlockedMs, Number.MAX_SAFE_INTEGER) })
     await node.call('open', [spec, maxBlockedMs], [port])
     const host = new AttemptHost({
       ...{ workerId: this.id, isShared: true, memory, valuesFolder, middleware, resources },

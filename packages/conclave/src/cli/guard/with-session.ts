@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import { nodeClock, sleep, UsageError } from '@conclave/core'
+import { AGENT_LINK_VARIABLE, nodeClock, sleep, UsageError } from '@conclave/core'
 import type { Command } from 'commander'
 import { connectionOf } from '../input/connection-options.ts'
 import { Exit } from '../exit.ts'
@@ -26,6 +26,8 @@ export async function withSession(
   work: (zk: ZooKeeper, signals: SignalRelay) => Promise<void>,
   giveUp?: AbortSignal,
 ): Promise<void> {
+  // Only on Linux does an agent find the program, which has its own group. Elsewhere it must not end this session.
+  if (process.platform !== 'linux') delete process.env[AGENT_LINK_VARIABLE]
   const signals = new SignalRelay()
   const signal = signals.stopping
   const { ZooKeeper } = await import('../../library/connect.ts')

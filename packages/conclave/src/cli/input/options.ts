@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { consoleLogger, UsageError, type Logger } from '@conclave/core'
+import { agentVariable, consoleLogger, UsageError, type Logger } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { jsonLogger, logsJson } from '../../library/json-log.ts'
 import { LOG_ENVIRONMENT_VARIABLE } from '../../library/local-cluster/node-log.ts'
@@ -12,7 +12,9 @@ import { splitReference } from '../../library/modules/load-export.ts'
 /** The options that several commands share. */
 
 export function clusterOption(): Option {
-  return new Option('--cluster <name>', 'the name of the cluster').default('default').argParser(checkName)
+  return new Option('--cluster <name>', 'the name of the cluster')
+    .default(agentVariable('CONCLAVE_CLUSTER') ?? 'default')
+    .argParser(checkName)
 }
 
 export function nodesOption(): Option {

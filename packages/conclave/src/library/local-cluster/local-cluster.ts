@@ -1,13 +1,14 @@
 import { availableParallelism } from 'node:os'
-import { resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { workerData } from 'node:worker_threads'
-import { Agent } from '@conclave/cluster'
-import { checkOptions, ConclaveError, UsageError, type Logger, type OptionNames } from '@conclave/core'
+import { Agent, type AgentSettings, type CommandAgentOptions } from '@conclave/cluster'
+import { checkOptions, UsageError, WorkingFolder, type Logger, type OptionNames } from '@conclave/core'
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
 import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
 import { builtModule } from '../built-module.ts'
+import { checkOfCopy } from '../parse-check.ts'
+import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'
 import type { NodeExports } from './node-exports.ts'
 import type { NodeArguments } from './node-main.ts'
@@ -81,8 +82,13 @@ export interface LocalCluster {
 /** How long a node may take to end after its tasks have ended. */
 const STOP_MS = 5_000
 
-/** If processes end this often before any node has joined, the start has failed. */
-const MAX_FAILED_STARTS = 3
+/** What only `conclave up` sets. */
+export interface LocalAgentOptions extends LocalClusterOptions, Pick<AgentSettings, 'healing' | 'overlap'> {
+  /** Runs this program instead of nodes with `tasks`. */
+  readonly command?: readonly string[] | undefined
+  /** Called for each copy that is killed before any copy is up. */
+  readonly onSlowStart?: ((problem: string) => void) | undefined
+}
 
 const OPTIONS: OptionNames<LocalClusterOptions> = {
   nodes: true,
@@ -122,10 +128,16 @@ const OPTIONS: OptionNames<LocalClusterOptions> = {
  */
 export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   checkOptions('startLocalCluster', options, OPTIONS)
+  return startLocalAgent(options)
+}
+
+/** See `startLocalCluster`. */
+export async function startLocalAgent(options: LocalAgentOptions): Promise<LocalCluster> {
+  const folder = new WorkingFolder()
   if (options.connect !== undefined && options.dataDir !== undefined) {
     throw new UsageError('`connect` names the servers and `dataDir` starts one: pass only one of them')
   }
-  const clientConfig = options.clientConfig === undefined ? undefined : resolve(options.clientConfig)
+  const clientConfig = options.clientConfig === undefined ? undefined : folder.locate(options.clientConfig)
   const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
   const servers = options.dataDir === undefined ? config.connect : undefined
   const target = resolveTarget(options.connect ?? servers ?? `embedded:${options.dataDir ?? ''}`)
@@ -145,7 +157,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   const nodeArguments: NodeArguments = {
     connect,
     cluster,
-    tasks: tasks.map(url => url.href),
+    tasks: tasks.map(url => locateModule(url, folder).href),
     slots: options.slots ?? Math.max(1, Math.floor(availableParallelism() / nodes)),
     threads: options.threads,
     maxTaskHeapMb: options.maxTaskHeapMb,
@@ -164,7 +176,20 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     partitions: options.partitions,
     clientConfig,
   }
-  const program = fileURLToPath(builtModule('program/node-main'))
+  const { command } = options
+  const program =
+    command === undefined
+      ? {
+          program: fileURLToPath(builtModule('program/node-main')),
+          args: [JSON.stringify(nodeArguments)],
+          graceMs: drainTimeoutMs + STOP_MS,
+        }
+      : {
+          command,
+          graceMs: options.drainTimeoutMs,
+          ports: options.ports,
+          health: await healthOfCopies(options, folder),
+        }
   const stopped = new AbortController()
   const signal = AbortSignal.any([stopped.signal, ...(options.signal === undefined ? [] : [options.signal])])
   // Resolve the server before the agent does. This reports an unusable folder at once, with the server's error message.
@@ -174,15 +199,19 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     connect: target,
     cluster,
     nodes,
-    program,
-    args: [JSON.stringify(nodeArguments)],
-    sessionTimeoutMs,
-    graceMs: drainTimeoutMs + STOP_MS,
+    ...program,
+    env: {
+      CONCLAVE_CONNECT: connect,
+      ...(clientConfig !== undefined && { CONCLAVE_CLIENT_CONFIG: clientConfig }),
+    },
+    sessionTimeoutMs: options.sessionTimeoutMs ?? config.sessionTimeoutMs,
+    healing: options.healing,
+    overlap: options.overlap,
     logger: options.logger,
   })
   const close = (): Promise<void> => agent.close()
   try {
-    await Promise.all([serverUp, agent.start(signal), firstNodeUp(agent, signal)])
+    await Promise.all([serverUp, startUntilUp(agent, signal, options.onSlowStart)])
   } catch (error) {
     stopped.abort(error)
     await close()
@@ -193,27 +222,22 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   return { connect, cluster, agent, close, [Symbol.asyncDispose]: close }
 }
 
-/** Rejects if no node can ever join, with `UsageError` if a node gave the reason. */
-function firstNodeUp(agent: Agent, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const settle = (outcome: () => void): void => {
-      for (const off of listeners) off()
-      signal.removeEventListener('abort', onAbort)
-      outcome()
-    }
-    const onAbort = (): void => settle(() => reject(signal.reason as Error))
-    const listeners = [
-      agent.on('node', node => node.state === 'up' && settle(resolve)),
-      agent.on('unusable', ({ message }) => settle(() => reject(new UsageError(message)))),
-      agent.on('exited', ({ place, error }) => {
-        if (error !== undefined) return settle(() => reject(error))
-        const failedStarts = (agent.nodes()[place]?.restarts ?? 0) + 1
-        if (failedStarts < MAX_FAILED_STARTS) return
-        const message = `the nodes end as soon as they start (${failedStarts} times in a row): see their messages`
-        settle(() => reject(new ConclaveError(message, { code: 'NODES_DO_NOT_START' })))
-      }),
-    ]
-    if (signal.aborted) onAbort()
-    else signal.addEventListener('abort', onAbort, { once: true })
+/** Returns the URL under which later deployments will have the module. */
+export function locateModule(url: URL, folder: WorkingFolder): URL {
+  if (url.protocol !== 'file:') return url
+  return new URL(pathToFileURL(folder.locate(fileURLToPath(url))).href + url.search + url.hash)
+}
+
+/** Throws `UsageError` at once for a wrong check. */
+async function healthOfCopies(
+  { checks = [], checkIntervalMs }: LocalClusterOptions,
+  folder: WorkingFolder,
+): Promise<CommandAgentOptions['health']> {
+  if (checks.length === 0) return undefined
+  const health: CommandAgentOptions['health'] = async copy => ({
+    check: await Promise.all(checks.map(async text => checkOfCopy(text, copy, folder.path))),
+    intervalMs: checkIntervalMs,
   })
+  await health({ place: 0, port: 1 })
+  return health
 }

@@ -1,6 +1,12 @@
 // The process of one node of a local cluster: an agent starts it with its options as JSON in the first argument.
 
-import { agentChannel, TaskModuleError, USAGE_EXIT_CODE, type JoinOptions } from '@conclave/cluster'
+import {
+  agentChannel,
+  TaskModuleError,
+  tellAgent,
+  USAGE_EXIT_CODE,
+  type JoinOptions,
+} from '@conclave/cluster'
 import { forOneLine, messageOf, nodePlatform, orAborted, tlsNetwork, UsageError } from '@conclave/core'
 import { Cable } from './cable.ts'
 import { readClientConfig } from '../client-config.ts'
@@ -48,10 +54,9 @@ if (logsJson()) {
 
 const channel = agentChannel()
 const ending = new AbortController()
-// Ctrl-C and a closing terminal signal this process, too. Ignore them: the agent ends its nodes gracefully, with
-// SIGTERM.
+// On Windows, Ctrl-C reaches this process, too. The agent ends its nodes in order.
 process.on('SIGINT', () => {}).on('SIGHUP', () => {})
-process.once('SIGTERM', () => ending.abort())
+process.on('SIGTERM', () => ending.abort())
 // A dashboard isolates the node in this way.
 const cable = new Cable()
 process.on('SIGUSR2', () => {
@@ -77,6 +82,8 @@ async function run({
   ports,
   ...options
 }: NodeArguments): Promise<number> {
+  // The user's modules can hang before the node says this itself.
+  tellAgent({ type: 'joining', cluster: options.cluster })
   try {
     const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
     const network = config.tls === undefined ? nodePlatform.network : tlsNetwork(config.tls)

@@ -2,7 +2,14 @@ import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { findFolderOwner, nodeClock, nodeDisk, shippedFile, sleep } from '@conclave/core'
+import {
+  environmentWithoutOwner,
+  findFolderOwner,
+  nodeClock,
+  nodeDisk,
+  shippedFile,
+  sleep,
+} from '@conclave/core'
 import type { ServerAddress } from '@conclave/server'
 import { readServerAddress } from './address.ts'
 import { serverFile } from './folder.ts'
@@ -53,6 +60,7 @@ export async function launchServer(
   const child = spawn(process.execPath, [path, '--data-dir', folder, ...args], {
     cwd,
     detached: true,
+    env: environmentWithoutOwner(),
     stdio: ['ignore', output, output],
     windowsHide: true,
   })

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  environmentWithoutOwner,
   explainOwner,
   findFolderOwner,
   identityOf,
@@ -79,6 +80,7 @@ async function spawnJava(
   const child = spawn(java, [...JAVA_OPTIONS, ...main], {
     cwd: folder,
     detached: true,
+    env: environmentWithoutOwner(),
     stdio: ['ignore', log, log, lock.descriptor ?? 'ignore'],
     windowsHide: true,
   })

@@ -42,6 +42,7 @@ async function drain(name: string, options: DrainOptions, command: Command): Pro
 async function checkName(cluster: Cluster, name: string): Promise<void> {
   const { leader, workers, agents } = await cluster.status()
   const nodes = workers.map(({ nodeId }) => nodeId)
+  nodes.push(...agents.flatMap(({ copies = [] }) => copies.map(copy => copy.name)))
   if (leader !== null) nodes.push(leader.nodeId)
   const hosts = [...workers, ...agents].map(({ host }) => host)
   if (nodes.includes(name) || hosts.includes(name)) return

@@ -1,4 +1,4 @@
-import type { NodeReport, WorkerInfo } from '@conclave/cluster'
+import type { CopyInfo, NodeReport, WorkerInfo } from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { LiveNodes, NO_NODES } from '../../connecting/live-nodes.ts'
@@ -16,6 +16,7 @@ interface NodesValues extends ClusterValues {
 /** A node of the cluster. Only nodes that answer have metrics. */
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
   readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
+  readonly copy?: CopyInfo
 } & Partial<Figures>
 
 type Figures = Pick<
@@ -40,15 +41,17 @@ const TONES = { up: 'good', sick: 'bad', drained: 'warning', leaving: 'warning',
 
 const COLUMNS: readonly Column<ListedNode>[] = [
   { title: 'NODE', text: ({ nodeId }) => nodeId },
-  { title: 'ROLE', text: ({ role = '' }) => role },
+  { title: 'ROLE', text: ({ role = '', copy }) => (copy === undefined ? role : `copy ${copy.place}`) },
   {
     title: 'STATE',
-    text: ({ state, healthProblem }) =>
-      state === 'silent'
-        ? 'does not answer'
-        : state === 'sick' && healthProblem !== undefined
-          ? 'fails a check'
-          : state,
+    text: ({ state, healthProblem, copy }) =>
+      copy !== undefined
+        ? copy.state
+        : state === 'silent'
+          ? 'does not answer'
+          : state === 'sick' && healthProblem !== undefined
+            ? 'fails a check'
+            : state,
     tone: ({ state }) => TONES[state],
   },
   { title: 'HOST', text: ({ host = '' }) => host },
@@ -64,6 +67,20 @@ const COLUMNS: readonly Column<ListedNode>[] = [
   { title: 'LABELS', text: ({ labels = [] }) => labels.join(',') },
   { title: 'CODE', text: ({ codeVersion = '' }) => codeVersion },
 ]
+
+const COPY_COLUMNS: readonly Column<ListedNode>[] = [
+  { title: 'PORT', isNumber: true, text: ({ copy }) => String(copy?.port ?? '') },
+  { title: 'RESTARTS', isNumber: true, text: ({ copy }) => String(copy?.restarts ?? '') },
+]
+
+/** Programs that read the JSON know only the states of nodes. */
+const STATE_OF_COPY = {
+  starting: 'silent',
+  up: 'up',
+  stopping: 'leaving',
+  down: 'silent',
+  drained: 'drained',
+} as const
 
 /** `conclave nodes`: the nodes of a cluster. */
 export function nodesCommand(): Command {
@@ -87,15 +104,25 @@ Example:
 async function nodes(options: NodesValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
-    const { workers, drained } = live.status
+    const { workers, drained, agents } = live.status
+    const copies = agents.flatMap(({ host, runsService, copies = [] }) =>
+      copies.filter(({ isNode }) => runsService === true && !isNode).map(copy => describeCopy(copy, host)),
+    )
     const drainedNames = new Set(drained.map(({ name }) => name))
     const sick = new Set(live.reports.flatMap(({ sickWorkers }) => sickWorkers))
     const listed = [
       ...live.reports.map(report => describeReport(report, drainedNames, sick)),
       ...live.silent.map(nodeId => describeSilent(nodeId, workers)),
+      ...copies,
     ]
-    await printRows(COLUMNS, listed, { ...options, whenEmpty: NO_NODES })
+    const columns =
+      copies.length === 0
+        ? COLUMNS
+        : [...COLUMNS, ...COPY_COLUMNS].filter(({ text }) => listed.some(row => text(row) !== ''))
+    await printRows(columns, listed, { ...options, whenEmpty: NO_NODES })
     if (options.json === true) return
+    for (const { name, problem, isNode } of agents.flatMap(agent => agent.copies ?? []))
+      if (problem !== undefined && !isNode) say(`Warning: ${name} is not up: ${problem}`)
     for (const worker of workers) if (worker.unreachable !== undefined) say(describeUnreachable(worker))
     for (const { nodeId, loadError } of live.reports)
       if (loadError !== undefined) say(`Warning: ${nodeId} has fewer slots: ${loadError}`)
@@ -132,6 +159,13 @@ function describeReport(
     loadError,
     healthProblem,
   }
+}
+
+function describeCopy(copy: CopyInfo, host: string): ListedNode {
+  const { name, state, pid, startedAtMs } = copy
+  const running = pid !== undefined &&
+    startedAtMs !== undefined && { pid, uptimeMs: Math.max(0, Date.now() - startedAtMs) }
+  return { nodeId: name, state: STATE_OF_COPY[state], host, ...running, copy }
 }
 
 function describeSilent(nodeId: string, workers: readonly WorkerInfo[]): ListedNode {

@@ -52,6 +52,10 @@ const Figures = z.object({
 export const Nodes = z.array(
   Figures.partial().extend({
     nodeId: z.string(),
+    copy: Fleet.shape.agents.element.shape.copies
+      .unwrap()
+      .element.optional()
+      .describe('Only for a copy of a program that is no node.'),
     state: z
       .enum(['up', 'sick', 'drained', 'leaving', 'silent'])
       .describe(

@@ -1,6 +1,6 @@
 import type { Agent, AgentNode, Cluster } from '@conclave/cluster'
-import { forShell, messageOf, UsageError } from '@conclave/core'
-import { Command } from 'commander'
+import { forShell, definedOf, messageOf, UsageError, WorkingFolder } from '@conclave/core'
+import { Command, Option } from 'commander'
 import { auditLogger } from '../../input/access-options.ts'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
@@ -11,21 +11,45 @@ import { duration, hex, say, sayAt } from '../../terminal/output.ts'
 import { tellDashboard, TOKEN_VARIABLE, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
-import { serveAgentProbes } from './probes.ts'
+import { positiveDuration } from '../../input/quantities.ts'
+import { checkProgram } from '../../guard/check-program.ts'
+import { probesOf, serveAgentProbes } from './probes.ts'
+import { sourcesOf, watchSources } from './watch-sources.ts'
 import { loadTaskFiles, watchTasks } from './watch-tasks.ts'
 
 interface UpOptions extends ConnectionValues, NodeValues {
   readonly dataDir?: string
   readonly nodes: number
   readonly watch?: boolean
+  readonly startTimeout?: number
+  readonly freezeTimeout?: number
+  readonly overlap: boolean
 }
+
+/** A program passes these to `joinCluster` itself. */
+const NODE_FLAGS =
+  /^--(tasks|slots|threads|max-task-heap|labels|priority|host|advertised-host|store|values-folder|value-store|partitions)$/
 
 /** `conclave up`: a cluster on this machine, in the foreground. */
 export function upCommand(): Command {
   const command = addConnectionOptions(new Command('up'))
-    .description('run a cluster on this machine until Ctrl-C; nodes that die are replaced')
+    .description('run nodes, or copies of any program, until Ctrl-C; those that die are replaced')
+    .argument('[program...]', 'a program and its arguments, after -- (default: nodes that run --tasks)')
     .addOption(nodesOption())
-    .option('--watch', 'restart the nodes when a task module, or a file that it imports, changes')
+    .option('--watch', 'restart the nodes when their source files change')
+    .addOption(
+      new Option(
+        '--start-timeout <duration>',
+        'replace a copy that is not up after this time (default: 30s, and more for slow programs)',
+      ).argParser(positiveDuration),
+    )
+    .addOption(
+      new Option(
+        '--freeze-timeout <duration>',
+        'replace a copy that is frozen for this time (default: 20s)',
+      ).argParser(positiveDuration),
+    )
+    .option('--no-overlap', 'at a restart, always stop a copy before its successor starts')
     .option(
       '-d, --data-dir <folder>',
       "the folder of the embedded server; the same as --connect 'embedded:<folder>'",
@@ -36,28 +60,45 @@ export function upCommand(): Command {
       `
 Other users of this machine need a token for the dashboard and its HTTP API. ${TOKEN_VARIABLE} sets it.
 
-Example:
+A program finds CONCLAVE_CONNECT, CONCLAVE_CLUSTER, CONCLAVE_COPY (its number) and PORT in its environment.
+For a program, --port is the range of PORT, and --drain-timeout the time until SIGKILL (default: 35s).
+A copy of it is up when --check passes, and is replaced after three failures.
+
+Examples:
+  $ conclave up -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
   $ conclave up --nodes 4 --tasks ./tasks.js --cluster words`,
     )
     .action(up)
 }
 
-async function up(options: UpOptions, command: Command): Promise<void> {
+async function up(program: readonly string[], options: UpOptions, command: Command): Promise<void> {
+  const hasProgram = program.length > 0
+  if (hasProgram) checkProgramUse(program, command)
   const signal = interruptSignal()
   const { connect: _, port: ports, healthPort: _port, healthHost: _host, ...others } = options
   const connect = connectOf(options, command)
   const { dataDir } = options
   const servers = dataDir === undefined ? connectionOf(options) : { connect: `embedded:${dataDir}` }
-  const tasks = parseTaskModules(options.tasks)
-  let isServing = (): boolean => false
-  await using _probes = await serveAgentProbes(options, () => !signal.aborted && isServing())
+  const modules = parseTaskModules(options.tasks)
+  let probes = { isLive: (): boolean => true, isReady: (): boolean => false }
+  await using _probes = await serveAgentProbes(options, {
+    isLive: () => signal.aborted || probes.isLive(),
+    isReady: () => !signal.aborted && probes.isReady(),
+  })
+  const { locateModule, startLocalAgent } = await import('../../../library/local-cluster/local-cluster.ts')
+  const folder = new WorkingFolder()
+  const tasks = modules.map(url => locateModule(url, folder))
   const running = await loadTaskFiles(tasks, signal)
-  const { startLocalCluster } = await import('../../../library/local-cluster/local-cluster.ts')
+  const sources = hasProgram && options.watch === true ? await sourcesOf(program, folder.path) : undefined
   const { connectCluster } = await import('../../../library/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   showNodeWarnings('warn')
-  const starting = startLocalCluster({
+  const starting = startLocalAgent({
     ...others,
+    command: hasProgram ? program : undefined,
+    healing: definedOf({ startTimeoutMs: options.startTimeout, maxSilenceMs: options.freezeTimeout }),
+    overlap: options.overlap ? undefined : false,
+    onSlowStart: problem => sayAt('warn', `A node starts again, because ${problem}`),
     connect,
     tasks,
     ports: ports?.[0] === 0 ? undefined : ports,
@@ -70,15 +111,14 @@ async function up(options: UpOptions, command: Command): Promise<void> {
     signal,
   })
   await using local = await explainConnecting(servers, starting)
-  tellOfNodes(local.agent, signal)
+  tellOfNodes(local.agent, hasProgram, signal)
   await using cluster = await connectCluster({
     ...connectionOf(options),
     connect: local.connect,
     cluster: options.cluster,
     signal,
   })
-  isServing = () =>
-    cluster.zk.state === 'connected' && local.agent.nodes().some(({ state }) => state === 'up')
+  probes = probesOf(local.agent, cluster.zk, options.startTimeout)
   reportOutages(cluster.zk, signal)
   void tellOfLeaders(cluster, signal)
   say(`Cluster ${options.cluster} runs on ${local.connect}. Ctrl-C ends it. Look at it with`)
@@ -93,7 +133,7 @@ async function up(options: UpOptions, command: Command): Promise<void> {
   const { lessons } = await import('../../../library/lessons/lessons.ts')
   await using experiments = lessons()
   await using gateway = await startGateway(cluster, {
-    controls: nodeControls(local.agent),
+    controls: { ...nodeControls(local.agent), ...(hasProgram && { isolate: refuseToIsolate }) },
     history: historyOf(local.connect, signal),
     lessons: experiments,
     tokens: tokensOfEnvironment(),
@@ -101,9 +141,28 @@ async function up(options: UpOptions, command: Command): Promise<void> {
     ...auditLogger(command),
   })
   tellDashboard(gateway)
-  await (options.watch === true
-    ? watchTasks(local.agent, { modules: tasks, running }, signal)
-    : aborted(signal))
+  if (sources !== undefined) await watchSources(local.agent, sources, signal)
+  else if (options.watch === true) await watchTasks(local.agent, { modules: tasks, running }, signal)
+  else await aborted(signal)
+}
+
+function checkProgramUse([file = '']: readonly string[], command: Command): void {
+  if (!process.argv.includes('--'))
+    throw new UsageError(
+      `unexpected argument '${file}': put -- before a program, or --tasks before a task module`,
+    )
+  const misplaced = command.options.find(
+    option => NODE_FLAGS.test(option.long!) && command.getOptionValueSource(option.attributeName()) === 'cli',
+  )
+  if (misplaced !== undefined)
+    throw new UsageError(
+      `${misplaced.long} is for nodes that run task modules: leave out either it or the program`,
+    )
+  if (process.platform !== 'win32') checkProgram(file)
+}
+
+function refuseToIsolate(): never {
+  throw new UsageError('only nodes that run --tasks can be isolated')
 }
 
 /** Returns `--connect` if it applies. Throws `UsageError` if the user gave `--data-dir` as well. */
@@ -114,27 +173,28 @@ function connectOf({ connect, dataDir }: UpOptions, command: Command): string | 
   throw new UsageError('--connect names the servers and --data-dir starts one: give only one of them')
 }
 
-function tellOfNodes(agent: Agent, interrupted: AbortSignal): void {
-  const told = new Set<number | undefined>()
-  const tell = ({ state, pid, nodeId, restarts }: AgentNode): void => {
-    if (state !== 'up' || told.has(pid)) return
-    told.add(pid)
-    say(`${nodeId} is up (pid ${pid}${restarts === 0 ? '' : ', in the place of one that ended'})`)
+function tellOfNodes(agent: Agent, hasProgram: boolean, interrupted: AbortSignal): void {
+  const told = new Map<number, number | undefined>()
+  const tell = ({ place, state, pid, port, nodeId, restarts }: AgentNode): void => {
+    if (state !== 'up' || told.get(place) === pid) return
+    told.set(place, pid)
+    say(
+      `${nodeId} is up (pid ${pid}${hasProgram ? `, port ${port}` : ''}${restarts === 0 ? '' : ', in the place of one that ended'})`,
+    )
   }
   agent.nodes().forEach(tell)
   agent.on('node', tell)
-  const stopping = new Set<number>()
-  agent.on('decision', ({ place, decision }) => decision === 'stop' && stopping.add(place))
-  agent.on('exited', ({ place, pid, code, signal, frozenForMs }) => {
-    if (interrupted.aborted || (stopping.delete(place) && code === 0)) return
+  agent.on('exited', ({ pid, problem, frozenForMs }) => {
+    if (interrupted.aborted || problem === undefined) return
     if (frozenForMs !== undefined)
       return sayAt(
         'warn',
         `The node with pid ${pid} was killed, because it froze: its event loop stood still for ${duration(frozenForMs)}`,
       )
+    const node = pid === undefined ? 'A node' : `The node with pid ${pid}`
     sayAt(
       'warn',
-      `The node with pid ${pid} ${signal === null ? `ended with exit code ${code}` : `was killed (${signal})`}`,
+      problem.startsWith('it ') ? `${node} ${problem.slice('it '.length)}` : `${node} has ended: ${problem}`,
     )
   })
   agent.on('unusable', ({ message }) =>

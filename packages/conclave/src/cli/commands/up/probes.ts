@@ -1,17 +1,50 @@
-import { serveProbes } from '@conclave/core'
+import type { ZooKeeper } from '@conclave/client'
+import type { Agent } from '@conclave/cluster'
+import { nodeClock, serveProbes, type Probes } from '@conclave/core'
 import type { NodeValues } from '../../input/node-options.ts'
 import { sayAt } from '../../terminal/output.ts'
 
 /** Serves the probes for all nodes of this machine together. The agent restarts single nodes by itself. */
 export async function serveAgentProbes(
   { healthPort: port, healthHost, host }: NodeValues,
-  isReady: () => boolean,
+  probes: Probes,
 ): Promise<AsyncDisposable | undefined> {
   if (port === undefined) return undefined
-  const { endpoint, close } = await serveProbes(
-    { host: healthHost || host || '127.0.0.1', port },
-    { isReady },
-  )
+  const { endpoint, close } = await serveProbes({ host: healthHost || host || '127.0.0.1', port }, probes)
   sayAt('info', `The probes /livez and /readyz are on port ${endpoint.port}`, { ...endpoint })
   return { [Symbol.asyncDispose]: close }
+}
+
+/**
+ * An agent is ready while it has servers and a healthy copy. It is not live if its copies have only failed for `patienceMs`
+ * although it has servers. The cause may then be in the agent, such as an outdated variable. It keeps trying all the same.
+ */
+export function probesOf(
+  agent: Agent,
+  zk: ZooKeeper,
+  patienceMs: number = 30_000,
+): Record<keyof Probes, () => boolean> {
+  let failures: { readonly sinceMs: number; readonly count: number } | undefined
+  const isFailing = (): boolean =>
+    zk.state === 'connected' && agent.size > 0 && agent.nodes().every(({ state }) => state !== 'up')
+  const forgive = (): void => {
+    if (!isFailing()) failures = undefined
+  }
+  agent.on('node', forgive)
+  zk.on('state', forgive)
+  agent.on('exited', ({ problem }) => {
+    if (problem !== undefined && isFailing())
+      failures = { sinceMs: failures?.sinceMs ?? nodeClock.nowMs(), count: (failures?.count ?? 0) + 1 }
+  })
+  return {
+    // Until a replacement has failed, too, the program may only be slow to start.
+    isLive: () =>
+      !isFailing() ||
+      failures === undefined ||
+      failures.count <= agent.size ||
+      nodeClock.nowMs() - failures.sinceMs < patienceMs,
+    isReady: () =>
+      zk.state === 'connected' &&
+      agent.nodes().some(({ state, problem }) => state === 'up' && problem === undefined),
+  }
 }

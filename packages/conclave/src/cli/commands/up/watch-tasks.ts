@@ -57,7 +57,8 @@ export async function watchTasks(
         ;[running, isBroken] = [loaded, false]
         if (isNew) {
           say('The tasks have changed, so the nodes restart')
-          await agent.restart()
+          // The code has loaded once, so it needs no trial.
+          await agent.restart({ trialMs: 0, signal })
         }
       } catch (error) {
         if (signal.aborted) return

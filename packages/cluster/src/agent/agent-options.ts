@@ -1,0 +1,83 @@
+import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
+import type { HealthOptions } from '@conclave/discovery'
+import type { ClusterOptions } from '../connect/options.ts'
+import type { HealerOptions } from './healer-machine.ts'
+import type { NodeCommand, NodeProgram } from './node-process.ts'
+
+/** The options of every agent. The connection options apply to the agent's own session. */
+export interface AgentSettings extends ClusterOptions {
+  /** How many copies to keep alive on this host. */
+  readonly nodes: number
+  /** The name of the agent's znode. Default: the host name, the pid and a random part. */
+  readonly agentId?: string | undefined
+  /** How long a copy may take to shut down before the agent kills it. Default 15,000 ms, and 35,000 ms for a `command`. */
+  readonly graceMs?: number | undefined
+  /** When and how often the agent restarts copies. */
+  readonly healing?: HealerOptions | undefined
+  /** Returns the checks of a new copy. The copy is up when they pass, and is replaced when they keep failing. Default none. */
+  readonly health?:
+    | ((copy: { readonly place: number; readonly port: number }) => HealthOptions | Promise<HealthOptions>)
+    | undefined
+  /** Each copy gets a free port from the first to the last. Default: any free port. */
+  readonly ports?: readonly [first: number, last: number] | undefined
+  /**
+   * Whether `restart` starts a new copy before it stops the old copy. Default: only if the old copy listens on the port that it
+   * got, because other programs may have a fixed port.
+   */
+  readonly overlap?: boolean | undefined
+}
+
+/** The options of an agent that runs a JavaScript module. */
+export interface AgentOptions extends NodeProgram, AgentSettings {}
+
+/** The options of an agent that runs a program in any language. */
+export interface CommandAgentOptions extends NodeCommand, AgentSettings {}
+
+const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
+  nodes: true,
+  agentId: true,
+  graceMs: true,
+  healing: true,
+  health: true,
+  ports: true,
+  overlap: true,
+  command: true,
+  program: true,
+  args: true,
+  env: true,
+  execArgv: true,
+  connect: true,
+  cluster: true,
+  sessionTimeoutMs: true,
+  auth: true,
+  cron: true,
+  store: true,
+  openS3: true,
+  storeFolder: true,
+  valueStore: true,
+  logger: true,
+  platform: true,
+  signal: true,
+  sasl: true,
+  tls: true,
+  maxStallMs: true,
+}
+
+/** Throws `UsageError`. */
+export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOptions>): void {
+  checkOptions('startAgent', options, OPTIONS)
+  const { command, program, args, execArgv, health, ports, healing } = options
+  if (command === undefined ? program === undefined : (program ?? args ?? execArgv) !== undefined)
+    throw new UsageError('an agent needs either `command`, or `program` with its `args` and `execArgv`')
+  if (
+    command !== undefined &&
+    !(Array.isArray(command) && command[0] && command.every(word => typeof word === 'string'))
+  )
+    throw new UsageError("command must be a list of a program and its arguments, such as ['node', 'app.js']")
+  if (health !== undefined && typeof health !== 'function')
+    throw new UsageError('health must be a function that returns the checks of a copy')
+  if (ports !== undefined && !(ports[0] >= 1 && ports[0] <= ports[1] && ports[1] <= 65_535))
+    throw new UsageError('ports must be [first, last], with numbers from 1 to 65535')
+  if (!((healing?.startTimeoutMs ?? 1) > 0))
+    throw new UsageError('healing.startTimeoutMs must be a number of milliseconds above 0')
+}

@@ -1,0 +1,68 @@
+import { abortAfter, nodePlatform } from '@conclave/core'
+import { tcpCheck } from '@conclave/discovery'
+
+const PROBE_TIMEOUT_MS = 1_000
+
+/** Gives each copy a port. Copies are real processes, so this uses the real network. */
+export class CopyPorts {
+  readonly #range: readonly [first: number, last: number] | undefined
+  /** The system sees a port as free until its copy listens. */
+  readonly #taken = new Set<number>()
+
+  constructor(range: readonly [first: number, last: number] | undefined) {
+    this.#range = range
+  }
+
+  get hasSpare(): boolean {
+    return this.#range === undefined || this.#taken.size <= this.#range[1] - this.#range[0]
+  }
+
+  /** Rejects if no port is free. */
+  async take(): Promise<number> {
+    while (this.#range === undefined) {
+      const port = await bindBriefly(0)
+      if (this.#reserve(port)) return port
+    }
+    const [first, last] = this.#range
+    for (let port = first; port <= last; port++) {
+      if (!this.#reserve(port)) continue
+      try {
+        return await bindBriefly(port)
+      } catch {
+        this.free(port)
+      }
+    }
+    throw new Error(`no port from ${first} to ${last} is free`)
+  }
+
+  free(port: number): void {
+    this.#taken.delete(port)
+  }
+
+  #reserve(port: number): boolean {
+    if (this.#taken.has(port)) return false
+    this.#taken.add(port)
+    return true
+  }
+}
+
+async function bindBriefly(port: number): Promise<number> {
+  const listener = await nodePlatform.network.listen({ host: '127.0.0.1', port }, connection =>
+    connection.destroy(),
+  )
+  await listener.close()
+  return listener.endpoint.port
+}
+
+/** Whether the port accepts connections on a loopback address, or on this host's `address`. */
+export async function isListening(port: number, address = '127.0.0.1'): Promise<boolean> {
+  for (const host of new Set(['127.0.0.1', '::1', address])) {
+    try {
+      await tcpCheck(host, port)(abortAfter(nodePlatform.clock, PROBE_TIMEOUT_MS), nodePlatform)
+      return true
+    } catch {
+      // A program may listen on only one of them.
+    }
+  }
+  return false
+}

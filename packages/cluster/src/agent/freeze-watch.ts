@@ -1,0 +1,36 @@
+import { ALIVE_MS } from '@conclave/core'
+
+const DEFAULT_MAX_SILENCE_MS = 20_000
+
+/**
+ * Decides whether a copy is frozen. It counts checks, because elapsed time would mislead: when a suspended machine resumes, the
+ * agent must first read the pending heartbeats.
+ */
+export class FreezeWatch {
+  maxSilenceMs: number
+  /** The checks since the last heartbeat of each process, the oldest process first. Later ones are helpers, which may block. */
+  readonly #silentChecks = new Map<object, number>()
+  #stoppedChecks = 0
+
+  constructor(maxSilenceMs: number = DEFAULT_MAX_SILENCE_MS) {
+    this.maxSilenceMs = maxSilenceMs
+  }
+
+  onHeartbeat(sender: object): void {
+    this.#silentChecks.set(sender, 0)
+  }
+
+  onEnded(sender: object): void {
+    this.#silentChecks.delete(sender)
+  }
+
+  /** Call this every `ALIVE_MS`. `isStopped`: a signal has stopped a process. Returns whether the copy is frozen. */
+  check(isStopped: boolean): boolean {
+    this.#stoppedChecks = isStopped ? this.#stoppedChecks + 1 : 0
+    for (const [sender, checks] of this.#silentChecks) this.#silentChecks.set(sender, checks + 1)
+    const [sinceHeartbeat = 0] = this.#silentChecks.values()
+    // One check can fall between two punctual heartbeats, and two if a heartbeat is a little late.
+    const silent = sinceHeartbeat > 2 ? sinceHeartbeat : 0
+    return Math.max(silent, this.#stoppedChecks) >= Math.max(1, this.maxSilenceMs / ALIVE_MS)
+  }
+}

@@ -1,0 +1,85 @@
+import { expect, test } from 'vitest'
+import { FreezeWatch } from '../../src/agent/freeze-watch.ts'
+import { Stage, StartTimeout, whyNotUp, type StartFacts } from '../../src/agent/readiness.ts'
+import { isEmpty, shareOf, type FleetState, type ListedAgent } from '../../src/fleet/shares.ts'
+
+const NEW: StartFacts = {
+  stage: Stage.runs,
+  expected: Stage.runs,
+  isJoining: false,
+  hasSettled: false,
+  health: undefined,
+}
+const health = (isHealthy: boolean) => ({ isHealthy, problem: undefined })
+
+test.each<[Partial<StartFacts>, boolean]>([
+  [{ stage: Stage.connected }, false],
+  [{ hasSettled: true }, true],
+  [{ stage: Stage.listens }, true],
+  [{ stage: Stage.listens, expected: Stage.announced }, false],
+  [{ hasSettled: true, expected: Stage.connected }, false],
+  [{ health: health(true), isJoining: true }, false],
+  [{ health: health(true), expected: Stage.announced }, true],
+  [{ health: health(false), stage: Stage.announced }, false],
+])('readiness - a copy with %j is up: %s', (facts, isUp) => {
+  expect(whyNotUp({ ...NEW, ...facts }) === undefined).toBe(isUp)
+})
+
+test('readiness - the default timeout grows until a slow program starts, and a given timeout stays', () => {
+  const timeouts = [new StartTimeout(undefined), new StartTimeout(5)]
+  const exceed = (times: number): number[] =>
+    timeouts.map(timeout => {
+      for (let i = 0; i < times; i++) timeout.onExceeded(timeout.ms)
+      return timeout.ms
+    })
+  expect(exceed(5)).toEqual([960_000, 5])
+  for (const timeout of timeouts) timeout.onUp(20_000)
+  expect(exceed(0)).toEqual([40_000, 5])
+  expect(exceed(9)).toEqual([640_000, 5])
+})
+
+test('freeze - only the silence of the oldest process counts, from 20 s', () => {
+  const [watch, main, helper] = [new FreezeWatch(), {}, {}]
+  const checks = (count: number): boolean[] => Array.from({ length: count }, () => watch.check(false))
+  expect(checks(20)).not.toContain(true)
+  watch.onHeartbeat(main)
+  watch.onHeartbeat(helper)
+  expect(checks(9)).not.toContain(true)
+  watch.onHeartbeat(main)
+  expect(checks(10).indexOf(true)).toBe(9)
+})
+
+function agent(host: string, up: number, isNode = false): ListedAgent {
+  const nodes = Array.from({ length: up }, (_, place) => host + place)
+  const copies = nodes.map((name, place) => ({ name, place, state: 'up' as const, isNode, restarts: 0 }))
+  return { agentId: host, host, pid: 1, capacity: 1, nodes, copies, runsService: true }
+}
+
+function fleet(size: number | null, drained: string[], ...agents: ListedAgent[]): FleetState {
+  const target = size === null ? null : { min: size, max: size }
+  return { settings: { target, drained }, plan: { agents: {}, empty: [] }, agents, hasCandidates: false }
+}
+
+const withTasks = { ...fleet(null, ['a'], agent('a', 2, true)), hasCandidates: true }
+
+test.each<[string, FleetState, (number | undefined)[]]>([
+  ['no target', fleet(null, ['b'], agent('a', 2), agent('b', 2)), [undefined, 0]],
+  ['a smaller target', fleet(3, [], agent('a', 4), agent('b', 4)), [2, 1]],
+  ['a new host that is not up yet', fleet(4, [], agent('a', 4), agent('b', 1)), [3, 2]],
+  ['a drained host whose successors start', fleet(4, ['a'], agent('a', 2), agent('b', 2)), [2, 4]],
+  ['a drained host whose successors are up', fleet(4, ['a'], agent('a', 2), agent('b', 4)), [0, 4]],
+  ['the only host drained', fleet(4, ['a'], agent('a', 4)), [0]],
+  ['a drained host with tasks', withTasks, [2]],
+  ['a drained host after its tasks', { ...withTasks, plan: { agents: {}, empty: ['a'] } }, [0]],
+])('shares - %s', (_, state, shares) => {
+  expect(state.agents.map(each => shareOf(each, each.nodes.length, state))).toEqual(shares)
+})
+
+test('shares - a host with copies is not empty, although the leader sees no tasks there', () => {
+  const state = {
+    ...fleet(null, [], agent('a', 1), agent('b', 0)),
+    hasCandidates: true,
+    plan: { agents: {}, empty: ['a', 'a0', 'b'] },
+  }
+  expect(['a', 'a0', 'b', 'c'].map(name => isEmpty(name, state))).toEqual([false, false, true, false])
+})

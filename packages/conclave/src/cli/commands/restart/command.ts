@@ -1,0 +1,40 @@
+import { Command, Option } from 'commander'
+import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { addConnectionOptions } from '../../input/connection-options.ts'
+import { clusterOption } from '../../input/options.ts'
+import { duration } from '../../input/quantities.ts'
+import { say } from '../../terminal/output.ts'
+
+interface RestartValues extends ClusterValues {
+  readonly trial?: number
+}
+
+/** `conclave restart`: a rolling restart of all that `conclave up` runs. */
+export function restartCommand(): Command {
+  return addConnectionOptions(new Command('restart'))
+    .description("replace the copies of 'conclave up' one at a time, and stop at a version that fails")
+    .argument('[host]', 'the name of a host, or the id of an agent (default: all)')
+    .addOption(clusterOption())
+    .addOption(
+      new Option('--trial <duration>', 'how long each new copy must stay healthy (default: 2s)').argParser(
+        duration,
+      ),
+    )
+    .addHelpText(
+      'after',
+      `
+Put the new files on each host first. Ctrl-C stops the restart, and the remaining copies keep running.
+
+Example:
+  $ conclave restart --connect zk1:2181,zk2:2181 --cluster shop`,
+    )
+    .action(restart)
+}
+
+async function restart(host: string | undefined, options: RestartValues, command: Command): Promise<void> {
+  await withCluster(options, command, async (cluster, signal) => {
+    const onHost = (name: string): void => say(`Replacing the copies on ${name}`)
+    await cluster.restart({ host, trialMs: options.trial, onHost, signal })
+    say('All copies are replaced, and healthy.')
+  })
+}

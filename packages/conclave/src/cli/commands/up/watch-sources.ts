@@ -1,0 +1,73 @@
+// Nobody knows which files a program in any language loads, so this follows all source files of its folder. It polls, because
+// a watch would stay with a folder that a deployment has replaced.
+
+import { readdir, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type { Agent } from '@conclave/cluster'
+import { messageOf, nodeClock, sleep } from '@conclave/core'
+import { say, sayAt } from '../../terminal/output.ts'
+
+/** No data formats: a program that writes such a file would restart itself for ever. */
+const SOURCE = /\.([cm]?[jt]sx?|py|rb|php|pl|lua|sh|go|rs|java|jar|kt|cs|exs?)$|^package\.json$/
+const IGNORED = /^(\..*|node_modules|__pycache__|venv|vendor)$/
+const MIN_PAUSE_MS = 250
+/** In a large folder, the search takes a tenth of the time. */
+const PAUSE_FACTOR = 9
+const TRIAL_MS = 500
+
+export interface Sources {
+  readonly version: string
+  readonly readVersion: () => Promise<string>
+}
+
+/** The source files below the folder, those that the command names, and the program itself. */
+export async function sourcesOf(command: readonly string[], folder: string): Promise<Sources> {
+  const named = command
+    .filter((word, index) => (index === 0 && word.includes('/')) || SOURCE.test(word))
+    .map(word => resolve(folder, word))
+  const readVersion = async (): Promise<string> => {
+    const paths = [...named, ...(await sourcesBelow(folder))].sort()
+    const describe = (path: string): Promise<string> =>
+      stat(path).then(
+        ({ ino, size, mtimeMs }) => [path, ino, size, mtimeMs].join(),
+        () => '',
+      )
+    return (await Promise.all(paths.map(describe))).join('\n')
+  }
+  return { version: await readVersion(), readVersion }
+}
+
+async function sourcesBelow(folder: string): Promise<string[]> {
+  const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
+  const found = entries
+    .filter(({ name }) => !IGNORED.test(name))
+    .map(async entry => {
+      const path = join(folder, entry.name)
+      return entry.isDirectory() ? sourcesBelow(path) : SOURCE.test(entry.name) ? [path] : []
+    })
+  return (await Promise.all(found)).flat()
+}
+
+/** Restarts the copies after each change, until `signal` aborts. */
+export async function watchSources(
+  agent: Pick<Agent, 'restart'>,
+  { version, readVersion }: Sources,
+  signal: AbortSignal,
+): Promise<void> {
+  let previous = version
+  while (!signal.aborted) {
+    const startMs = nodeClock.nowMs()
+    const present = await readVersion()
+    const pauseMs = Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (nodeClock.nowMs() - startMs))
+    // An editor or a compiler writes several files for one change.
+    if (present !== version && present === previous) {
+      version = present
+      say('The program has changed, so its copies restart')
+      await agent.restart({ trialMs: TRIAL_MS, signal }).catch((error: unknown) => {
+        if (!signal.aborted) sayAt('error', `The other copies keep their code: ${messageOf(error)}`)
+      })
+    }
+    previous = present
+    await sleep(nodeClock, pauseMs, signal).catch(() => {})
+  }
+}
