@@ -6,19 +6,29 @@ import { count, number } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
+import { Copies } from './copies.tsx'
 import { RotateSecret } from './rotate-secret.tsx'
 
+interface FleetSectionProps {
+  readonly view: ClusterView
+  /** Shown instead, unless an agent runs a service. */
+  readonly withoutService?: JSX.Element
+}
+
 /** How many nodes the agents keep alive, on which hosts, and who owns the partitions. */
-export function Fleet({ view }: { readonly view: ClusterView }): JSX.Element | null {
+export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element | null {
   const [revision, setRevision] = useState(0)
-  const live = { everyMs: 5_000, revision: String(revision) }
+  const live = { everyMs: view.nodes.length === 0 ? 1_000 : 5_000, revision: String(revision) }
   const { result: fleet } = useRead<FleetState>('/fleet', live)
   const { result: partitions = [] } = useRead<readonly Partition[]>('/partitions', live)
+  const hasService = fleet?.agents.some(({ runsService }) => runsService) === true
+  if (withoutService !== undefined && !hasService) return withoutService
   if (fleet === undefined) return null
   const { agents, drained } = fleet
   const onWritten = (): void => setRevision(last => last + 1)
   return (
     <div class="below">
+      {hasService && <Copies fleet={fleet} hasControls={view.hasControls} onWritten={onWritten} />}
       <section aria-labelledby="h-agents">
         <div class="section-head">
           <h2 id="h-agents">Agents</h2>

@@ -32,12 +32,17 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
     return (
       <>
         <Troubles troubles={troubles} />
-        <Sentence
-          title="No nodes yet"
-          more={
-            <>
-              Start 4 nodes on this machine: <code class="box">npx conclave up</code>
-            </>
+        <Fleet
+          view={view}
+          withoutService={
+            <Sentence
+              title="No nodes yet"
+              more={
+                <>
+                  Start 4 nodes on this machine: <code class="box">npx conclave up</code>
+                </>
+              }
+            />
           }
         />
       </>

@@ -1,0 +1,68 @@
+import type { Fleet } from '@conclave/gateway'
+import type { JSX } from 'preact'
+import { Failure } from '../frame/failure.tsx'
+import { number } from '../frame/format.ts'
+import { url } from '../live/url.ts'
+import { useAction } from '../live/use-action.ts'
+
+interface CopiesProps {
+  readonly fleet: Fleet
+  readonly hasControls: boolean
+  readonly onWritten: () => void
+}
+
+/** The copies of a user's own program. The picture shows only nodes. */
+export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Element {
+  const { isBusy, failure, act } = useAction()
+  const rows = fleet.agents.flatMap(({ host, runsService, copies = [] }) =>
+    runsService === true ? copies.map(copy => ({ ...copy, host })) : [],
+  )
+  const button = (verb: string, name: string, onClick: () => void): JSX.Element => (
+    <button class="btn small" disabled={isBusy} aria-label={`${verb} ${name}`} onClick={onClick}>
+      {verb}
+    </button>
+  )
+  return (
+    <section aria-labelledby="h-copies">
+      <div class="section-head">
+        <h2 id="h-copies">Copies</h2>
+        <span class="note">
+          {number(rows.filter(({ state }) => state === 'up').length)} of {number(rows.length)} are up
+        </span>
+      </div>
+      <table>
+        <thead>
+          <tr>
+            <th>Copy</th>
+            <th>Host</th>
+            <th>State</th>
+            <th class="right">Port</th>
+            <th class="right">Restarts</th>
+            <td class="writes" />
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(({ name, host, state, problem, pid, port, restarts }) => (
+            <tr key={`${name} ${pid}`}>
+              <td class="mono">{name}</td>
+              <td>{host}</td>
+              <td>{problem === undefined ? state : `${state}: ${problem}`}</td>
+              <td class="right mono">{port}</td>
+              <td class="right">{number(restarts)}</td>
+              <td class="right writes">
+                {state === 'up' &&
+                  button('Drain', name, () =>
+                    act('PUT', url`/fleet/drained/${name}`, { onDone: onWritten }),
+                  )}{' '}
+                {state === 'up' &&
+                  hasControls &&
+                  button('Kill', name, () => act('POST', url`/nodes/${name}/kill`, { onDone: onWritten }))}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <Failure reason={failure} />
+    </section>
+  )
+}
