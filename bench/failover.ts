@@ -5,6 +5,7 @@
 import { fileURLToPath } from 'node:url'
 import { connectCluster, type Cluster } from '@conclave/cluster'
 import { isStillRunning } from '@conclave/core'
+import { LeaderElection } from '@conclave/recipes'
 import {
   ApacheZooKeeper,
   EmbeddedServerProcess,
@@ -18,6 +19,7 @@ import { RunningTask } from './cluster/running-task.ts'
 const NODES = 4
 /** The cluster of the programs in `cluster`. */
 const CLUSTER = 'bench'
+const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
 const { kills } = readArguments('npm run bench -- failover', { kills: 20 })
 
@@ -33,13 +35,30 @@ async function measureOn(
   const { connectString: connect } = server
   await using cluster = await connectCluster({ connect, cluster: CLUSTER })
   await withAgent(cluster, connect, `${engine}, with an agent`)
+  await ownElection(cluster, connect, `${engine}, copies of a program with ZooKeeper.connect`)
   await withoutAgent(cluster, connect, `${engine}, without an agent`)
   await aloneOnHosts(cluster, connect, `${engine}, one node per host`)
 }
 
 async function withAgent(cluster: Cluster, connect: string, title: string): Promise<void> {
   const agent = new TestProcess(process.execPath, [programOf('agent'), connect, String(NODES)])
-  await measure(cluster, `${title}: next leader`, { kill: () => killLeader(cluster) })
+  await measure(cluster, `${title}: next leader`, { kill: () => killLeader(cluster.observeLeader()) })
+  await agent.terminate()
+}
+
+async function ownElection(cluster: Cluster, connect: string, title: string): Promise<void> {
+  const command = [process.execPath, programOf('candidate'), ELECTION]
+  const agent = new TestProcess(process.execPath, [programOf('agent'), connect, String(NODES), ...command])
+  async function* leaders(): AsyncGenerator<{ readonly pid: number } | null> {
+    for await (const leader of new LeaderElection(cluster.zk, ELECTION).observe())
+      yield leader && { pid: Number(String(leader.data)) }
+  }
+  await measure(cluster, `${title} (goal: 100 ms): next leader`, {
+    kill: () => killLeader(leaders()),
+    isReady: async () =>
+      (await cluster.zk.exists(ELECTION))?.numChildren === NODES &&
+      (await cluster.status()).agents[0]?.nodes.length === NODES,
+  })
   await agent.terminate()
 }
 
@@ -47,7 +66,10 @@ async function withoutAgent(cluster: Cluster, connect: string, title: string): P
   const nodes: TestProcess[] = []
   const start = (): void => void nodes.push(new TestProcess(process.execPath, [programOf('node'), connect]))
   for (let i = 0; i < NODES; i++) start()
-  await measure(cluster, `${title}: next leader`, { kill: () => killLeader(cluster), replace: start })
+  await measure(cluster, `${title}: next leader`, {
+    kill: () => killLeader(cluster.observeLeader()),
+    replace: start,
+  })
   await using task = await RunningTask.start(cluster, 2 * kills)
   await measure(cluster, `${title}: task of a dead worker runs again`, {
     kill: () => task.killWorker(),
@@ -78,12 +100,18 @@ interface Death {
   readonly kill: () => Promise<number>
   /** Starts a node in the place of the dead one, if nobody else does. */
   readonly replace?: () => void
+  /** Default: the cluster has all its nodes. */
+  readonly isReady?: () => Promise<boolean>
 }
 
-async function measure(cluster: Cluster, title: string, { kill: die, replace }: Death): Promise<void> {
+async function measure(
+  cluster: Cluster,
+  title: string,
+  { kill: die, replace, isReady }: Death,
+): Promise<void> {
   const tookMs: number[] = []
   for (let kill = 0; kill < kills; kill++) {
-    await eventually(() => isComplete(cluster), {
+    await eventually(isReady ?? (() => isComplete(cluster)), {
       timeoutMs: 60_000,
       everyMs: 100,
       what: 'every node',
@@ -118,9 +146,9 @@ async function killLeaderAndRunJob(cluster: Cluster): Promise<number> {
 }
 
 /** Resolves to the milliseconds until this process sees the next leader. */
-async function killLeader(cluster: Cluster): Promise<number> {
+async function killLeader(leaders: AsyncIterable<{ readonly pid: number } | null>): Promise<number> {
   let killed: { readonly pid: number; readonly atMs: number } | undefined
-  for await (const leader of cluster.observeLeader()) {
+  for await (const leader of leaders) {
     if (leader === null) continue
     if (killed !== undefined && leader.pid !== killed.pid) return performance.now() - killed.atMs
     if (killed !== undefined) continue
