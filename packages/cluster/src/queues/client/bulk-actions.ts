@@ -15,7 +15,6 @@ import type {
   Target,
 } from '../model/control.ts'
 import { encodeFilter, FILTER_OPTIONS, type TaskFilter } from '../model/task-filter.ts'
-import { askAggregate } from './ask-aggregate.ts'
 import { DEFAULT_WAIT_MS } from './commands.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
@@ -157,7 +156,7 @@ export class BulkActions {
   }
 
   #count(selection: Selection, wait: WaitOptions): Promise<number> {
-    return askAggregate(this.#connection, { type: 'select', ...selection, after: 0, isCount: true }, wait)
+    return this.#connection.askCurrent({ type: 'select', ...selection, after: 0, isCount: true }, wait)
   }
 
   /** Resolves to the number of tasks, or to `undefined` if no shelf matches as a whole. */

@@ -8,7 +8,7 @@ import {
   UsageError,
 } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import { AMOUNT, DELAY, describeInvalid, RATE_LIMIT, type Rule } from '../../tasks/option-rules.ts'
+import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../tasks/option-rules.ts'
 import { addressOf, OWN_ID } from '../../tasks/own-id.ts'
 import { diagnoseAdd } from '../../tasks/queue-diagnostics.ts'
 import { checkQueueName, checkTaskOptions } from '../../tasks/queue-options.ts'
@@ -20,13 +20,13 @@ import type { ValueEncoding } from '../../tasks/value-encoding.ts'
 import type { FailureGroup, KeyBacklog, QueueEvent } from '../model/insights.ts'
 import type { ItemStatus, Swept } from '../model/messages.ts'
 import type { QueueChanges, QueueSettings } from '../model/queue-settings.ts'
-import type { TaskFilter } from '../model/task-filter.ts'
+import { encodeFilter, FILTER_OPTIONS, type TaskFilter } from '../model/task-filter.ts'
 import type { QueueFailure, QueueStats } from '../model/views.ts'
 import { addInParts } from './add-many.ts'
 import type { Turn } from './add-order.ts'
 import { BulkActions, type BulkOptions, type ListSchedules, type SpreadOptions } from './bulk-actions.ts'
 import { DEFAULT_WAIT_MS, pushAbortable, sendCommand } from './commands.ts'
-import { countTasks, groupFailures, listTasks, rankKeys } from './list-tasks.ts'
+import { limitOf, listTasks, waitOf } from './list-tasks.ts'
 import type { Entry } from './outbox.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import { queueEvents } from './queue-events.ts'
@@ -47,9 +47,8 @@ const MAX_POLL_MS = 50
 const ADD_OPTIONS = ['id', 'signal']
 const MANY_FIELDS = ['id', 'task', 'input']
 
-const BOOLEAN: Rule = { isValid: value => typeof value === 'boolean', mustBe: 'true or false' }
 const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
-  isPaused: BOOLEAN,
+  isPaused: FLAG,
   concurrency: AMOUNT,
   rateLimit: RATE_LIMIT,
   keyConcurrency: AMOUNT,
@@ -61,7 +60,7 @@ const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
     mustBe: 'a whole number of milliseconds from 1000',
   },
   deadLetterMs: DELAY,
-  keepDetails: BOOLEAN,
+  keepDetails: FLAG,
 }
 
 interface AddManyOptions<Encoding> {
@@ -249,16 +248,22 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     return listTasks(this.#connection, this.name, options)
   }
 
-  count(filter: TaskFilter & WaitOptions = {}): Promise<number> {
-    return countTasks(this.#connection, this.name, filter)
+  async count(options: TaskFilter & WaitOptions = {}): Promise<number> {
+    checkOptions('count', options, FILTER_OPTIONS)
+    const filter = encodeFilter(options)
+    return this.#connection.askCurrent({ type: 'count', queue: this.name, filter }, waitOf(options))
   }
 
-  failureGroups(filter: TaskFilter & WaitOptions = {}): Promise<readonly FailureGroup[]> {
-    return groupFailures(this.#connection, this.name, filter)
+  async failureGroups(options: TaskFilter & WaitOptions = {}): Promise<readonly FailureGroup[]> {
+    checkOptions('failureGroups', options, FILTER_OPTIONS)
+    const filter = encodeFilter({ ...options, state: options.state ?? 'dead' })
+    return this.#connection.askCurrent({ type: 'failureGroups', queue: this.name, filter }, waitOf(options))
   }
 
-  backlogByKey(options: LimitOptions = {}): Promise<readonly KeyBacklog[]> {
-    return rankKeys(this.#connection, this.name, options)
+  async backlogByKey(options: LimitOptions = {}): Promise<readonly KeyBacklog[]> {
+    checkOptions('backlogByKey', options, { limit: true })
+    const limit = limitOf(options, 10)
+    return this.#connection.askCurrent({ type: 'backlogByKey', queue: this.name, limit }, waitOf(options))
   }
 
   events(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<QueueEvent> {

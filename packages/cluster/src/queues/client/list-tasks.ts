@@ -2,18 +2,10 @@ import { checkOptions, UsageError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { AMOUNT } from '../../tasks/option-rules.ts'
 import { formatTaskId, parseTaskId, type TaskId } from '../../tasks/task-id.ts'
-import type { FailureGroup, KeyBacklog } from '../model/insights.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
-import {
-  encodeFilter,
-  FILTER_OPTIONS,
-  isEndedState,
-  isNarrow,
-  type TaskFilter,
-} from '../model/task-filter.ts'
+import { encodeFilter, FILTER_OPTIONS, isEndedState, isNarrow } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
-import { askAggregate } from './ask-aggregate.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, ListTasksOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
@@ -42,38 +34,6 @@ export async function listTasks(
   const tasks = views.map(listedInfoOf)
   if (next === undefined || !isEnded) return { tasks, next: next?.toString() }
   return { tasks, next: `${formatTaskId(next as TaskId)}${isNewestFirst ? `.${nextAtMs}` : ''}` }
-}
-
-export async function countTasks(
-  connection: QueueConnection,
-  queue: string,
-  options: TaskFilter & WaitOptions,
-): Promise<number> {
-  checkOptions('count', options, FILTER_OPTIONS)
-  return askAggregate(connection, { type: 'count', queue, filter: encodeFilter(options) }, waitOf(options))
-}
-
-export async function groupFailures(
-  connection: QueueConnection,
-  queue: string,
-  options: TaskFilter & WaitOptions,
-): Promise<FailureGroup[]> {
-  checkOptions('failureGroups', options, FILTER_OPTIONS)
-  const filter = encodeFilter({ ...options, state: options.state ?? 'dead' })
-  return askAggregate(connection, { type: 'failureGroups', queue, filter }, waitOf(options))
-}
-
-export async function rankKeys(
-  connection: QueueConnection,
-  queue: string,
-  options: LimitOptions,
-): Promise<KeyBacklog[]> {
-  checkOptions('backlogByKey', options, { limit: true })
-  return askAggregate(
-    connection,
-    { type: 'backlogByKey', queue, limit: limitOf(options, 10) },
-    waitOf(options),
-  )
 }
 
 export async function findByKey(
@@ -118,12 +78,10 @@ function ask(
   if (isNewestFirst === true || isNarrow(filter))
     return connection.askCurrent({ type: 'search', ...search }, wait)
   const { state } = filter
-  return isEndedState(state)
-    ? connection.ask(
-        { type: 'listEnded', queue, state, after: after ?? Number.MIN_SAFE_INTEGER, limit },
-        wait,
-      )
-    : connection.ask({ type: 'list', queue, state, after: after ?? 0, limit }, wait)
+  const [type, start] = isEndedState(state)
+    ? (['listEnded', Number.MIN_SAFE_INTEGER] as const)
+    : (['list', 0] as const)
+  return connection.ask({ type, queue, state, after: after ?? start, limit }, wait)
 }
 
 function positionOf(
@@ -139,12 +97,12 @@ function positionOf(
   throw new UsageError(`after is '${after}'; it must be the field next of a page`)
 }
 
-function limitOf({ limit }: LimitOptions, otherwise: number): number {
+export function limitOf({ limit }: LimitOptions, otherwise: number): number {
   if (limit === undefined) return otherwise
   if (AMOUNT.isValid(limit) && limit <= MAX_LISTED) return limit
   throw new UsageError(`limit is ${limit}; it must be a whole number from 1 to ${MAX_LISTED}`)
 }
 
-function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
+export function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
   return { signal, timeoutMs }
 }

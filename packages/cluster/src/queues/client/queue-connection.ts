@@ -18,6 +18,7 @@ import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
 import type { QueueLeaderMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
+import { isUnfinished, type Unfinished } from '../model/questions.ts'
 import type { QueueFailure } from '../model/views.ts'
 import { AddOrder, type Turn } from './add-order.ts'
 import { LeaderConnection, type QueueSource } from './leader-connection.ts'
@@ -129,11 +130,11 @@ export class QueueConnection {
     }
   }
 
-  /** Like `ask`, but throws `UsageError` if the leader runs 0.3.0 and does not know the request. */
+  /** Like `ask`, but repeats an unfinished aggregate. Throws `UsageError` under a leader of 0.3.0. */
   async askCurrent<Answer>(request: Request, options?: WaitOptions): Promise<Answer> {
-    const answer = await this.ask<Answer | null>(request, options)
+    const answer = await this.ask<Answer | Unfinished | null>(request, options)
     if (answer === null) throw new UsageError('the leader is too old for this request; upgrade all nodes')
-    return answer
+    return isUnfinished(answer) ? this.askCurrent(request, options) : answer
   }
 
   /** Returns why this process has no link for queues although a node leads. */

@@ -118,14 +118,8 @@ export class QueueService {
     const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
     this.#archivist = new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
     const cache = new ShelfCache({ ...moving, objects, clock })
-    const shelves = new ShelfReader({
-      ...moving,
-      machine,
-      cache,
-      objects,
-      clock,
-      whileStill: work => this.#mover.inTurn(work),
-    })
+    const reading = { ...moving, machine, cache, objects, clock }
+    const shelves = new ShelfReader({ ...reading, whileStill: work => this.#mover.inTurn(work) })
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
@@ -157,7 +151,7 @@ export class QueueService {
       inbox: this.#inbox,
       archive: this.#archive,
       responder: new Responder(machine, this.#archive, shelves, clock, signal),
-      cold: new ColdTasks({ machine, cache, objects, clock, flush: onChange }),
+      cold: new ColdTasks(reading),
       stalls,
       applied,
       owners,

@@ -9,7 +9,7 @@ import { columnsOf, visitTasks, type TaskColumns } from './task-columns.ts'
 import type { TaskTable } from './task-table.ts'
 
 const MAX_PAGE_ROWS = 4_096
-/** Events for many large flows make a huge fold. Compressing all of it could outlast the leader's session. */
+/** Events for many large flows make a huge fold. Compressing it all could outlast the leader's session. */
 const MAX_COMPRESSED_BYTES = 48 * 1024 * 1024
 /** Without a backlog, a fold packs only the tasks in flight, which end a moment later. */
 const MIN_COMPRESSED_BYTES = 512 * 1024

@@ -11,7 +11,7 @@ import type { ControlRequest } from './control.ts'
 import type { Note } from './notes.ts'
 import type { Question } from './questions.ts'
 import type { QueueChanges } from './queue-settings.ts'
-import type { QueuedTaskState } from './views.ts'
+import type { QueuedTaskState, QueueFailure } from './views.ts'
 
 /** A change that is applied exactly once, like an add. The line of `send` is the event's value. */
 export type Command =
@@ -159,15 +159,8 @@ export type ProducerMessage = {
   )
 
 /** A failed attempt. Its line is the error. */
-export interface FailureView {
+export interface FailureView extends Omit<QueueFailure, 'id' | 'error'> {
   readonly id: TaskId
-  readonly queue: string
-  readonly task: string
-  readonly attempt: number
-  readonly workerId: string
-  readonly atMs: number
-  /** Absent if no attempt follows. */
-  readonly retryAtMs?: number | undefined
 }
 
 export type QueueLeaderMessage =

@@ -1,24 +1,16 @@
-import { deferred, type Clock } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
+import { deferred } from '@conclave/core'
 import type { ShelfAccess } from '../../admin/search/live-sources.ts'
-import type { QueueMachine } from '../../machine/queue-machine.ts'
 import type { ShelvedView } from '../../admin/search/task-views.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { Shelves } from '../../ledger/shelves.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { TaskView } from '../../model/messages.ts'
 import { isEndedState } from '../../model/task-filter.ts'
-import type { ShelfCache } from '../cold/shelf-cache.ts'
+import type { ColdTasksOptions } from '../cold/cold-tasks.ts'
 import { withinStoreTime } from '../cold/store-time.ts'
 
-export interface ShelfReaderOptions {
-  readonly machine: QueueMachine
+export interface ShelfReaderOptions extends ColdTasksOptions {
   readonly shelves: Shelves
-  readonly cache: ShelfCache
-  readonly objects: TermObjects
-  readonly clock: Clock
-  /** Performs the machine's effects. */
-  readonly flush: () => void
   readonly whileStill: ShelfAccess['whileStill']
 }
 

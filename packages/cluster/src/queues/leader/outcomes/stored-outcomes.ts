@@ -52,12 +52,6 @@ export class StoredOutcomes {
     return this.#options.ledger.archive.volumes.filter(({ expiresAtMs }) => expiresAtMs > nowMs).reverse()
   }
 
-  /** Finds the bundles of these sorted ids, in at most two rounds of reads. */
-  async locate(volumes: readonly Volume[], ids: Float64Array): Promise<Located[]> {
-    const covering = volumes.filter(volume => coversAny(volume.ids, ids))
-    return (await inParallel(covering, volume => this.#locateIn(volume, 'ids', ids))).flat()
-  }
-
   /** Reports each bundle's outcomes as they arrive. An unreadable object throws only at the end. */
   async find(
     volumes: readonly Volume[],
@@ -72,21 +66,17 @@ export class StoredOutcomes {
       failure ??= error
       return []
     }
-    const located = await inParallel(volumes, volume => this.locate([volume], ids).catch(note))
-    await inParallel(located.flat().filter(needs), each => this.outcomesAt([each]).then(onFound, note))
+    const covering = volumes.filter(volume => coversAny(volume.ids, ids))
+    const located = await inParallel(covering, volume => this.#locateIn(volume, 'ids', ids).catch(note))
+    await inParallel(located.flat().filter(needs), ({ volume, bundle, numbers }) =>
+      this.outcomes(volume, bundle, Float64Array.from(numbers).sort()).then(onFound, note),
+    )
     if (failure !== undefined) throw failure
   }
 
   /** Returns the bundles that may have this key. */
   async bundlesWithKey(volume: Volume, key: string): Promise<BundleEntry[]> {
     return (await this.#locateIn(volume, 'keys', Float64Array.of(hashKey(key)))).map(({ bundle }) => bundle)
-  }
-
-  async outcomesAt(located: readonly Located[]): Promise<Outcome[]> {
-    const found = await inParallel(located, ({ volume, bundle, numbers }) =>
-      this.outcomes(volume, bundle, Float64Array.from(numbers).sort()),
-    )
-    return found.flat()
   }
 
   /** Damaged contents count as empty. */
