@@ -1,8 +1,9 @@
 // All audit lines of a cluster end up in the log of its leader. The leader applies the commands of queues itself, and logs them then.
 // Other changes are writes of clients, which leave their lines in `AuditTrail` for the leader's `AuditDuty`.
 
-import { NodeExistsError, NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
+import { NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
 import { currentActor, logAudit, messageOf, silentLogger, type Logger } from '@conclave/core'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { encodeRecord } from '../znodes/record-format.ts'
 
@@ -50,9 +51,7 @@ export class AuditTrail {
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error
     }
-    await this.#zk.create(this.#path, null, { acl }).catch((error: unknown) => {
-      if (!(error instanceof NodeExistsError)) throw error
-    })
+    await this.#zk.create(this.#path, null, { acl }).catch(ignoring('NODE_EXISTS'))
     return create()
   }
 }

@@ -4,7 +4,7 @@
  * file contains no secret, no access list, and nothing about nodes or hosts.
  */
 import { setMaxListeners } from 'node:events'
-import { NodeExistsError, OPEN_ACL } from '@conclave/client'
+import { OPEN_ACL } from '@conclave/client'
 import { checkOptions, codeOf, ConclaveError, UsageError, uuid } from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
 import { checkInbox } from '../queues/leader/records/missing-frames.ts'
@@ -13,6 +13,7 @@ import { checkAccess } from '../znodes/access.ts'
 import { readCounter } from '../znodes/counter.ts'
 import { readClusterId } from '../znodes/cluster-id.ts'
 import { decodeDamage, isZnodeOf, type Damage } from '../znodes/damage.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { decodeLastRestore, restoringError } from '../znodes/restoring.ts'
 import { isLost, lossOf, readRoster } from '../znodes/roster.ts'
 import type { StoreSource } from '../values/store-source.ts'
@@ -173,9 +174,7 @@ async function pinCluster(copier: ZnodeCopier): Promise<AsyncDisposable & { read
   const { zk, layout } = copier
   const path = `${layout.backups}/${uuid(zk.platform.random)}`
   const create = async (each: string, mode: 'persistent' | 'ephemeral'): Promise<void> => {
-    await zk.create(each, null, { mode }).catch((error: unknown) => {
-      if (!(error instanceof NodeExistsError)) throw error
-    })
+    await zk.create(each, null, { mode }).catch(ignoring('NODE_EXISTS'))
   }
   await copier.ask(() => create(layout.backups, 'persistent').then(() => create(path, 'ephemeral')))
   // The znode ends with the session at the latest.

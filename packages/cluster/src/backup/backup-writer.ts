@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { dirname } from 'node:path'
 import { codeOf, messageOf, UsageError, uuid, type Disk, type DiskFile, type Platform } from '@conclave/core'
 import type { Stat } from '@conclave/protocol'
+import { ignoring } from '../znodes/ignoring.ts'
 import {
   BACKUP_FORMAT,
   backupFailed,
@@ -171,13 +172,8 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
 async function isReplaceable(disk: Disk, path: string): Promise<boolean> {
   // Opening a pipe or a device could block, and the rename would replace it.
   if (path.startsWith('/dev/') && !path.startsWith('/dev/shm/')) return false
-  let file: DiskFile
-  try {
-    file = await disk.open(path, 'read')
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return true
-    throw error
-  }
+  const file = await disk.open(path, 'read').catch(ignoring('ENOENT'))
+  if (file === undefined) return true
   try {
     const start = Buffer.alloc(MAGIC.length)
     const bytes = await file.read(start, 0)

@@ -4,11 +4,12 @@ import { Candidates } from '../members/candidates.ts'
 import { oustOps } from '../repair/repair-right.ts'
 import { applyOnce } from '../znodes/apply-once.ts'
 import { isMark, newMark } from '../znodes/deletion.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { decodeLastRestore, encodeLastRestore } from '../znodes/restoring.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { prepareProducers } from './old-ids.ts'
-import { listPaths, undefinedIfGone } from './znode-copier.ts'
+import { listPaths } from './znode-copier.ts'
 
 const DELETES_PER_WRITE = 250
 /** The data of a restore's mark, until the restore knows that it may replace what the cluster has. */
@@ -51,7 +52,7 @@ export class ClusterRewrite {
     const { root, queues } = this.#layout
     await this.#ask(() => this.#takeOver())
     const [{ stat }, mark] = await this.#ask(() =>
-      Promise.all([zk.getData(root), zk.getData(this.#mark).catch(undefinedIfGone)]),
+      Promise.all([zk.getData(root), zk.getData(this.#mark).catch(ignoring('NO_NODE'))]),
     )
     if (mark?.stat.czxid !== stat.mzxid) throw this.takenOver()
     this.#version = stat.version
@@ -180,9 +181,9 @@ export class ClusterRewrite {
   /** A write to the first candidate's znode fences the leader. Its next term waits for the end of the restore. */
   async #endTerm(): Promise<void> {
     const zk = this.#zk
-    const [first] = (await new Candidates(zk, this.#layout).read().catch(undefinedIfGone)) ?? []
-    const znode = first && (await zk.getData(first.path).catch(undefinedIfGone))
-    if (znode !== undefined) await zk.setData(first!.path, znode.data).catch(undefinedIfGone)
+    const [first] = (await new Candidates(zk, this.#layout).read().catch(ignoring('NO_NODE'))) ?? []
+    const znode = first && (await zk.getData(first.path).catch(ignoring('NO_NODE')))
+    if (znode !== undefined) await zk.setData(first!.path, znode.data).catch(ignoring('NO_NODE'))
   }
 
   #ask<T>(ask: () => Promise<T>): Promise<T> {

@@ -9,10 +9,10 @@ import { CorruptQueueError } from '../queues/model/errors.ts'
 import { decodeLeaderAddress } from '../queues/model/leader-address.ts'
 import { CAPACITY } from '../queues/model/limits.ts'
 import { numberAt } from '../znodes/counter.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import type { Ticket } from '../tasks/task-id.ts'
 import type { Moment } from './backup-records.ts'
-import { undefinedIfGone } from './znode-copier.ts'
 
 /** Only a write raises a version, by one. One transaction has at most this many bytes of such writes. */
 const RAISE_BYTES = 512 * 1024
@@ -28,7 +28,7 @@ export async function readOldIds(
 ): Promise<Pick<Moment, 'producers' | 'hasOldNodes'>> {
   const [producers, keeper, hasOldNode] = await Promise.all([
     zk.exists(layout.queues.producers),
-    zk.getData(layout.queues.keeper).catch(undefinedIfGone),
+    zk.getData(layout.queues.keeper).catch(ignoring('NO_NODE')),
     new Candidates(zk, layout).hasOldNode(),
   ])
   const address = decodeLeaderAddress(keeper)

@@ -1,5 +1,6 @@
 import type { Stat } from '@conclave/protocol'
-import { listPaths, undefinedIfGone, type Znode, type ZnodeCopier } from './znode-copier.ts'
+import { ignoring } from '../znodes/ignoring.ts'
+import { listPaths, type Znode, type ZnodeCopier } from './znode-copier.ts'
 
 /** A point in the order of all writes. */
 export interface Cut {
@@ -75,14 +76,14 @@ export class QueueSaver {
     const { zk, layout } = this.#copier
     const { head: headPath, log, pages, inbox } = layout.queues
     const [head, before, generations] = await Promise.all([
-      zk.getData(headPath).catch(undefinedIfGone),
+      zk.getData(headPath).catch(ignoring('NO_NODE')),
       zk.exists(log),
       listPaths(zk, log),
     ])
     // A frame moves from the inbox to a commit, and the parts of a commit are among the pages before the commit exists.
     const [mark, tally, frames, commits, pagePaths, after, headAfter] = await Promise.all([
       zk.setData(this.#markPath, null),
-      zk.getData(inbox).catch(undefinedIfGone),
+      zk.getData(inbox).catch(ignoring('NO_NODE')),
       listPaths(zk, inbox),
       Promise.all(generations.map(path => listPaths(zk, path))),
       listPaths(zk, pages),

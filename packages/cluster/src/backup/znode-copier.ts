@@ -1,5 +1,6 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import type { Stat } from '@conclave/protocol'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { BackupWriter } from './backup-writer.ts'
@@ -32,7 +33,7 @@ export class ZnodeCopier {
   }
 
   read(path: string): Promise<Znode | undefined> {
-    return this.ask(() => this.zk.getData(path).catch(undefinedIfGone))
+    return this.ask(() => this.zk.getData(path).catch(ignoring('NO_NODE')))
   }
 
   /** Returns the paths of the children. */
@@ -77,11 +78,6 @@ export class ZnodeCopier {
 
 /** Returns the paths of the children, or none if the znode is gone. */
 export async function listPaths(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const listing = await zk.getChildren(path).catch(undefinedIfGone)
+  const listing = await zk.getChildren(path).catch(ignoring('NO_NODE'))
   return listing?.children.map(name => `${path}/${name}`) ?? []
-}
-
-export function undefinedIfGone(error: unknown): undefined {
-  if (error instanceof NoNodeError) return undefined
-  throw error
 }

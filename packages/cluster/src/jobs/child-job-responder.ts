@@ -1,6 +1,7 @@
-import { AbortedError, NoNodeError } from '@conclave/client'
+import { AbortedError } from '@conclave/client'
 import { deferred, orAborted, type Deferred } from '@conclave/core'
 import type { ChildJob, JobAnswer, JobResponder, JobQuestion } from '../run/job-questions.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { CorruptSegmentError } from '../znodes/segment.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { Budget, DEFAULT_BUDGET_BYTES } from './budget.ts'
@@ -109,10 +110,7 @@ export class ChildJobResponder implements JobResponder {
     return untilAnswered(zk, async () => {
       // The server of this session may lag behind the server of the leader.
       if (number === 0) await zk.sync(layout.job(jobId))
-      const reading = zk.getData(layout.resultSegment(jobId, number)).catch((error: unknown) => {
-        if (error instanceof NoNodeError) return undefined
-        throw error
-      })
+      const reading = zk.getData(layout.resultSegment(jobId, number)).catch(ignoring('NO_NODE'))
       // The record is read second, so a missing segment of a finished job is really its end.
       const [read, { state, retriedFrom = 0 }] = await Promise.all([reading, job.record()])
       if (state === 'removing') throw new JobNotFoundError(jobId)

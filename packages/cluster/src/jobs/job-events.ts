@@ -7,8 +7,9 @@ import {
   type OptionNames,
   type Platform,
 } from '@conclave/core'
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { ClusterNodes, type ClusterSource, type ReachableNode } from '../members/cluster-nodes.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { decodeJobRecord, isOver } from './job-record.ts'
 import { ServiceLink } from '../link/service-link.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
@@ -186,13 +187,8 @@ class JobReading {
 async function untilJobIsOver(zk: ZooKeeper, path: string): Promise<void> {
   for (;;) {
     const change = deferred()
-    try {
-      const { data } = await zk.getData(path, { watch: () => change.resolve() })
-      if (isOver(decodeJobRecord(data, path).state)) return
-    } catch (error) {
-      if (error instanceof NoNodeError) return
-      throw error
-    }
+    const znode = await zk.getData(path, { watch: () => change.resolve() }).catch(ignoring('NO_NODE'))
+    if (znode === undefined || isOver(decodeJobRecord(znode.data, path).state)) return
     await change.promise
   }
 }

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
-import { codeOf } from '@conclave/core'
 import { condemnOps, deleteTree, withTree } from '../znodes/deletion.ts'
 import type { Apply, Examined, IsMeant, Znode } from '../znodes/deletion.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { CorruptJobError, decodeJobRecord, encodeJobRecord, type JobRecord } from './job-record.ts'
@@ -32,9 +32,7 @@ export async function removeJob({ zk, layout }: Source, jobId: string, isMeant: 
       await condemnJob(zk, job, apply)
       return 'condemned'
     }
-    await apply([...job.identity, { op: 'delete', path: layout.entryOf(path) }]).catch((error: unknown) => {
-      if (codeOf(error) !== 'NO_NODE') throw error
-    })
+    await apply([...job.identity, { op: 'delete', path: layout.entryOf(path) }]).catch(ignoring('NO_NODE'))
     await deleteTree(zk, job, apply)
     return 'deleted'
   }

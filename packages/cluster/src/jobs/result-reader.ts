@@ -1,5 +1,6 @@
 import { ConclaveError, deferred, orAborted, type Deferred } from '@conclave/core'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { decodeJobRecord, isOver, type JobRecord } from './job-record.ts'
@@ -75,11 +76,8 @@ async function readSegment(
   change: Deferred<void> | undefined,
 ): Promise<Awaited<ReturnType<ZooKeeper['getData']>> | undefined> {
   if (isExpected || change === undefined) {
-    try {
-      return await zk.getData(path)
-    } catch (error) {
-      if (!(error instanceof NoNodeError)) throw error
-    }
+    const segment = await zk.getData(path).catch(ignoring('NO_NODE'))
+    if (segment !== undefined) return segment
     if (change === undefined) return undefined
   }
   const stat = await zk.exists(path, { watch: () => change.resolve() })

@@ -1,6 +1,7 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { baseName, childPath } from '@conclave/protocol'
 import { isInOffice } from '@conclave/recipes'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken } from '../znodes/term-tokens.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
@@ -67,13 +68,9 @@ export class Candidates {
   async at(path: string): Promise<CandidatePlace | undefined> {
     const known = this.#known.get(path)
     if (known !== undefined) return known
-    try {
-      const { data, stat } = await this.#zk.getData(path)
-      // A persistent znode is not a candidate.
-      return stat.ephemeralOwner === 0n ? undefined : { path, czxid: stat.czxid, node: candidateOf(data) }
-    } catch (error) {
-      if (error instanceof NoNodeError) return undefined
-      throw error
-    }
+    const znode = await this.#zk.getData(path).catch(ignoring('NO_NODE'))
+    // A persistent znode is not a candidate.
+    if (znode === undefined || znode.stat.ephemeralOwner === 0n) return undefined
+    return { path, czxid: znode.stat.czxid, node: candidateOf(znode.data) }
   }
 }

@@ -1,4 +1,4 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { NewerFormatError } from '@conclave/core'
 import { settingDamage } from '../store/spare-setting.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
@@ -11,6 +11,7 @@ import { readOutcomes } from '../queues/ledger/outcome.ts'
 import { decodeFrame, parseInboxName } from '../queues/model/inbox-frame.ts'
 import { decodeDamage, MISSING, type Damage } from '../znodes/damage.ts'
 import { identityDamage } from '../znodes/cluster-id.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
 import { secretDamage } from '../znodes/secret-seal.ts'
 import { ServerCopies } from '../values/server-copies.ts'
@@ -32,12 +33,8 @@ export async function findDamage(
   const namesIn = async (path: string): Promise<string[]> =>
     [...((await reader.list(path))?.children ?? [])].sort()
   const check = async (path: string, judge: typeof fleetDamage): Promise<Damage[]> => {
-    try {
-      return judge(path, (await zk.getData(path, { signal })).data)
-    } catch (error) {
-      if (error instanceof NoNodeError) return []
-      throw error
-    }
+    const znode = await zk.getData(path, { signal }).catch(ignoring('NO_NODE'))
+    return znode === undefined ? [] : judge(path, znode.data)
   }
   const found = await check(layout.damage, (_, data) => decodeDamage(data))
   const published = new Set(found.map(({ path }) => path))

@@ -4,6 +4,7 @@ import { removeJob } from '../jobs/remove-job.ts'
 import { healSetting } from '../store/spare-setting.ts'
 import { writeClusterId } from '../znodes/cluster-id.ts'
 import { examineLeaf } from '../znodes/deletion.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { deleteWithEntry, isLost, removeEntry, singlesOf } from '../znodes/roster.ts'
 import { replaceSecret } from '../znodes/secret-seal.ts'
@@ -22,9 +23,7 @@ export async function giveUp(source: Source, right: RepairRight, path: string): 
   if (path === layout.store) return void (await healSetting(source))
   if (path === layout.secret) return replaceSecret(source)
   if (path === layout.values) return writeClusterId(source)
-  await remove(source, right, path).catch((error: unknown) => {
-    if (codeOf(error) !== 'NO_NODE') throw error
-  })
+  await remove(source, right, path).catch(ignoring('NO_NODE'))
 }
 
 async function remove(source: Source, right: RepairRight, damaged: string): Promise<void> {

@@ -1,7 +1,8 @@
-import { MultiError, NoNodeError, type TransactionOp } from '@conclave/client'
+import { MultiError, type TransactionOp } from '@conclave/client'
 import { deferred, messageOf, orAborted, type Logger, type Platform } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import { TreeCache, type CachedZnode } from '@conclave/recipes'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { Office } from '../znodes/office.ts'
 import { applyFenced } from '../znodes/apply-fenced.ts'
 import { examineLeaf, examineTree, replaceOps } from '../znodes/deletion.ts'
@@ -117,9 +118,7 @@ export class Scheduler {
   async #submit({ path, stat }: CachedZnode, schedule: StoredSchedule, time: Date): Promise<void> {
     const { zk, layout, network, platform, lease, logger } = this.#options
     const { task, input, options, queue } = schedule
-    const present = await examineLeaf(zk, path).catch((error: unknown) => {
-      if (!(error instanceof NoNodeError)) throw error
-    })
+    const present = await examineLeaf(zk, path).catch(ignoring('NO_NODE'))
     if (present?.stat.mzxid !== stat.mzxid) return
     const apply = (run: readonly TransactionOp[], lastJobId?: string, lastTaskId?: string): Promise<void> => {
       const data = encodeSchedule({ ...schedule, after: time.toISOString(), lastJobId, lastTaskId })

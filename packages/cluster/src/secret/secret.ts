@@ -1,5 +1,6 @@
-import { NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { KEY_BYTES } from '../znodes/secret-seal.ts'
 
@@ -26,15 +27,8 @@ export function decodeKeys(path: string, data: Uint8Array): readonly Uint8Array[
 /** Returns the data of a znode. If the znode does not exist, creates it with this number of random bytes. */
 async function readOrCreate(zk: ZooKeeper, path: string, bytes: number): Promise<Uint8Array> {
   for (;;) {
-    try {
-      return (await zk.getData(path)).data ?? new Uint8Array()
-    } catch (error) {
-      if (!(error instanceof NoNodeError)) throw error
-    }
-    try {
-      await zk.create(path, zk.platform.random.bytes(bytes))
-    } catch (error) {
-      if (!(error instanceof NodeExistsError)) throw error
-    }
+    const znode = await zk.getData(path).catch(ignoring('NO_NODE'))
+    if (znode !== undefined) return znode.data ?? new Uint8Array()
+    await zk.create(path, zk.platform.random.bytes(bytes)).catch(ignoring('NODE_EXISTS'))
   }
 }

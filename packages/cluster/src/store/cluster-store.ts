@@ -4,11 +4,12 @@
 
 import { setMaxListeners } from 'node:events'
 import { dirname } from 'node:path'
-import { MultiError, NoNodeError, type TransactionOp, type Watcher, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type Watcher, type ZooKeeper } from '@conclave/client'
 import { ClosedError, codeOf, orAborted, type Clock, type Platform } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { DeposedError } from '../znodes/deposed-error.ts'
 import { birthOf } from '../znodes/identity.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { CheckedStore, layered } from './checked-store.ts'
@@ -245,7 +246,7 @@ export class ClusterStore {
         watch && zk.exists(layout.store, { watch }),
         zk
           .getData(layout.store)
-          .then(({ data, stat }) => ({ data, version: stat.version }), undefinedIfAbsent),
+          .then(({ data, stat }) => ({ data, version: stat.version }), ignoring('NO_NODE')),
         zk.exists(layout.root).then(root => (root === null ? undefined : birthOf(root))),
       ])
     const [, , znode, birth] = await untilAnswered(zk, load, signal)
@@ -267,9 +268,4 @@ export class ClusterStore {
 interface Znode {
   readonly data: Uint8Array | null
   readonly version: number
-}
-
-function undefinedIfAbsent(error: unknown): undefined {
-  if (error instanceof NoNodeError) return undefined
-  throw error
 }

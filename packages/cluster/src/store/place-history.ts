@@ -1,5 +1,6 @@
-import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import type { TransactionOp, ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { decodeRecord, encodeRecord } from '../znodes/record-format.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
@@ -119,14 +120,11 @@ export class PlaceHistory {
   /** With a damaged record, each claim counts as a rival's. */
   async #read(): Promise<Pick<Standing, 'claims' | 'version'>> {
     const { root, storeClaims } = this.#layout
-    try {
-      const [, { data, stat }] = await Promise.all([this.#zk.sync(root), this.#zk.getData(storeClaims)])
-      const record = decodeRecord(data, storeClaims)
-      return { claims: isClaims(record) ? record : NO_CLAIMS, version: stat.version }
-    } catch (error) {
-      if (error instanceof NoNodeError) return { claims: NO_CLAIMS, version: undefined }
-      throw error
-    }
+    const [, znode] =
+      (await Promise.all([this.#zk.sync(root), this.#zk.getData(storeClaims)]).catch(ignoring('NO_NODE'))) ??
+      []
+    const record = znode && decodeRecord(znode.data, storeClaims)
+    return { claims: isClaims(record) ? record : NO_CLAIMS, version: znode?.stat.version }
   }
 }
 

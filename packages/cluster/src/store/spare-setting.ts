@@ -1,8 +1,9 @@
 // Only the setting tells where the objects of a cluster are. So each change also writes a spare.
 
-import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import type { TransactionOp, ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { CHANGED, MISSING, type Damage } from '../znodes/damage.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { decodeSetting } from './store-setting.ts'
 
@@ -64,10 +65,7 @@ interface Copy {
 /** One transaction creates both, so the setting is read last. */
 async function readBoth({ zk, layout }: Source): Promise<[setting: Copy, spare: Copy]> {
   const read = async (path: string): Promise<Copy> => {
-    const znode = await zk.getData(path).catch((error: unknown) => {
-      if (error instanceof NoNodeError) return undefined
-      throw error
-    })
+    const znode = await zk.getData(path).catch(ignoring('NO_NODE'))
     if (znode === undefined) return { path, data: null, version: -1, problem: MISSING }
     const copy = { path, data: znode.data, version: znode.stat.version }
     try {

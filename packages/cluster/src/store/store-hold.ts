@@ -1,6 +1,7 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { decodeStoreHold, extendStoreHold } from '@conclave/protocol'
+import { ignoring } from '../znodes/ignoring.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
 
 interface Source {
@@ -16,14 +17,10 @@ export interface StoreHold {
 
 /** Resolves to `undefined` unless the store is held now. */
 export async function readStoreHold({ zk, layout }: Source): Promise<StoreHold | undefined> {
-  try {
-    const { data, stat } = await zk.getData(layout.storeHold)
-    const untilMs = decodeStoreHold(data)
-    return untilMs > zk.platform.clock.wallMs() ? { atMs: stat.mtime, untilMs } : undefined
-  } catch (error) {
-    if (error instanceof NoNodeError) return undefined
-    throw error
-  }
+  const znode = await zk.getData(layout.storeHold).catch(ignoring('NO_NODE'))
+  if (znode === undefined) return undefined
+  const untilMs = decodeStoreHold(znode.data)
+  return untilMs > zk.platform.clock.wallMs() ? { atMs: znode.stat.mtime, untilMs } : undefined
 }
 
 /** Holds the store for at least this time, and resolves to the end of the hold. With 0, it ends all holds. */
@@ -45,9 +42,7 @@ export async function holdStore(source: Source, forMs: number): Promise<number> 
 /** The embedded server holds a store for its snapshots only if this znode exists. */
 export async function createStoreHold({ zk, layout }: Source): Promise<void> {
   if ((await zk.exists(layout.storeHold)) !== null) return
-  await zk.create(layout.storeHold).catch((error: unknown) => {
-    if (codeOf(error) !== 'NODE_EXISTS') throw error
-  })
+  await zk.create(layout.storeHold).catch(ignoring('NODE_EXISTS'))
 }
 
 /** `holdStore` for the command line. @internal */

@@ -1,5 +1,6 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { isCount, isRecord } from '@conclave/core'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { decodeRecord, encodeRecord } from '../znodes/record-format.ts'
 
@@ -25,14 +26,10 @@ interface Source {
 
 /** The record has a znode of its own, because release 0.4.0 drops unknown fields of the setting and the hold. */
 export async function readKeeping({ zk, layout }: Source): Promise<StoreKeeping> {
-  try {
-    const record = decodeRecord((await zk.getData(layout.storeKeeping)).data, layout.storeKeeping)
-    const { forMs, maxBytes } = isRecord(record) ? record : {}
-    return isCount(forMs) && isCount(maxBytes) ? { forMs, maxBytes } : DEFAULT_KEEPING
-  } catch (error) {
-    if (error instanceof NoNodeError) return DEFAULT_KEEPING
-    throw error
-  }
+  const znode = await zk.getData(layout.storeKeeping).catch(ignoring('NO_NODE'))
+  const record = znode && decodeRecord(znode.data, layout.storeKeeping)
+  const { forMs, maxBytes } = isRecord(record) ? record : {}
+  return isCount(forMs) && isCount(maxBytes) ? { forMs, maxBytes } : DEFAULT_KEEPING
 }
 
 export async function writeKeeping({ zk, layout }: Source, keeping: StoreKeeping): Promise<void> {

@@ -3,8 +3,9 @@
 // the servers record first. A mark that the servers do not know comes from another history, and lists the files that it can do without.
 
 import type { ZooKeeper } from '@conclave/client'
-import { codeOf, parseJson, uuid, type Logger } from '@conclave/core'
+import { parseJson, uuid, type Logger } from '@conclave/core'
 import type { ListedValue } from '../store/unused-values.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { LOOK_MS } from './copies-machine.ts'
 
@@ -198,11 +199,4 @@ export class FolderMarks {
 
 function keyOf({ owner, hash }: ListedValue): string {
   return `${owner}.${hash}`
-}
-
-function ignoring(code: string): (error: unknown) => undefined {
-  return error => {
-    if (codeOf(error) !== code) throw error
-    return undefined
-  }
 }

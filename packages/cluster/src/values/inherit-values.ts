@@ -1,5 +1,6 @@
-import { codeOf, type Disk, type Logger } from '@conclave/core'
+import type { Disk, Logger } from '@conclave/core'
 import type { Identity } from '../znodes/cluster-id.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { splitName, ValueFiles, ValueStorageError } from './value-files.ts'
 import { clusterFolderOf } from './values-folder.ts'
 
@@ -14,11 +15,8 @@ export async function inheritValues(
   if (originalId === undefined) return
   const [from, to] = [clusterFolderOf(folder, originalId), clusterFolderOf(folder, id)]
   const mark = `${to}-inherited`
-  try {
-    return await (await disk.open(mark, 'read')).close()
-  } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error
-  }
+  const marked = await disk.open(mark, 'read').catch(ignoring('ENOENT'))
+  if (marked !== undefined) return marked.close()
   const values = await copyValues(new ValueFiles(disk, from), new ValueFiles(disk, to))
   await (await disk.open(mark, 'create-or-open')).close()
   if (values > 0)

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto'
 import { unescape } from 'node:querystring'
 import { promisify } from 'node:util'
 import { deflateRaw, inflateRaw } from 'node:zlib'
-import { NodeExistsError, type ZooKeeper } from '@conclave/client'
-import { codeOf } from '@conclave/core'
+import type { ZooKeeper } from '@conclave/client'
 import { UnusedValues, type UnusedValuesOptions } from '../store/unused-values.ts'
 import { deleteTree } from '../znodes/deletion.ts'
 import { CHANGED, type Damage } from '../znodes/damage.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { ValueKey } from './value-reference.ts'
@@ -67,17 +67,13 @@ export class ServerCopies {
     const isBegun = (await untilAnswered(this.#zk, () => this.#zk.exists(path), signal))?.numChildren !== 0
     if (!isBegun && bytesOf(copies) > maxBytes) {
       // Another writer of the same value may have begun meanwhile.
-      await untilAnswered(this.#zk, () => this.#zk.delete(path)).catch((error: unknown) => {
-        if (codeOf(error) !== 'NOT_EMPTY') undefinedIfGone(error)
-      })
+      await untilAnswered(this.#zk, () => this.#zk.delete(path)).catch(ignoring('NO_NODE', 'NOT_EMPTY'))
       return 'full'
     }
     for (let at = 0; at < data.length; at += PART_BYTES) {
       const create = (): Promise<unknown> =>
         this.#zk.create(`${path}/${at / PART_BYTES}`, data.subarray(at, at + PART_BYTES))
-      await untilAnswered(this.#zk, create, signal).catch((error: unknown) => {
-        if (!(error instanceof NodeExistsError)) throw error
-      })
+      await untilAnswered(this.#zk, create, signal).catch(ignoring('NODE_EXISTS'))
     }
     return 'kept'
   }
@@ -93,7 +89,7 @@ export class ServerCopies {
     const parts: Buffer[] = []
     for (let at = 0; at < copy.storedBytes; at += PART_BYTES) {
       const read = (): ReturnType<ZooKeeper['getData']> => this.#zk.getData(`${copy.path}/${at / PART_BYTES}`)
-      const part = (await untilAnswered(this.#zk, read, signal).catch(undefinedIfGone))?.data
+      const part = (await untilAnswered(this.#zk, read, signal).catch(ignoring('NO_NODE')))?.data
       if (part === undefined || part === null) return undefined
       parts.push(part)
     }
@@ -139,13 +135,13 @@ export class ServerCopies {
     if (unused.length === 0 || !(await holds())) return false
     const remove = async ({ path }: Copy): Promise<void> =>
       deleteTree(zk, { ...(await zk.getData(path)), path, identity: [] }, ops => zk.multi([check, ...ops]))
-    for (const copy of unused) await remove(copy).catch(undefinedIfGone)
+    for (const copy of unused) await remove(copy).catch(ignoring('NO_NODE'))
     return true
   }
 
   async #list(signal: AbortSignal | undefined): Promise<Copy[]> {
     const list = (): ReturnType<ZooKeeper['getChildren']> => this.#zk.getChildren(this.#folder)
-    const { children = [] } = (await untilAnswered(this.#zk, list, signal).catch(undefinedIfGone)) ?? {}
+    const { children = [] } = (await untilAnswered(this.#zk, list, signal).catch(ignoring('NO_NODE'))) ?? {}
     return children.flatMap(name => {
       const [, owner, hash, storedBytes] = /^(.+)\.([\da-f]{64})\.(\d+)$/.exec(name) ?? []
       if (owner === undefined) return []
@@ -157,9 +153,4 @@ export class ServerCopies {
 
 function bytesOf(copies: readonly Copy[]): number {
   return copies.reduce((sum, { storedBytes }) => sum + Math.max(storedBytes, MIN_COUNTED_BYTES), 0)
-}
-
-function undefinedIfGone(error: unknown): undefined {
-  if (codeOf(error) === 'NO_NODE') return undefined
-  throw error
 }

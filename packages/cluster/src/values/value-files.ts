@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { codeOf, ConclaveError, type Disk, type DiskFile } from '@conclave/core'
 import type { ListedValue, Verdict } from '../store/unused-values.ts'
 import { STAMP_BYTES } from '../tasks/job-stamp.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { isQueuedOwner, ownerNameOf, QUEUED_PREFIX } from './queued-owner.ts'
 import type { ValueKey } from './value-reference.ts'
 
@@ -57,13 +58,10 @@ export class ValueFiles {
 
   /** Returns the chunk at this offset, which is empty at the end. Returns `undefined` if this host does not have the value. */
   async read(jobId: string, hash: string, offset: number): Promise<Buffer | undefined> {
-    let file: DiskFile
-    try {
-      file = await this.#disk.open(pathOf(this.#folder, jobId, hash), 'existing')
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return undefined
-      throw error
-    }
+    const file = await this.#disk
+      .open(pathOf(this.#folder, jobId, hash), 'existing')
+      .catch(ignoring('ENOENT'))
+    if (file === undefined) return undefined
     try {
       const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
       return chunk.subarray(0, await file.read(chunk, offset))

@@ -1,16 +1,8 @@
-import {
-  ConnectionLossError,
-  NoAuthError,
-  NodeExistsError,
-  NoNodeError,
-  OPEN_ACL,
-  Permission,
-  type Acl,
-  type ZooKeeper,
-} from '@conclave/client'
+import { NoAuthError, NoNodeError, OPEN_ACL, Permission, type Acl, type ZooKeeper } from '@conclave/client'
 import { isLoopback, NewerFormatError, UsageError, type Logger } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { NodeCache, type CachedZnode } from '@conclave/recipes'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import { onDataLost } from './lost-data.ts'
 import { finishProtection, isMarkedForProtection, needsCredentials, protectZnodes } from './protection.ts'
@@ -65,13 +57,8 @@ export async function checkClusterFormat(zk: ZooKeeper, layout: ClusterLayout): 
 }
 
 async function readRoot(zk: ZooKeeper, { root }: ClusterLayout): Promise<Uint8Array | null> {
-  try {
-    return (await zk.getData(root)).data
-  } catch (error) {
-    // The operation that needs the cluster reports these.
-    if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error
-    return null
-  }
+  // The operation that needs the cluster reports these errors.
+  return (await zk.getData(root).catch(ignoring('NO_NODE', 'NO_AUTH')))?.data ?? null
 }
 
 /** What a node must know about the root of its cluster. */
@@ -128,11 +115,7 @@ async function ensureRoot(zk: ZooKeeper, root: string): Promise<readonly Acl[]> 
     }
     // The parent is open to all, because clusters with different owners share it.
     await zk.ensurePath(parentPath(root), { acl: OPEN_ACL })
-    try {
-      await zk.create(root, encodeRecord({}))
-    } catch (error) {
-      if (!(error instanceof NodeExistsError || error instanceof ConnectionLossError)) throw error
-    }
+    await zk.create(root, encodeRecord({})).catch(ignoring('NODE_EXISTS', 'CONNECTION_LOSS'))
   }
 }
 

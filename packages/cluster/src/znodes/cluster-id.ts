@@ -1,10 +1,11 @@
 // Each cluster removes the large values that it does not need, so two clusters must never share a folder. The znode `values` names
 // that folder. The znode `identity` repeats it with a checksum, and with the birth of the root, which tells a copy from its original.
 
-import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { isRecord } from '@conclave/core'
 import { CHANGED, type Damage } from './damage.ts'
 import { birthOf } from './identity.ts'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import { decodeRecord, encodeRecord } from './record-format.ts'
 
@@ -82,12 +83,7 @@ interface Znodes {
 /** A damaged record counts as absent. */
 async function read({ zk, layout }: Source): Promise<Znodes & { readonly stored?: StoredIdentity }> {
   const [values, record] = await Promise.all(
-    [layout.values, layout.identity].map(path =>
-      zk.getData(path).catch((error: unknown) => {
-        if (error instanceof NoNodeError) return undefined
-        throw error
-      }),
-    ),
+    [layout.values, layout.identity].map(path => zk.getData(path).catch(ignoring('NO_NODE'))),
   )
   const value = record && decodeRecord(record.data, layout.identity)
   const { id, originalId, birth } = isRecord(value) ? value : {}

@@ -1,5 +1,6 @@
-import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { Backoff, isCount, parseJson, sleep } from '@conclave/core'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 
 /** Numbers stay below 10^15 until 2056. Nodes of release 0.3.0 cannot parse the id of a child with more digits. */
@@ -59,12 +60,8 @@ export async function readCounter(
   zk: ZooKeeper,
   { counter }: ClusterLayout,
 ): Promise<{ readonly next: number; readonly version?: number }> {
-  try {
-    const { data, stat } = await zk.getData(counter)
-    const next = parseJson(data)
-    return { next: isCount(next) && next < 2 ** 52 ? next : 0, version: stat.version }
-  } catch (error) {
-    if (error instanceof NoNodeError) return { next: 0 }
-    throw error
-  }
+  const znode = await zk.getData(counter).catch(ignoring('NO_NODE'))
+  if (znode === undefined) return { next: 0 }
+  const next = parseJson(znode.data)
+  return { next: isCount(next) && next < 2 ** 52 ? next : 0, version: znode.stat.version }
 }

@@ -1,5 +1,6 @@
-import { NoAuthError, NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import { untilAnswered } from './until-answered.ts'
 
@@ -84,9 +85,5 @@ export async function keepCopy(
     await zk.ensurePath(layout.setAside)
     await zk.create(`${layout.setAside}/${name}.${stat.mzxid.toString(16)}`, data)
   }
-  try {
-    await untilAnswered(zk, copy, signal)
-  } catch (error) {
-    if (![NoNodeError, NoAuthError, NodeExistsError].some(kind => error instanceof kind)) throw error
-  }
+  await untilAnswered(zk, copy, signal).catch(ignoring('NO_NODE', 'NO_AUTH', 'NODE_EXISTS'))
 }

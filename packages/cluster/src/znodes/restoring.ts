@@ -1,5 +1,6 @@
-import { NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
+import type { Watcher, ZooKeeper } from '@conclave/client'
 import { ConclaveError, deferred, isRecord, orAborted, type Logger } from '@conclave/core'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import { decodeRecord, encodeRecord, RecordFormat } from './record-format.ts'
 import { untilAnswered } from './until-answered.ts'
@@ -53,12 +54,8 @@ export function awaitRestore(
  */
 export function awaitBackups(zk: ZooKeeper, { backups }: ClusterLayout, signal: AbortSignal): Promise<void> {
   const hasNone = async (watch: Watcher): Promise<boolean> => {
-    try {
-      return (await zk.getChildren(backups, { watch })).children.length === 0
-    } catch (error) {
-      if (error instanceof NoNodeError) return true
-      throw error
-    }
+    const listing = await zk.getChildren(backups, { watch }).catch(ignoring('NO_NODE'))
+    return listing === undefined || listing.children.length === 0
   }
   return awaitCondition(zk, backups, hasNone, signal)
 }

@@ -1,7 +1,8 @@
 import { ANY_VERSION, MultiError, type TransactionOp, type Watcher } from '@conclave/client'
-import { codeOf, messageOf, type Timer } from '@conclave/core'
+import { messageOf, type Timer } from '@conclave/core'
 import { MAX_LISTED, type Damage } from './damage.ts'
 import type { Duty, Term } from './duty.ts'
+import { ignoring } from './ignoring.ts'
 import { untilAnswered } from './until-answered.ts'
 import { identityDamage } from './cluster-id.ts'
 import { sealSecret, secretDamage } from './secret-seal.ts'
@@ -206,19 +207,13 @@ export class RosterKeeper implements Duty {
   async #createFolders(): Promise<void> {
     const { zk, layout } = this.#term
     for (const path of [layout.roster, layout.entryOf(layout.jobs), layout.entryOf(layout.schedules)]) {
-      await zk.create(path).catch((error: unknown) => {
-        if (codeOf(error) !== 'NODE_EXISTS') throw error
-      })
+      await zk.create(path).catch(ignoring('NODE_EXISTS'))
     }
   }
 
   async #list(folder: string, watch?: Watcher): Promise<string[]> {
-    try {
-      return (await this.#term.zk.getChildren(folder, { watch })).children.map(name => `${folder}/${name}`)
-    } catch (error) {
-      if (codeOf(error) === 'NO_NODE') return []
-      throw error
-    }
+    const listing = await this.#term.zk.getChildren(folder, { watch }).catch(ignoring('NO_NODE'))
+    return listing?.children.map(name => `${folder}/${name}`) ?? []
   }
 
   #enqueue(step: () => Promise<void>): void {

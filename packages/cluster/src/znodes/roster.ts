@@ -1,10 +1,11 @@
 // A job, a schedule, the settings of the fleet and the folder of the queues leave no trace when they are gone. So the leader gives
 // each an empty znode in the roster, and whoever removes one removes that entry first. An entry without its record shows a loss.
 
-import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { baseName, parentPath, type Stat } from '@conclave/protocol'
 import { LOST_SETTINGS, MISSING, type Damage } from './damage.ts'
 import { deleteLeafOps, type Examined } from './deletion.ts'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 
 interface Source {
@@ -21,7 +22,7 @@ export function singlesOf(layout: ClusterLayout): readonly string[] {
 export async function readRoster({ zk, layout }: Source): Promise<string[]> {
   const listed = await Promise.all(
     [layout.jobs, layout.schedules].map(async folder => {
-      const listing = await zk.getChildren(layout.entryOf(folder)).catch(unlessMissing)
+      const listing = await zk.getChildren(layout.entryOf(folder)).catch(ignoring('NO_NODE'))
       return (listing?.children ?? []).map(name => `${folder}/${name}`)
     }),
   )
@@ -54,7 +55,7 @@ export function lossOf(layout: ClusterLayout, path: string): Damage {
 
 /** Call this before a job is deleted, once its record has the state `removing` or is unreadable. */
 export async function removeEntry({ zk, layout }: Source, path: string, signal?: AbortSignal): Promise<void> {
-  await zk.delete(layout.entryOf(path), { signal }).catch(unlessMissing)
+  await zk.delete(layout.entryOf(path), { signal }).catch(ignoring('NO_NODE'))
 }
 
 /** Deletes a znode without children and its entry in one step, even if the leader is creating the entry. */
@@ -75,9 +76,4 @@ export async function deleteWithEntry({ zk, layout }: Source, leaf: Examined): P
       if (error.code !== 'NODE_EXISTS' && error.code !== 'NO_NODE') throw error
     }
   }
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (error instanceof NoNodeError) return undefined
-  throw error
 }

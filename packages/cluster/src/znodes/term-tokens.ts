@@ -1,7 +1,8 @@
-import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
 import { DeposedError } from './apply-fenced.ts'
 import { numberAt, reserveNumbers } from './counter.ts'
+import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import type { Office } from './office.ts'
 import { untilAnswered } from './until-answered.ts'
@@ -42,12 +43,8 @@ export async function readPublishedToken(
   zk: ZooKeeper,
   { leaderToken }: ClusterLayout,
 ): Promise<PublishedToken | undefined> {
-  try {
-    return decodePublishedToken((await zk.getData(leaderToken)).data)
-  } catch (error) {
-    if (error instanceof NoNodeError) return undefined
-    throw error
-  }
+  const znode = await zk.getData(leaderToken).catch(ignoring('NO_NODE'))
+  return znode && decodePublishedToken(znode.data)
 }
 
 /**

@@ -1,5 +1,6 @@
-import { isTransient, MultiError, NoNodeError, type TransactionOp } from '@conclave/client'
+import { isTransient, MultiError, type TransactionOp } from '@conclave/client'
 import { sleep } from '@conclave/core'
+import { ignoring } from '../../znodes/ignoring.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { inboxNameOf } from '../model/inbox-frame.ts'
 import { decodeUsage, encodeUsage, NO_TALLY, NO_USAGE } from '../model/inbox-usage.ts'
@@ -36,7 +37,7 @@ export class InboxWriter {
   async measure(): Promise<Measure> {
     const { zk, layout } = this.#source
     const read = (path: string): Promise<Awaited<ReturnType<typeof zk.getData>> | undefined> =>
-      zk.getData(path).catch(unlessMissing)
+      zk.getData(path).catch(ignoring('NO_NODE'))
     // The usage must not be older than the tally, which omits what a usage has covered.
     const [inbox, usage] = await untilAnswered(
       zk,
@@ -100,9 +101,4 @@ export class InboxWriter {
       await sleep(platform.clock, POLL_MS, signal)
     }
   }
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (error instanceof NoNodeError) return undefined
-  throw error
 }

@@ -1,7 +1,7 @@
-import { NoAuthError, NoNodeError, type TransactionOp } from '@conclave/client'
-import { codeOf } from '@conclave/core'
+import { NoAuthError, NoNodeError } from '@conclave/client'
 import { ensureWholeCluster } from '../../znodes/access.ts'
 import { numberAt, reserveNumbers } from '../../znodes/counter.ts'
+import { ignoring } from '../../znodes/ignoring.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { Frame } from '../model/messages.ts'
@@ -18,16 +18,8 @@ export async function ensureQueues({ zk, layout }: Pick<QueueSource, 'zk' | 'lay
   const { root, head, keeper, log, pages, inbox, producers } = layout.queues
   await ensureWholeCluster(zk, layout)
   if ((await zk.exists(root)) !== null) return
-  try {
-    await zk.multi(
-      [root, head, keeper, log, pages, inbox, producers].map((path): TransactionOp => ({
-        op: 'create',
-        path,
-      })),
-    )
-  } catch (error) {
-    if (codeOf(error) !== 'NODE_EXISTS') throw error
-  }
+  const paths = [root, head, keeper, log, pages, inbox, producers]
+  await zk.multi(paths.map(path => ({ op: 'create', path }))).catch(ignoring('NODE_EXISTS'))
 }
 
 /** A producer as leaders know it: an ephemeral znode, a block of ids, and the numbers of its frames. */

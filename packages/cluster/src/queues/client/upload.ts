@@ -1,5 +1,5 @@
-import { NodeExistsError } from '@conclave/client'
 import { uuid } from '@conclave/core'
+import { ignoring } from '../../znodes/ignoring.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { inputOwnerOf, ownerNameOf } from '../../values/queued-owner.ts'
 import type { QueueSource } from './leader-connection.ts'
@@ -29,12 +29,8 @@ export class Upload {
     const create = async (): Promise<void> => {
       await ensureQueues(this.#source)
       signal.throwIfAborted()
-      try {
-        this.sessionId = (await zk.create(this.#path, null, { mode: 'ephemeral' })).stat.ephemeralOwner
-      } catch (error) {
-        if (!(error instanceof NodeExistsError)) throw error
-        this.sessionId = (await zk.exists(this.#path))?.ephemeralOwner
-      }
+      const created = await zk.create(this.#path, null, { mode: 'ephemeral' }).catch(ignoring('NODE_EXISTS'))
+      this.sessionId = (created?.stat ?? (await zk.exists(this.#path)))?.ephemeralOwner
     }
     return untilAnswered(zk, create, signal)
   }

@@ -1,8 +1,9 @@
-import { NoAuthError, NoNodeError, type TransactionOp, type Watcher } from '@conclave/client'
+import type { TransactionOp, Watcher } from '@conclave/client'
 import { codeOf, deferred, isRecord, orAborted, parseJson } from '@conclave/core'
 import { Candidates } from '../../members/candidates.ts'
 import { applyFenced } from '../../znodes/apply-fenced.ts'
 import type { Term } from '../../znodes/duty.ts'
+import { ignoring } from '../../znodes/ignoring.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { decodeLeaderAddress } from '../model/leader-address.ts'
 import { DOWNGRADING, FORMAT_2_RELEASE, whileRuns, type OldNodes } from '../model/old-nodes.ts'
@@ -60,11 +61,11 @@ export class OldNodeWatch {
       zk,
       () =>
         Promise.all([
-          zk.getChildren(layout.election, { watch }).catch(unlessUnreadable),
-          zk.exists(layout.oldNodes, { watch }).catch(unlessUnreadable),
+          zk.getChildren(layout.election, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
+          zk.exists(layout.oldNodes, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
           this.#candidates.oldestBefore(FORMAT_2_RELEASE),
-          zk.getData(layout.oldNodes).catch(unlessUnreadable),
-          zk.getData(layout.queues.keeper).catch(unlessUnreadable),
+          zk.getData(layout.oldNodes).catch(ignoring('NO_NODE', 'NO_AUTH')),
+          zk.getData(layout.queues.keeper).catch(ignoring('NO_NODE', 'NO_AUTH')),
         ]),
       this.#signal,
     )
@@ -99,9 +100,4 @@ export class OldNodeWatch {
       throw error
     }
   }
-}
-
-function unlessUnreadable(error: unknown): undefined {
-  if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined
-  throw error
 }

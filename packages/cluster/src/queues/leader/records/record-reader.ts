@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { orAborted } from '@conclave/core'
+import { ignoring } from '../../../znodes/ignoring.ts'
 import type { QueueLayout } from '../../../znodes/layout.ts'
 import { untilAnswered } from '../../../znodes/until-answered.ts'
 import { partsOf } from './split-records.ts'
@@ -68,13 +69,8 @@ export class RecordReader {
   }
 
   async #ask<T>(read: () => Promise<T>): Promise<T | undefined> {
-    try {
-      return await (this.#zk === undefined
-        ? orAborted(read(), this.#signal)
-        : untilAnswered(this.#zk, read, this.#signal))
-    } catch (error) {
-      if (error instanceof NoNodeError) return undefined
-      throw error
-    }
+    const answer =
+      this.#zk === undefined ? orAborted(read(), this.#signal) : untilAnswered(this.#zk, read, this.#signal)
+    return answer.catch(ignoring('NO_NODE'))
   }
 }

@@ -1,7 +1,7 @@
 // `QueueRepair` collects the damage that loads and reads find. The `ObjectCensus` looks for missing objects
 // in the background. `named-objects.ts` tells which objects the ledger needs, and what their loss costs.
 
-import { NoNodeError, type Watcher } from '@conclave/client'
+import type { Watcher } from '@conclave/client'
 import { codeOf, isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../../znodes/apply-fenced.ts'
 import {
@@ -15,6 +15,7 @@ import {
   type Damage,
 } from '../../../znodes/damage.ts'
 import type { Term } from '../../../znodes/duty.ts'
+import { ignoring } from '../../../znodes/ignoring.ts'
 import { untilAnswered } from '../../../znodes/until-answered.ts'
 import { LOST, stopsAllQueues } from '../../model/lost.ts'
 
@@ -62,9 +63,7 @@ export class QueueRepair {
     const { children } = await untilAnswered(zk, () => zk.getChildren(root), this.#signal)
     for (const path of [keeper, producers, pages, inbox, ...(isBeforeFold ? [head, log] : [])]) {
       if (children.includes(path.slice(root.length + 1))) continue
-      await applyFenced(zk, lease.check, [{ op: 'create', path }]).catch((error: unknown) => {
-        if (codeOf(error) !== 'NODE_EXISTS') throw error
-      })
+      await applyFenced(zk, lease.check, [{ op: 'create', path }]).catch(ignoring('NODE_EXISTS'))
       if (path === inbox) this.report({ path, problem: MISSING, lost: LOST.inbox })
       else logger.log('warn', 'a missing znode of the queues is created again', { path })
     }
@@ -170,12 +169,7 @@ export class QueueRepair {
 
   async #read(path: string): Promise<Buffer | null | undefined> {
     const { zk } = this.#term
-    try {
-      return (await untilAnswered(zk, () => zk.getData(path), this.#signal)).data
-    } catch (error) {
-      if (error instanceof NoNodeError) return undefined
-      throw error
-    }
+    return (await untilAnswered(zk, () => zk.getData(path), this.#signal).catch(ignoring('NO_NODE')))?.data
   }
 
   #enqueue(step: () => Promise<void>): void {
