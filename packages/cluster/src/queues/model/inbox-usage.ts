@@ -4,8 +4,9 @@ import { CorruptQueueError } from './errors.ts'
 import { encodeHeader, splitHeader } from './stored-lines.ts'
 
 /*
- * Two records let producers keep the limits without a leader. The leader publishes the `Usage` of its ledger. Producers add each
- * frame to the `Tally`, in the transaction that writes the frame. Both list queues by `digestOf` their names.
+ * Two records let producers keep the limits without a leader. The leader publishes the `Usage` of its ledger.
+ * Producers add each frame to the `Tally`, in the transaction that writes the frame. Both list queues by
+ * `digestOf` their names.
  */
 
 export interface Usage {
