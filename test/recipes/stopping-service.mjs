@@ -5,12 +5,13 @@ import { ZooKeeper } from '@conclave/client'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Barrier, LeaderElection, Lock } from '@conclave/recipes'
 
+const print = line => process.stdout.write(`${line}\n`)
 const [connect, kind] = process.argv.slice(2)
-const closeOnSignal = () => console.log('own shutdown')
+const closeOnSignal = () => print('own shutdown')
 const zk = kind === 'node' ? await clientOfNode() : await ZooKeeper.connect(connect, { closeOnSignal })
 
 const server = createServer((_request, response) => {
-  console.log('request')
+  print('request')
   void new Barrier(zk, '/request').wait().then(() => response.end('answer'))
 }).listen(0, '127.0.0.1')
 await once(server, 'listening')
@@ -21,12 +22,12 @@ await new ServiceRegistry(zk, '/services').register(instance, { server, noticeMs
 void new Lock(zk, '/taken').acquire()
 
 await new LeaderElection(zk, '/web').lead(async ({ signal, check }) => {
-  console.log('leads')
+  print('leads')
   await once(signal, 'abort')
-  console.log('told to stop')
+  print('told to stop')
   await new Barrier(zk, '/leadership').wait()
   await zk.multi([check])
-  console.log('finished')
+  print('finished')
   if (kind === 'faulty') void Promise.reject(new Error('a bug of the program'))
 })
 

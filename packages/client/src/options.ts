@@ -12,7 +12,7 @@ import {
 import { DEFAULT_MAX_FRAME_BYTES, OPEN_ACL, type Acl } from '@conclave/protocol'
 import type { SessionCredentials } from './session/connection-state.ts'
 import type { SaslCredentials } from './session/sasl-digest-md5.ts'
-import { checkDuration } from './shutdown/shutdown.ts'
+import { checkDuration, DRAIN_TIMEOUT_MS } from './shutdown/shutdown.ts'
 
 /** An identity of the client. For the scheme `digest`, `auth` is `user:password`. */
 export interface AuthInfo {
@@ -126,7 +126,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     establishTimeoutMs: sessionTimeoutMs,
     waitForServer: true,
     closeTimeoutMs: shortMs,
-    drainTimeoutMs: 10_000,
+    drainTimeoutMs: DRAIN_TIMEOUT_MS,
     closeOnSignal: false,
     chroot: '/',
     auth: [],

@@ -1,5 +1,13 @@
 import { inspect } from 'node:util'
-import { deferred, messageOf, TimeoutError, UsageError, type Clock, type Logger } from '@conclave/core'
+import {
+  deferred,
+  messageOf,
+  silentLogger,
+  TimeoutError,
+  UsageError,
+  type Clock,
+  type Logger,
+} from '@conclave/core'
 
 /**
  * - `leave`: instances leave their registries, and providers get the time to notice it.
@@ -8,6 +16,8 @@ import { deferred, messageOf, TimeoutError, UsageError, type Clock, type Logger 
  * - `end`: so do the functions that have got a right during the hand-over. No further function begins.
  */
 const STEPS = ['leave', 'finish', 'handOver', 'end'] as const
+
+export const DRAIN_TIMEOUT_MS = 10_000
 
 type Step = (typeof STEPS)[number]
 
@@ -100,8 +110,12 @@ export class Shutdown {
 }
 
 /** The shutdown of a `ZooKeeper`. It is no member, because users would see a member. @internal */
-export function shutdownOf(client: { readonly platform: object }): Shutdown {
-  return shutdowns.get(client.platform)!
+export function shutdownOf({ platform }: { readonly platform: { readonly clock: Clock } }): Shutdown {
+  // A client from another copy of this package closes at once, but recipes must still work with it.
+  return (
+    shutdowns.get(platform) ??
+    new Shutdown(platform, { clock: platform.clock, logger: silentLogger, drainTimeoutMs: DRAIN_TIMEOUT_MS })
+  )
 }
 
 /** Throws `UsageError` unless the option is absent or a duration. @internal */
