@@ -16,6 +16,8 @@ export const AREAS = {
   backup: ['cluster/src/backup'],
   access: ['core/src/platform/access', 'gateway/src/http/access.ts', 'gateway/src/http/scopes.ts'],
 }
+/** It has no mutants, but its loop must end with a failed run. Otherwise each such run costs a new process. */
+const POLLING = 'packages/testing/src/eventually.ts'
 const STRYKER = '@stryker-mutator/instrumenter'
 /** The last version that runs on Node.js 20. */
 const VERSION = '9.6.1'
@@ -64,7 +66,7 @@ export async function instrument(mutants, areas) {
   const placeOf = (name, { location, replacement }) => JSON.stringify([name, location, replacement])
   const ids = new Map(mutants.map(mutant => [placeOf(mutant.name, mutant), mutant.id]))
   const result = await stryker(
-    sourceNames(areas).map(name => ({
+    [...sourceNames(areas), POLLING].map(name => ({
       name,
       content: read(name),
       mutate: mutants.filter(mutant => mutant.name === name).map(({ location }) => location),
