@@ -208,3 +208,10 @@ test.each([
     expect((await next.cluster.status()).damage).toBeUndefined()
   }),
 )
+
+test('backup - fails with the reason if it may not read the queues', () =>
+  withBackups(async ({ app, backUp }) => {
+    await app.queue.add('repeat', 1)
+    await app.zk.setAcl(layout.queues.head, [{ scheme: 'world', id: 'anyone', perms: 2 }])
+    expect(await refusalOf(backUp())).toMatch(/^NO_AUTH/)
+  }))

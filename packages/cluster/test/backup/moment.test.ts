@@ -147,3 +147,12 @@ test.each([
 ])('restore - of %j over %i producers of release 0.3.0 goes on at %i', (moment, present, expected) => {
   expect(producersAfter(moment as never, present)).toBe(expected)
 })
+
+test('backup - gives each znode its own data, also beyond the reads in flight', async () => {
+  await using scene = await startCopying()
+  const paths = Array.from({ length: 70 }, (_, at) => `/${at}`)
+  await Promise.all(paths.map(path => scene.zk.create(path, path)))
+  const data: string[] = []
+  for await (const [, znode] of scene.copier.readAll(paths)) data.push(String(znode!.data))
+  expect(data).toEqual(paths)
+})

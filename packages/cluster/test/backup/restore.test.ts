@@ -212,3 +212,32 @@ test(
       await expect(restore({ forced: true })).rejects.toThrow("restore has no option 'forced'")
     }),
 )
+
+test('restore - gives a new cluster on the embedded server its default store', () =>
+  withBackups(async ({ app, connect, fill, backUp, restore }) => {
+    await app.cluster.store.set(MEMORY_URL)
+    await fill()
+    const { objects: pages } = await backUp()
+    const copy = await connect('copy', { cluster: 'copy', storeFolder: '/data/store' })
+    await restore({}, copy)
+    expect(await copy.cluster.store.get()).toMatchObject({ url: '/data/store', objects: { pages } })
+  }))
+
+test('restore - of a cluster with a node of 0.3.0 moves its tickets forward, and creates no queues', () =>
+  withBackups(async ({ app: { cluster, queue, zk }, backUp, restore, editMoment }) => {
+    await cluster.submit('other', [1])
+    const old = { nodeId: 'old', pid: 1, endpoint: { host: 'old', port: 1 }, incarnation: 'i', entries: 0 }
+    await zk.ensurePath(layout.election)
+    await zk.create(`${layout.election}/old`, JSON.stringify({ ...old, runsQueues: true }), {
+      mode: 'ephemeral',
+    })
+    await backUp()
+    await restore({ force: true })
+    expect(await zk.exists(layout.queues.root)).toBeNull()
+
+    await queue.add('repeat', 1)
+    await backUp()
+    editMoment({ nextNumber: 2 ** 49 })
+    await restore({ force: true })
+    expect(String((await zk.getData(layout.queues.head)).data)).toContain(`"nextTicket":${2 ** 49}`)
+  }))

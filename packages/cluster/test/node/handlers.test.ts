@@ -192,6 +192,8 @@ test('worker - one that stays blocked loses its task, fails its probes, and then
       options => ((probes = options.application), startNode(options)),
     )
     const worker = await work(forEver, { maxBlockedMs: 3_000 })
+    // The node pings an idle worker rarely, so the task must wake the watch.
+    await world.sleep(1_000)
     const task = await queue.add('hang', null, { attempts: 1 })
     const after = async (ms: number) => {
       await world.sleep(ms)
@@ -223,4 +225,23 @@ test('worker - one that stays blocked loses its task, fails its probes, and then
     expect(await after(1_000)).toEqual(['closing', 'dead', true, false])
     await closing
     expect(await after(1_000)).toEqual([undefined, 'dead', true, false])
+  }))
+
+test('worker - the failure of its node is thrown if nobody listens', () =>
+  withApplications(async ({ connect, world }) => {
+    const closed = deferred()
+    const { work } = await connect('a', {}, async options =>
+      Object.defineProperty(await startNode(options), 'closed', { value: closed.promise }),
+    )
+    await work(String)
+    const uncaught: unknown[] = []
+    using _microtasks = vi.spyOn(globalThis, 'queueMicrotask').mockImplementation(
+      run =>
+        void Promise.resolve()
+          .then(run)
+          .catch(error => uncaught.push(error)),
+    )
+    closed.reject(new Error('it is broken'))
+    await world.sleep(1_000)
+    expect(uncaught).toMatchObject([{ message: 'it is broken' }])
   }))

@@ -240,3 +240,14 @@ test('store - of two holds at once, the longer one counts', () =>
     await Promise.all([5_000, 9_000].map(forMs => store.hold({ forMs })))
     expect(await store.hold({ forMs: 1 })).toBe(world.clock.wallMs() + 9_000)
   }))
+
+test('store - a move can be taken back before a leader has carried it out', () =>
+  withApplications(async ({ connect, world }) => {
+    const { store } = (await connect('operator')).cluster
+    await store.set(MEMORY_URL)
+    const { location } = await store.get()
+    const copy = location!.replace(MEMORY_URL, 's3://copy')
+    world.store.objects.set(`${copy}/identity`, world.store.objects.get(`${location}/identity`)!)
+    for (const url of ['s3://copy', MEMORY_URL]) await store.set(url)
+    expect(await store.get()).toMatchObject({ location, movingFrom: [copy] })
+  }))

@@ -54,3 +54,11 @@ test('store - a node that sees another store gives up its candidacy until it fin
   await scene.until(() => next !== undefined, 'the permission')
   expect([next!.aborted, store.meter.report().trouble]).toEqual([false, undefined])
 })
+
+test('store - a node that waits for the first answer goes on waiting after a refusal', async () => {
+  await using scene = await StoreScene.start(MEMORY_URL)
+  scene.memory.lose('identity')
+  scene.memory.delayMs = 500
+  await using guard = await guardOf(scene, scene.connect())
+  expect(await Promise.race([guard.permission(NEVER), scene.advance(2_000)])).toBeUndefined()
+})

@@ -1,9 +1,10 @@
-import { deferred, nodePlatform, sleep } from '@conclave/core'
+import { deferred, nodePlatform, silentLogger, sleep } from '@conclave/core'
 import { seededRandom, SimulatedDisk, VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { Chore } from '../../src/store/chore.ts'
 import { FolderStore } from '../../src/store/folder-store.ts'
 import { ObjectReads } from '../../src/store/object-reads.ts'
+import { PlaceHistory } from '../../src/store/place-history.ts'
 import { readersOf } from '../../src/store/place-readers.ts'
 import { StoreMeter } from '../../src/store/store-meter.ts'
 import { probeStore } from '../../src/store/store-probe.ts'
@@ -182,4 +183,42 @@ test('folder store - a write that fails leaves no file', async () => {
     new FolderStore({ ...nodePlatform, disk }, '/store').put('pages/1', Buffer.from('a'), NEVER),
   ).rejects.toThrow('ENOSPC')
   expect(await disk.list('/store/unfinished')).toEqual([])
+})
+
+test('store - a setting of another place is outdated, although a restored snapshot repeats its version', async () => {
+  await using scene = await StoreScene.start(MEMORY_URL)
+  const store = scene.connect()
+  const stale = { ...(await store.read())!, place: await store.prepare(MEMORY_URL) }
+  const history = new PlaceHistory({ zk: scene.zk, layout: scene.coordination.layout }, store)
+  expect(await history.claim(stale, undefined)).toMatchObject({ state: 'outdated' })
+})
+
+test('store - a failure is forgotten if the cluster has no store', async () => {
+  await using scene = await StoreScene.start()
+  const [store, leaving] = [scene.connect(), new AbortController()]
+  await store.meter.watch(refuse).catch(() => {})
+  const running = new StoreWatch({
+    store,
+    logger: silentLogger,
+    wantedUrl: undefined,
+    hasValueStore: false,
+    askCandidates: refuse,
+    resign() {},
+  }).run(leaving.signal)
+  await scene.advance(4_000)
+  leaving.abort()
+  await running.catch(() => {})
+  expect(store.meter.report().trouble).toBeUndefined()
+})
+
+test('store - the leader asks once a minute whether a large value is still used', async () => {
+  await using scene = await StoreScene.start(MEMORY_URL)
+  scene.memory.objects.set(
+    `${(await scene.control.get()).location}/values/queues_2finput-1.${'a'.repeat(64)}`,
+    Buffer.alloc(1),
+  )
+  let questions = 0
+  await scene.lead({ values: { unusedOwners: async () => (questions++, []), takeBack: refuse } })
+  await scene.advance(61_000)
+  expect(questions).toBe(2)
 })

@@ -62,9 +62,11 @@ test('owner - a system that does not tell recognizes nobody', async () => {
   expect(await OwnerCheck.open(() => Promise.resolve([]), port, silentLogger)).toBeUndefined()
   let isBroken = false
   const breaking: SocketTable = wanted => (isBroken ? Promise.reject(new Error('EMFILE')) : table(wanted))
-  const check = await OwnerCheck.open(breaking, port, silentLogger)
+  const log = vi.fn<() => void>()
+  const check = await OwnerCheck.open(breaking, port, { log })
   isBroken = true
   expect(await check!.isOwner((await call()).accepted)).toBe(false)
+  expect(log).toHaveBeenCalledWith('warn', 'the system does not tell who connects', { reason: 'EMFILE' })
 })
 
 test('socket table - /proc lists IPv6, and IPv4 in the IPv6 sockets that Java uses', () => {

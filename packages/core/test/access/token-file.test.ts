@@ -70,3 +70,10 @@ test('tokens - those of the usual generators are strong', () => {
   const made = [TOKEN, '3f9c1a7e-52b8-4d06-9e41-c7a0b85d2f63', randomBytes(32).toString('hex')]
   expect(made.map(weaknessOf)).toEqual([undefined, undefined, undefined])
 })
+
+test('tokens - need seven different steps between their characters', () => {
+  expect(['abdgkpvwxyz', 'abdgkpvwxyy'].map(end => weaknessOf(`TUVWXYZ[\\]^_\`${end}`))).toEqual([
+    'it repeats itself, or counts',
+    undefined,
+  ])
+})
