@@ -163,3 +163,22 @@ test('dashboard - shows, kills and drains copies', { tags: ['browser'] }, async 
   await page.getByRole('cell', { name: 'drained' }).waitFor()
   expect(isRunning(second!.pid)).toBe(false)
 })
+
+test(
+  'restart - deploys a program in Python, and refuses a version that fails its check',
+  { tags: ['curator-and-kazoo'] },
+  async () => {
+    const app = (status: number): string => `import os, http.server, socketserver
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self): self.send_response(${status}); self.end_headers()
+socketserver.TCPServer(('127.0.0.1', int(os.environ['PORT'])), Handler).serve_forever()`
+    const { conclave, cluster, untilUp, write } = await open({ 'app.py': app(200) })
+    conclave('up -n 1 --start-timeout 5s --check http://127.0.0.1:$PORT/health -- python3 app.py')
+    const old = await untilUp(1)
+    await cluster.restart({ trialMs: 0 })
+    const good = await untilUp(1, old)
+    write('app.py', app(500))
+    await expect(cluster.restart()).rejects.toThrow('status 500')
+    expect(await untilUp(1)).toEqual(good)
+  },
+)
