@@ -143,7 +143,10 @@ describe('commands', () => {
     const nodePid = Number(await printed(up, /is up \(pid (\d+)/))
     const { pid } = JSON.parse(readFileSync(join(data, 'conclave-server.json'), 'utf8')) as { pid: number }
     expect(listenersOf(pid)).toEqual([])
-    expect(listenersOf(up.pid)).toEqual([new URL(url).host])
+    const reports = listenersOf(up.pid).filter(address => address !== new URL(url).host)
+    expect(reports).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)])
+    for (const text of ['{"type":"alive"}\n', 'x'.repeat(4_097)])
+      expect(await asOtherUser(tryReport, reports[0]!, text)).toBe('refused')
     const links = listenersOf(nodePid)
     expect(links).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)])
     expect(await asOtherUser(tryLink, links[0]!)).toBe('refused')
@@ -182,6 +185,15 @@ describe('commands', () => {
     expect(await asOtherUser(readAndWrite, url)).toEqual(REFUSED)
   })
 })
+
+/** Writes to the port on which a copy reports to its agent. The agent never closes a link that it accepts. */
+function tryReport(address: string, text: string): Promise<string> {
+  const socket = process.getBuiltinModule('node:net').connect(Number(address.split(':')[1]), '127.0.0.1')
+  socket.on('error', () => {}).write(text)
+  return new Promise(resolve =>
+    socket.on('data', () => resolve('answered')).on('close', () => resolve('refused')),
+  )
+}
 
 /** The TCP addresses on which a process listens. Those of IPv6 stay hexadecimal. */
 function listenersOf(pid: number): string[] {

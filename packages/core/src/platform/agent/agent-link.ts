@@ -21,6 +21,9 @@ const NONCE_BYTES = 12
 const TAG_BYTES = 16
 /** Enough for a session with a bundle of certificates. */
 const MAX_LINE_CHARS = 4 * 1024 * 1024
+/** The limits for connections that have not shown the key yet. A thread's first message is short. */
+const MAX_STRANGERS = 128
+const MAX_FIRST_LINE_CHARS = 4_096
 
 /** Returns a variable that an agent has set for this process. Without an agent, the library reads no variables. @internal */
 export function agentVariable(name: `CONCLAVE_${string}`): string | undefined {
@@ -70,19 +73,31 @@ export interface AgentLinkHandler {
 export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<AgentLinks> {
   const key = randomBytes(32)
   const sockets = new Set<Socket>()
+  const strangers = new Set<Socket>()
   const server = createServer(socket => {
     sockets.add(socket)
+    if (strangers.add(socket).size > MAX_STRANGERS) {
+      const [oldest] = strangers
+      strangers.delete(oldest!.destroy())
+    }
     let rest = ''
-    socket.on('error', () => {}).on('close', () => (sockets.delete(socket), handler.onClose(socket)))
+    socket
+      .on('error', () => {})
+      .on('close', () => {
+        sockets.delete(socket)
+        strangers.delete(socket)
+        handler.onClose(socket)
+      })
     socket.setEncoding('latin1').on('data', (text: string) => {
       const lines = (rest + text).split('\n')
       rest = lines.pop()!
-      if (rest.length > MAX_LINE_CHARS) socket.destroy()
       for (const line of lines) {
         const message = decrypt(line, key)
         if (message === undefined) return void socket.destroy()
+        strangers.delete(socket)
         handler.onMessage(message, socket)
       }
+      if (rest.length > (strangers.has(socket) ? MAX_FIRST_LINE_CHARS : MAX_LINE_CHARS)) socket.destroy()
     })
   })
   const listener = await startListening(server, { host: HOST, port: 0 })
