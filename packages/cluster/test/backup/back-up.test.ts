@@ -215,3 +215,14 @@ test('backup - fails with the reason if it may not read the queues', () =>
     await app.zk.setAcl(layout.queues.head, [{ scheme: 'world', id: 'anyone', perms: 2 }])
     expect(await refusalOf(backUp())).toMatch(/^NO_AUTH/)
   }))
+
+test('backup - carries the counter of ids and tokens to another cluster', () =>
+  withBackups(async ({ app, connect, backUp, restore }) => {
+    await app.queue.add('repeat', 1)
+    await app.zk.setData(layout.counter, String(2 ** 49))
+    await backUp()
+    const copy = await connect('copy', { cluster: 'copy' })
+    await restore({}, copy)
+    await copy.work(HANDLERS)
+    expect((await copy.cluster.status()).leader!.fencingToken).toBeGreaterThan(2 ** 49)
+  }))

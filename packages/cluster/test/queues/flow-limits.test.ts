@@ -139,3 +139,14 @@ test('step - can postpone its task without a failure, and a cancellation aborts 
       'TaskAbortedError',
     ])
   }))
+
+test('steps - with more results than a journal holds keep the later ones as large values', () =>
+  withApplications(async ({ connect }) => {
+    const { work, queue } = await connect('app')
+    await work(async (_, { step }) => {
+      let length = 0
+      for (const name of 'abcdefg') length += (await step(name, () => name.repeat(100_000))).length
+      return length
+    })
+    expect(await (await queue.add('flow')).result()).toBe(700_000)
+  }))

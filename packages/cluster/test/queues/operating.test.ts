@@ -145,3 +145,27 @@ test('result - a timeout names a leader that this process cannot reach', () =>
       /^TIMEOUT: .*; .*the leader .*app:1/,
     )
   }))
+
+test('cancelAll - does not count a task that has succeeded since its selection', async () => {
+  await using scene = await startScene()
+  const { queue, does, world } = scene
+  const slow = await world.addProducer()
+  await world.advance(3_000)
+  await does(slow.queue().add('work', 1, { delayMs: 500 }))
+  slow.toPeers.hold('in')
+  const cancelling = slow.queue().cancelAll({})
+  await world.advance(1_000)
+  slow.toPeers.heal()
+  expect([await does(cancelling), (await does(queue.stats())).succeeded]).toEqual([0, 1])
+})
+
+test('full queue - names the settings that keep the own ids of ended tasks', () =>
+  withApplications(async ({ connect }) => {
+    const { work, queue, cluster } = await connect('app')
+    await work(String)
+    await (await queue.add('any', 1, { id: 'own' })).result()
+    await queue.configure({ maxBytes: 1 })
+    await expect(cluster.queue('q', { waitMs: 500 }).add('any', 2)).rejects.toThrow(
+      'kept for retentionMs or dedupMs',
+    )
+  }))

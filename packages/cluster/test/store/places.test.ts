@@ -251,3 +251,19 @@ test('store - a move can be taken back before a leader has carried it out', () =
     for (const url of ['s3://copy', MEMORY_URL]) await store.set(url)
     expect(await store.get()).toMatchObject({ location, movingFrom: [copy] })
   }))
+
+test('store - a retired place stays if a copy claims it just before its deletion', () =>
+  withBackups(async ({ app, world, fill, backUp, restore }) => {
+    await app.cluster.store.set(MEMORY_URL)
+    await app.cluster.store.keep({ forMs: 0 })
+    await fill()
+    const saved = await backUp()
+    const { keptStore } = await restore({ force: true })
+    world.onRequest = () => (request, send) => {
+      if (request.endsWith('-retired'))
+        world.store.objects.set(`${keptStore}/history/claim-999-rival`, Buffer.alloc(0))
+      return send()
+    }
+    await world.sleep(45_000)
+    expect(world.store.pages(keptStore)).toHaveLength(saved.objects)
+  }))
