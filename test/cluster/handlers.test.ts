@@ -51,6 +51,26 @@ describe('handlers', () => {
     await scene[Symbol.asyncDispose]()
   })
 
+  test('see their own task as running, and the tasks behind it as waiting', async () => {
+    const queue = cluster.queue('held')
+    await work(
+      'held',
+      async (input: number) => (input === 100 ? JSON.parse(JSON.stringify(await queue.stats())) : null),
+      { concurrency: 1 },
+    )
+    const tasks = await queue.addMany(many(200, 'look'))
+    expect(await tasks[100]!.result()).toMatchObject({ succeeded: 100, running: 1, waiting: 99 })
+  })
+
+  test('free a rate limit from their start on, and not from their end', async () => {
+    const [queue, held] = [cluster.queue('paced'), gate()]
+    await queue.configure({ rateLimit: { max: 1, durationMs: 20 } })
+    await work('paced', () => held.hold(), { concurrency: 3 })
+    await queue.addMany(many(3, 'hold'))
+    await until(() => expect(held.running).toBe(3))
+    held.open()
+  })
+
   test('a closure runs without any other node, and its context describes the task', async () => {
     const sent: unknown[] = []
     const worker = await work('mails', {

@@ -15,19 +15,31 @@ describe.for(MODES)('tasks that a worker holds in advance, with $mode', ({ threa
     const queue = scene.cluster.queue(name)
     const [trace, gate] = [scene.path(name), scene.path(`${name}.gate`)]
     // After short tasks, a thread gets several at once.
-    await queue.addMany(Array.from({ length: 60 }, () => ({ task: 'echo', input: 1 })))
+    const warm = { trace: scene.path('warm'), name: 'warm' }
+    await queue.addMany(Array.from({ length: 60 }, () => ({ task: 'traced', input: warm })))
     await queue.drained()
     const tasks = await queue.addMany(
       NAMES.map(each => ({ task: 'traced', input: { trace, gate, name: each } })),
     )
     await eventually(() => scene.lines(name).length > 0)
-    expect((await queue.stats()).running).toBeGreaterThan(1)
+    expect(await queue.stats()).toMatchObject({ running: 1, waiting: 11 })
     return {
       queue,
       tasks,
       starts: () => scene.lines(name).flatMap(line => /^start (.*)/.exec(line)?.[1] ?? []),
     }
   }
+
+  test('can be changed, unlike the task that has begun', async () => {
+    const { queue, tasks, starts } = await fill('changed')
+    expect([await tasks[5]!.change({ priority: 1 }), await tasks[0]!.change({ priority: 1 })]).toEqual([
+      true,
+      false,
+    ])
+    scene.write('changed.gate')
+    await queue.drained()
+    expect(starts()).toEqual(['0', '5', ...NAMES.slice(1).filter(name => name !== '5')])
+  })
 
   test('do not begin after a pause, and keep their places and attempts', async () => {
     const { queue, tasks, starts } = await fill('paused')

@@ -13,6 +13,8 @@ export interface Entry {
   stalled: string | undefined
   /** New tasks whose commit records that they begin on this worker of the leader's own node. Set until the next step. */
   foreseen?: { readonly workerId: string; readonly indexes: readonly number[] } | undefined
+  /** How many more tasks get only idle slots, because a task that nobody saw begin may have killed a worker. */
+  cautiousStarts: number
   /** The name of the task in another deployment. */
   otherName?: string
   /** Set while the task may have been renamed: since when, and when the leader asks for the name again. */
@@ -58,7 +60,7 @@ export class Agenda {
     return [...this.#entries.values()].sort(this.compare)
   }
 
-  add(entry: Omit<Entry, 'priority' | 'turn'>): Entry {
+  add(entry: Omit<Entry, 'priority' | 'turn' | 'cautiousStarts'>): Entry {
     const { spec, priority } = entry.backlog
     const { id } = spec
     assert(!this.#entries.has(id), `backlog ${id} is added once`)
@@ -67,6 +69,7 @@ export class Agenda {
       ...entry,
       priority,
       turn: 0,
+      cautiousStarts: 0,
       isReady: false,
       wakeAtMs: Infinity,
     })
@@ -135,9 +138,14 @@ export class Agenda {
     return (orderOfA === undefined) === this.#isEndlessFirst ? -1 : 1
   }
 
-  /** This backlog has got a scarce slot. Backlogs with and without an `order` alternate, so that neither sort starves. */
+  /** This backlog has got workers. Backlogs with and without an `order` alternate, so that neither sort starves. */
   passTurn({ order }: BacklogSpec): void {
     this.#isEndlessFirst = order !== undefined
+  }
+
+  /** The tasks of this backlog's last turn have come back unused. */
+  returnTurn({ order }: BacklogSpec): void {
+    this.#isEndlessFirst = order === undefined
   }
 
   #setReady(entry: Listed, isReady: boolean): void {

@@ -1,7 +1,6 @@
 import { isTaskNamed } from '../tasks/task.ts'
-import type { Agenda, Entry } from './agenda.ts'
+import type { Entry } from './agenda.ts'
 import type { BacklogSpec } from './backlog.ts'
-import type { DispatchEffect } from './dispatch-events.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
 /**
@@ -9,42 +8,6 @@ import type { WorkerLoad } from './worker-load.ts'
  * workers may be about to link. A task that kills its process should not reach the leader first.
  */
 export const SELF_AFTER_MS = 1_000
-
-/** Returns the workers' tasks that wait for a slot, if another worker could run them at once. */
-export function recallTasks(
-  agenda: Agenda,
-  workers: { readonly all: Iterable<WorkerLoad>; readonly usable: readonly WorkerLoad[] },
-  nowMs: number,
-): DispatchEffect<never>[] {
-  const idle = workers.usable.filter(worker => worker.isFreeAt(nowMs) && worker.hasIdleSlot)
-  const effects: DispatchEffect<never>[] = []
-  for (const worker of workers.all) {
-    if (!worker.hasQueue) continue
-    const backlogIds = worker.backlogIds.filter(id => {
-      const entry = agenda.peek(id)
-      return (
-        entry?.backlog.placement.isMovable === true && idle.some(other => isSuitable(other, entry, nowMs))
-      )
-    })
-    if (backlogIds.length === 0) continue
-    worker.isCongested = true
-    effects.push({ type: 'recall', workerId: worker.workerId, backlogIds })
-  }
-  return effects
-}
-
-/** Makes the workers return each task of these backlogs that has not begun. */
-export function recallStrictly(
-  workers: Iterable<WorkerLoad>,
-  ids: readonly string[],
-): DispatchEffect<never>[] {
-  return [...workers].flatMap(worker => {
-    const backlogIds = worker.linked ? ids.filter(id => worker.hasTasksOf(id)) : []
-    return backlogIds.length === 0
-      ? []
-      : { type: 'recall', workerId: worker.workerId, backlogIds, isStrict: true }
-  })
-}
 
 /** Returns why none of the workers can run the tasks, or `undefined` if one can. */
 export function stallOf(

@@ -24,7 +24,7 @@ export interface BacklogSpec {
   readonly task: string
   /** The labels that a worker needs. */
   readonly needs: readonly string[]
-  /** No task may begin twice. A worker gets at most one per slot, and only when a record of that is durable. */
+  /** No task may begin twice. Each gets an idle slot, and only when a record of that is durable. */
   readonly isAtMostOnce: boolean
   /**
    * Among backlogs of one priority, the lowest comes first. It is absent for a backlog without an end. That takes turns with the
@@ -45,7 +45,7 @@ export interface Supply {
   spec: BacklogSpec
   readonly placement: Placement
   readonly averageRunMs: number
-  /** The tasks must start when they are assigned. Those that wait on a worker could start together, above their rate limit. */
+  /** The tasks have a rate limit. They get only idle slots, because waiting tasks could start together. */
   readonly isPaced: boolean
   /** How many tasks may start now. */
   readyCount(nowMs: number): number
@@ -61,9 +61,13 @@ export interface Supply {
 export interface Taker {
   /** How many more tasks fit into its window. */
   readonly room: number
+  readonly slots: number
   readonly isIdle: boolean
+  readonly idleSlots: number
+  /** How many suspects it runs. */
+  readonly suspects: number
   /** Returns `false` if another backlog has the next turn. */
-  take(index: number): boolean
+  take(index: number, isSuspect?: boolean): boolean
   /** The worker gets nothing else in this step, and nothing for `forMs` after that. */
   reserve(forMs: number): void
 }
@@ -104,6 +108,8 @@ export interface Backlog extends Supply {
   isAssigned(index: number): boolean
   /** A worker has the task from an earlier leader or link. Returns `false` if its result is durable. */
   adopt(item: Item, nowMs: number): boolean
+  /** The attempt at an assigned task began this long ago. A result can come without this call. */
+  begin?(index: number, agoMs: number): void
   /**
    * Takes the result of an attempt. `keep`: the worker must keep it until it is confirmed. `hold`: the task also stays among the
    * worker's tasks until then. `release`: the worker can delete the result.

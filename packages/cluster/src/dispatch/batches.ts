@@ -40,7 +40,8 @@ export class Batches {
     const { priority = 0, timeoutMs } = backlog.optionsOf(index)
     // After one large assignment, V8 would put each further literal straight into the old generation of the heap.
     const item = Array.of(index, backlog.start(index, this.#nowMs)) as unknown as Item
-    worker.put(backlog.spec, item, priority)
+    worker.put(backlog.spec, item, priority, worker.inFlightCount < worker.slots || worker.isLending)
+    if (entry.cautiousStarts > 0) entry.cautiousStarts--
     worker.assignedAtMs = this.#nowMs
     this.#batchFor(entry, worker, priority, timeoutMs).items.push(item)
   }
@@ -55,7 +56,19 @@ export class Batches {
       const begun = needsRecord ? worker.begunOf(spec.id) : undefined
       worker.isLazy = mayReportLazily(entry.backlog, worker, items)
       const isLazy = worker.isLazy || undefined
-      return { type: 'assign', workerId, spec, priority, timeoutMs, fencingToken, items, begun, isLazy }
+      const isPaced = (entry.backlog.isPaced && spec.queue !== undefined) || undefined
+      return {
+        type: 'assign',
+        workerId,
+        spec,
+        priority,
+        timeoutMs,
+        fencingToken,
+        items,
+        begun,
+        isLazy,
+        isPaced,
+      }
     })
   }
 

@@ -17,6 +17,8 @@ export interface LinkedWorker {
   readonly labels: readonly string[]
   /** Absent for nodes of release 0.2.0. */
   readonly runsQueues?: boolean | undefined
+  /** Absent for nodes before 0.5.0. The leader must guess which of their tasks run. */
+  readonly reportsStarts?: true | undefined
   readonly codeVersion?: string | undefined
   /** The only queues that the worker serves. Absent: all queues. */
   readonly queues?: readonly string[] | undefined
@@ -49,7 +51,7 @@ export type DispatchEvent<Write> =
       readonly backlogIds: readonly string[]
       readonly confirmed: readonly { readonly backlogId: string; readonly results: readonly Confirmed[] }[]
     }
-  /** These backlogs have new limits. Workers must return the tasks that they have not begun. */
+  /** These backlogs or their tasks are changing. Workers must return the tasks that they have not begun. */
   | { readonly type: 'backlogsRestricted'; readonly backlogIds: readonly string[] }
   /** The parent of these tasks knows their function under this name. */
   | { readonly type: 'backlogRenamed'; readonly backlogId: string; readonly task: string }
@@ -79,6 +81,8 @@ export type DispatchEvent<Write> =
       readonly backlogId: string
       readonly results: readonly AttemptResult[]
     }
+  /** The worker has returned all tasks of a strict recall. */
+  | { readonly type: 'recalled'; readonly workerId: string }
   /** Somebody has begun to wait for tasks that may run already. */
   | { readonly type: 'resultsAwaited' }
   /** Running attempts have begun or ceased to wait for other tasks. */
@@ -105,6 +109,7 @@ export interface Assignment {
   readonly isLent?: boolean
   /** See the message `assign`. */
   readonly isLazy?: true | undefined
+  readonly isPaced?: true | undefined
 }
 
 export type DispatchEffect<Write> =

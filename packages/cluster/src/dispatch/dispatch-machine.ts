@@ -1,13 +1,15 @@
 import { assert, type Machine } from '@conclave/core'
+import type { BegunItem } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
-import { lossOf } from '../tasks/retry-rules.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
 import { Agenda, type Entry } from './agenda.ts'
-import { recallStrictly, recallTasks, SELF_AFTER_MS, stallOf } from './assignment.ts'
+import { SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Holder, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { ownWorkerFor } from './foresight.ts'
 import { GroupCommit, type Confirmation } from './group-commit.ts'
+import { guessStarts, holdsQueued, lossesOf } from './held-tasks.ts'
+import { Recalls, recallStrictly } from './recalls.ts'
 import { asksForName, followRename } from './renames.ts'
 import { WorkerTable } from './worker-table.ts'
 import { assignTasks } from './round.ts'
@@ -19,8 +21,6 @@ import { WorkerLoad } from './worker-load.ts'
 const WAKE_MS = SELF_AFTER_MS / 2
 /** How long a worker with recorded tasks has to link to a new leader. After that, these tasks count as lost. */
 const MISSING_MS = 2_000
-/** How long one worker may have a queue while another has an idle slot. Short tasks end by themselves meanwhile. */
-const RECALL_MS = 50
 
 /** Plain data for reports and tests. */
 export interface DispatchState {
@@ -40,12 +40,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #agenda: Agenda = new Agenda(backlogId => this.#commits.update(backlogId))
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
   readonly #table = new WorkerTable()
+  readonly #recalls = new Recalls(this.#agenda, this.#table)
   readonly #waits: WaitKeeper
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
   /** No timeout is running, so the leader can sleep. */
   #isIdle = false
-  #recallAtMs = Infinity
   #nowMs = 0
   #effects: DispatchEffect<Write>[] = []
 
@@ -57,7 +57,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return Math.min(
       this.#isIdle ? Infinity : this.#checkedAtMs + WAKE_MS,
       this.#agenda.wakeAtMs,
-      this.#recallAtMs,
+      this.#recalls.checkAtMs,
     )
   }
 
@@ -77,10 +77,27 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#record()
     }
     if (canAssign && this.#waits.isNeeded) this.#effects.push(...this.#waits.step(usable, nowMs))
-    this.#balance(canAssign ? usable : [])
+    for (const worker of this.#table.workers.values())
+      if (!worker.reportsStarts && worker.linked)
+        for (const { spec, item } of guessStarts(worker)) this.begin(worker.workerId, [spec.id, item[0], 0])
+    this.#effects.push(...this.#recalls.step(canAssign ? usable : [], nowMs))
     this.#checkForeseen()
     this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#table.hasMissing
     return this.#effects
+  }
+
+  /** An attempt has begun. This frees no slot, so it needs no step. */
+  begin(workerId: string, [backlogId, index, agoMs]: BegunItem): void {
+    if (this.#table.workers.get(workerId)?.begin(backlogId, index) === true)
+      this.#agenda.peek(backlogId)?.backlog.begin?.(index, agoMs)
+  }
+
+  /** The workers that may have begun queued tasks since their last report. */
+  get unreported(): string[] {
+    const workers = [...this.#table.workers.values()]
+    return workers.flatMap(each =>
+      each.linked && each.reportsStarts && holdsQueued(each) ? each.workerId : [],
+    )
   }
 
   /**
@@ -92,10 +109,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (entry === undefined || this.#agenda.ready.length > 0 || this.#foreseen !== undefined) return undefined
     const worker = ownWorkerFor(entry, indexes.length, this.#table.usable(nowMs), nowMs)
     if (worker === undefined) return undefined
-    const { workerId, incarnation, items } = worker.begunOf(backlogId)
+    const { workerId, incarnation, slots, items } = worker.begunOf(backlogId)
     entry.foreseen = { workerId, indexes }
     this.#foreseen = { entry, worker }
-    return { workerId, incarnation, items: items.concat(indexes.map(index => [index, 1])) }
+    return { workerId, incarnation, slots, items: items.concat(indexes.map(index => [index, 1])) }
   }
 
   /** Corrects the record if a task has gone elsewhere, or waits. */
@@ -157,6 +174,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         return this.#workerGone(event.workerId)
       case 'results':
         return this.#results(event)
+      case 'recalled': {
+        const worker = workers.get(event.workerId)
+        if (worker !== undefined && worker.openRecalls > 0) worker.openRecalls--
+        return
+      }
       case 'resultsAwaited':
         for (const worker of workers.values()) {
           if (worker.isLazy && worker.inFlightCount > 0)
@@ -185,14 +207,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const items = begun.items.filter(item => backlog.isUnknown(item))
     // A worker that links before the backlog is added drops its tasks. So the list is left from an earlier run.
     if (items.length === 0 || workers.get(begun.workerId)?.linked === true) return
-    const { workerId, incarnation } = begun
-    const worker = workers.get(workerId) ?? WorkerLoad.missing(begun, this.#nowMs)
-    workers.set(workerId, worker)
-    for (const item of items) {
-      if (worker.incarnation !== incarnation)
-        backlog.lose(item, workerId, lossOf({ tasks: items.length, slots: 1 }))
-      else if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
-    }
+    const known = workers.get(begun.workerId)
+    const worker = known?.incarnation === begun.incarnation ? known : WorkerLoad.missing(begun, this.#nowMs)
+    for (const item of items) if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
+    if (known === undefined) workers.set(begun.workerId, worker)
+    else if (known !== worker) this.#loseTasks([worker])
   }
 
   #changed(backlogId: string): void {
@@ -260,7 +279,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const unsent = this.#takeInFlight(workers.get(workerId)).filter(
       ([backlog, [index]]) => heldIndexes.get(backlog.spec.id)?.has(index) !== true,
     )
-    for (const [backlog, item] of unsent) backlog.takeBack(item, workerId)
+    for (const [backlog, item] of unsent.toReversed()) backlog.takeBack(item, workerId)
     const worker = new WorkerLoad(
       linked,
       this.#table.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
@@ -311,12 +330,27 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const gone = this.#table
       .neighboursOf(workerId)
       .filter(each => each.workerId === workerId || each.nodeId === workerId)
-    const losses = gone.map(({ loss }) => loss)
     this.#table.stopAwaiting(workerId)
-    for (const [at, worker] of gone.entries()) {
-      this.#table.remove(worker.workerId)
-      for (const [backlog, item] of this.#takeInFlight(worker))
-        backlog.lose(item, worker.workerId, losses[at]!, worker.codeVersion)
+    for (const worker of gone) this.#table.remove(worker.workerId)
+    this.#loseTasks(gone)
+  }
+
+  /** The workers belong to one node, and are not in the table. */
+  #loseTasks(gone: readonly WorkerLoad[]): void {
+    const hasSuspect = gone.some(({ suspects }) => suspects.size > 0)
+    for (const [worker, losses] of gone.map(each => [each, lossesOf(each, hasSuspect)] as const)) {
+      const spared = new Set<Backlog>()
+      worker.takeAll()
+      for (const [{ spec, item }, loss] of losses.toReversed()) {
+        const entry = this.#agenda.touch(spec.id)
+        if (entry?.backlog.isAssigned(item[0]) !== true || this.#table.isInFlight(spec.id, item[0])) continue
+        entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion)
+        // The lost tasks come first, but other tasks may start while the loss is being recorded.
+        entry.cautiousStarts += 2
+        if (loss !== 'lostAlone' && !spec.isAtMostOnce) spared.add(entry.backlog)
+      }
+      // An attempt that has not counted would be lost again under the next leader.
+      for (const backlog of spared) this.#shortenBegun(worker, backlog)
     }
   }
 
@@ -329,7 +363,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const from: Reporter = { workerId, codeVersion: worker?.codeVersion, isInFlight }
     const unneeded: number[] = []
     const hasReturned = results.some(({ end }) => end === 'returned')
-    // A backlog puts each returned task first.
+    // A backlog puts each returned task near its front, so the last must go first.
     for (const result of hasReturned ? results.toReversed() : results) {
       const { index, attempt, end } = result
       worker?.remove(backlogId, index)
@@ -340,8 +374,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (fate === 'release') unneeded.push(index)
       else if (fate === 'hold' && worker !== undefined) hold(worker, backlog, [index, attempt])
     }
-    if (worker !== undefined && hasReturned) this.#shortenBegun(worker, backlog)
-    else if (worker !== undefined) worker.isCongested = false
+    if (worker !== undefined) {
+      worker.stalledChecks = 0
+      if (!hasReturned) worker.isCongested = false
+      else this.#shortenBegun(worker, backlog)
+      if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
+    }
     this.#release(workerId, backlogId, unneeded)
   }
 
@@ -393,20 +431,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     // The answer proves that the worker has dropped the cancelled tasks.
     for (const workerId of cancelling)
       this.#effects.push({ type: 'recall', workerId, backlogIds: [], isStrict: true })
-  }
-
-  /** Recalls tasks that wait on one worker while another has an idle slot. */
-  #balance(usable: readonly WorkerLoad[]): void {
-    const isUneven = this.#table.hasQueue && usable.some(each => each.hasIdleSlot && !each.isReserve)
-    if (isUneven && this.#nowMs < this.#recallAtMs) {
-      this.#recallAtMs = Math.min(this.#recallAtMs, this.#nowMs + RECALL_MS)
-      return
-    }
-    if (isUneven)
-      this.#effects.push(
-        ...recallTasks(this.#agenda, { all: this.#table.workers.values(), usable }, this.#nowMs),
-      )
-    this.#recallAtMs = isUneven ? this.#nowMs + RECALL_MS : Infinity
   }
 
   validate(): void {

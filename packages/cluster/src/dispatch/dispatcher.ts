@@ -22,6 +22,8 @@ import { WorkerOutbox } from './worker-outbox.ts'
 
 /** No node has this id. */
 const UNKNOWN_WORKERS = ''
+/** A frozen worker delays one read by this long. Later reads do not wait for it. */
+const REPORT_MS = 1_000
 
 /** Where the backlogs of a dispatcher are stored. The store handles its own errors before it rejects. */
 export interface BacklogStore<Write> {
@@ -121,6 +123,14 @@ export class Dispatcher<Write> {
     return this.#recalls.confirmed()
   }
 
+  /** Resolves when the workers have said which queued tasks they have begun. */
+  askForStarts(): Promise<void> {
+    for (const workerId of this.#machine.unreported)
+      if (this.#recalls.silentMs(workerId) < REPORT_MS)
+        this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
+    return this.#recalls.confirmed(REPORT_MS)
+  }
+
   isLinked(workerId: string): boolean {
     return this.#links.isLinked(workerId)
   }
@@ -194,14 +204,18 @@ export class Dispatcher<Write> {
     if (message.type === 'poolResized')
       return this.step({ type: 'workerResized', workerId, slots: message.slots, isPaused: message.isPaused })
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
-    if (message.type === 'recalled') return this.#recalls.confirm(workerId)
+    if (message.type === 'recalled')
+      return this.#recalls.confirm(workerId) ? this.step({ type: 'recalled', workerId }) : undefined
+    if (message.type === 'begun') return message.items.forEach(item => this.#machine.begin(workerId, item))
     if (message.type === 'stepPing') return this.#answerPing(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
     if (message.type === 'steps') {
-      for (const [i, index] of message.items.entries())
-        if (this.#machine.holds(workerId, message.jobId, index))
-          this.#options.onSteps(workerId, index, lines[i]!)
+      for (const [i, index] of message.items.entries()) {
+        if (!this.#machine.holds(workerId, message.jobId, index)) continue
+        this.#machine.begin(workerId, [message.jobId, index, 0])
+        this.#options.onSteps(workerId, index, lines[i]!)
+      }
       return
     }
     if (this.#isNamesake(message)) return
@@ -246,7 +260,7 @@ export class Dispatcher<Write> {
       case 'drop':
         return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId })
       case 'recall':
-        if (effect.isStrict) this.#recalls.add(effect.workerId)
+        if (effect.isStrict) this.#recalls.add(effect.workerId, effect.backlogIds.length > 0)
         return this.#send(effect.workerId, {
           type: 'recall',
           jobIds: effect.backlogIds,
@@ -298,7 +312,7 @@ export class Dispatcher<Write> {
   }
 
   #sendAssignment(
-    { workerId, spec, timeoutMs, priority, fencingToken = 0n, items, isLent, isLazy }: Assignment,
+    { workerId, spec, timeoutMs, priority, fencingToken = 0n, items, isLent, isLazy, isPaced }: Assignment,
     inputs: readonly string[],
   ): void {
     const { id: jobId, queue, task } = spec
@@ -320,6 +334,7 @@ export class Dispatcher<Write> {
           fencingToken: token > tokens.first ? String(token) : undefined,
           isLent,
           isLazy,
+          isPaced,
           items: batch,
         },
         lines,

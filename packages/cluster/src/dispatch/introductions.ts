@@ -33,9 +33,20 @@ function linkedWorkerOf(
   introduction: WorkerIntroduction | PoolIntroduction,
   standing: Standing,
 ): LinkedWorker {
-  const { incarnation, slots, tasks, withheldTasks, labels } = introduction
+  const { incarnation, slots, tasks, withheldTasks, labels, reportsStarts } = introduction
   // The version goes into each recorded result as it is.
   const codeVersion = CODE_VERSION.exec(introduction.codeVersion ?? '')?.[0]
   const held = introduction.held.map(({ jobId, items }) => ({ backlogId: jobId, items }))
-  return { workerId, incarnation, slots, tasks, withheldTasks, labels, codeVersion, held, ...standing }
+  return {
+    workerId,
+    incarnation,
+    slots,
+    tasks,
+    withheldTasks,
+    labels,
+    codeVersion,
+    reportsStarts,
+    held,
+    ...standing,
+  }
 }

@@ -4,29 +4,45 @@ import { nodeIdOf } from '../link/messages.ts'
 /** A frozen worker must not hold up a pause or a cancellation for longer than this. */
 const PATIENCE_MS = 2_000
 
+interface OpenRecall {
+  readonly sentAtMs: number
+  /** A recall without tasks only asks the worker for its news. */
+  readonly hasTasks: boolean
+  readonly answer: Deferred<void>
+}
+
 /** The strict recalls that workers have not confirmed yet. Each worker confirms them in order. */
 export class OpenRecalls {
   readonly #clock: Clock
-  readonly #open = new Map<string, Deferred<void>[]>()
+  readonly #open = new Map<string, OpenRecall[]>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  add(workerId: string): void {
+  add(workerId: string, hasTasks: boolean): void {
     if (!this.#open.has(workerId)) this.#open.set(workerId, [])
-    this.#open.get(workerId)!.push(deferred())
+    this.#open.get(workerId)!.push({ sentAtMs: this.#clock.nowMs(), hasTasks, answer: deferred() })
   }
 
-  confirm(workerId: string): void {
-    this.#open.get(workerId)?.shift()?.resolve()
+  /** Returns whether the recall had tasks. */
+  confirm(workerId: string): boolean {
+    const recall = this.#open.get(workerId)?.shift()
+    recall?.answer.resolve()
+    return recall?.hasTasks === true
+  }
+
+  /** For how long the worker has owed an answer. */
+  silentMs(workerId: string): number {
+    const [oldest] = this.#open.get(workerId) ?? []
+    return oldest === undefined ? 0 : this.#clock.nowMs() - oldest.sentAtMs
   }
 
   /** No answer will come from this worker, or from the pools of this node. */
   drop(workerId: string): void {
     for (const [id, recalls] of this.#open) {
       if (id !== workerId && nodeIdOf(id) !== workerId) continue
-      for (const recall of recalls) recall.resolve()
+      for (const { answer } of recalls) answer.resolve()
       this.#open.delete(id)
     }
   }
@@ -35,11 +51,13 @@ export class OpenRecalls {
     for (const workerId of this.#open.keys()) this.drop(workerId)
   }
 
-  /** Resolves when the workers have confirmed the recalls so far, or have had enough time. */
-  async confirmed(): Promise<void> {
-    const answers = [...this.#open.values()].flatMap(recalls => recalls.at(-1)?.promise ?? [])
+  /** Resolves when each worker has confirmed the recalls so far, or has been silent for this long. */
+  async confirmed(patienceMs: number = PATIENCE_MS): Promise<void> {
+    const answers = [...this.#open].flatMap(([workerId, recalls]) =>
+      this.silentMs(workerId) < patienceMs ? (recalls.at(-1)?.answer.promise ?? []) : [],
+    )
     const waited = deferred<void>()
-    const timer = this.#clock.setTimer(PATIENCE_MS, () => waited.resolve())
+    const timer = this.#clock.setTimer(patienceMs, () => waited.resolve())
     await Promise.race([Promise.all(answers), waited.promise])
     timer.cancel()
   }

@@ -15,16 +15,16 @@ export class RateLimiter {
     this.limit = limit
   }
 
-  /** How many tasks may start now. */
-  availableAt(nowMs: number): number {
+  /** How many more tasks may start now. `held` tasks are with workers, and may start at any moment. */
+  availableAt(nowMs: number, held = 0): number {
     while ((this.#starts.first ?? Infinity) + this.limit.durationMs <= nowMs) this.#starts.shift()
-    return nowMs < this.#exhaustedUntilMs ? 0 : Math.max(0, this.limit.max - this.#starts.length)
+    return nowMs < this.#exhaustedUntilMs ? 0 : Math.max(0, this.limit.max - this.#starts.length - held)
   }
 
-  /** When the next task may start, if none may start now. */
-  get nextAtMs(): number {
-    const isFull = this.#starts.length >= this.limit.max
-    return Math.max(this.#exhaustedUntilMs, isFull ? this.#starts.first! + this.limit.durationMs : -Infinity)
+  /** When the next task may start, if none may start now. It is `Infinity` while held tasks use up the limit. */
+  nextAtMs(held = 0): number {
+    if (this.#starts.length + held < this.limit.max) return this.#exhaustedUntilMs
+    return Math.max(this.#exhaustedUntilMs, (this.#starts.first ?? Infinity) + this.limit.durationMs)
   }
 
   start(nowMs: number): void {

@@ -3,6 +3,7 @@ import type { Agenda } from './agenda.ts'
 import { findDeadlocks } from './deadlocks.ts'
 import type { DispatchEffect } from './dispatch-events.ts'
 import { lendSlots } from './lending.ts'
+import { movableIdsOf } from './recalls.ts'
 import type { WorkerTable } from './worker-table.ts'
 import { needsResolver, type NeedsOf, type NeedsOfTask } from './waits.ts'
 import type { WorkerLoad } from './worker-load.ts'
@@ -60,7 +61,7 @@ export class WaitKeeper {
   /** The tasks in the queue of a lending worker would never start, and an attempt may wait for one of them. */
   #recall(worker: WorkerLoad): DispatchEffect<never>[] {
     if (!worker.isLending || !worker.linked || worker.inFlightCount === worker.waitCount) return []
-    const backlogIds = worker.backlogIds.filter(id => this.#agenda.peek(id)?.backlog.placement.isMovable)
+    const backlogIds = movableIdsOf(this.#agenda, worker)
     return [{ type: 'recall', workerId: worker.workerId, backlogIds }]
   }
 }

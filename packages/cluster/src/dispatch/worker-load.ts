@@ -1,10 +1,9 @@
 import { assert } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
-import { lossOf, type Loss } from '../tasks/retry-rules.ts'
 import { ANY_TASK, functionNameOf } from '../tasks/task.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
-import { AttemptTable } from './attempt-table.ts'
+import { AttemptTable, IN_SLOT } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
 import type { Wait } from './waits.ts'
@@ -14,6 +13,8 @@ import type { Wait } from './waits.ts'
  * the network, and messages are few.
  */
 const WINDOW_TARGET_MS = 250
+/** The window of queues is shorter, because a new task or key may have to come first. Longer tasks get no window. */
+export const QUEUE_WINDOW_MS = 50
 const MAX_WINDOW_TASKS = 2048
 /** Each assignment to the leader's own node writes the list of all its tasks. So it adds at least this share of the waiting tasks. */
 const MIN_OWN_REFILL = 1 / 8
@@ -26,7 +27,7 @@ export class NodeLoad {
 }
 
 /** The tasks of one backlog on a worker. */
-interface InFlight {
+export interface InFlight {
   readonly spec: BacklogSpec
   readonly attempts: AttemptTable
   /** That of the latest task. */
@@ -53,6 +54,13 @@ export class WorkerLoad {
   isSick = false
   /** The leader has recalled tasks from this worker. Until it ends a task, it gets only what its slots can run at once. */
   isCongested = false
+  /** How many strict recalls it has not answered. A new task would overtake the tasks that are on their way back. */
+  openRecalls = 0
+  /** How many checks in a row have found tasks waiting here, and no new result. */
+  stalledChecks = 0
+  /** The index and the backlog of each suspect that it has. */
+  readonly suspects = new Set<string>()
+  readonly reportsStarts: boolean
   /** Its last assignment was lazy, so it may hold results back. */
   isLazy = false
   /** When it last got a task. */
@@ -67,6 +75,7 @@ export class WorkerLoad {
   /** The attempt of each task in flight, by backlog and index. */
   readonly #inFlight = new Map<string, InFlight>()
   #inFlightCount = 0
+  #nextRank = 0
   /** The tasks in flight that wait for other tasks, by index and backlog. The newest wait comes last. */
   readonly #waits = new Map<string, Wait>()
 
@@ -85,6 +94,7 @@ export class WorkerLoad {
     this.#queues = worker.queues
     this.withheldTasks = worker.withheldTasks ?? []
     this.runsQueues = worker.runsQueues === true
+    this.reportsStarts = worker.reportsStarts === true
     this.#tasks = worker.tasks
     for (const full of worker.tasks) {
       for (const name of new Set([full, functionNameOf(full)]))
@@ -93,8 +103,8 @@ export class WorkerLoad {
   }
 
   /** A worker whose tasks an earlier leader has recorded. Until it links, only its id is known. */
-  static missing({ workerId, incarnation }: Begun, nowMs: number): WorkerLoad {
-    const worker = new WorkerLoad({ workerId, incarnation, slots: 1, tasks: [], labels: [], isSelf: false })
+  static missing({ workerId, incarnation, slots = 1 }: Begun, nowMs: number): WorkerLoad {
+    const worker = new WorkerLoad({ workerId, incarnation, slots, tasks: [], labels: [], isSelf: false })
     worker.linked = false
     worker.missingSinceMs = nowMs
     return worker
@@ -112,10 +122,13 @@ export class WorkerLoad {
     return this.#inFlightCount / this.slots
   }
 
-  /** How its tasks are lost if its process dies now. */
-  get loss(): Loss {
-    const tasks = this.node.inFlightCount
-    return lossOf({ tasks, slots: tasks - Math.max(0, this.#inFlightCount - this.slots) })
+  get inFlight(): Iterable<InFlight> {
+    return this.#inFlight.values()
+  }
+
+  /** Returns `false` if the worker lacks the task, or its start is known. */
+  begin(backlogId: string, index: number): boolean {
+    return this.#inFlight.get(backlogId)?.attempts.begin(index) === true
   }
 
   get hasIdleSlot(): boolean {
@@ -154,7 +167,7 @@ export class WorkerLoad {
   }
 
   isFreeAt(nowMs: number): boolean {
-    return this.linked && this.node.exclusiveUntilMs <= nowMs
+    return this.linked && this.openRecalls === 0 && this.node.exclusiveUntilMs <= nowMs
   }
 
   /** The worker takes no more tasks. */
@@ -168,21 +181,11 @@ export class WorkerLoad {
    * in `WINDOW_TARGET_MS`. Tasks of less important backlogs take no room. Otherwise, many short tasks would starve a more
    * important backlog with long tasks. Backlogs that take turns each get at least an equal share.
    */
-  roomFor(spec: BacklogSpec, averageRunMs: number, priority: number): number {
-    const room = this.#windowRoom(spec, averageRunMs, priority)
-    if (!spec.isAtMostOnce) return room
-    // If the worker dies, all of these tasks fail, whether they have begun or not.
-    let free = this.slots
-    for (const { spec: other, attempts } of this.#inFlight.values())
-      if (other.isAtMostOnce) free -= attempts.size
-    return Math.min(room, free)
-  }
-
-  #windowRoom({ id, order }: BacklogSpec, averageRunMs: number, priority: number): number {
+  roomFor({ id, order, queue }: BacklogSpec, averageRunMs: number, priority: number): number {
     if (this.isLending) return 0
-    if (this.isSick) return 1 - this.#inFlightCount
-    if (this.isCongested) return this.slots - this.#inFlightCount
-    const more = Math.ceil((this.slots * WINDOW_TARGET_MS) / Math.max(averageRunMs, 0.001))
+    if (this.isSick || this.isCongested) return this.idleSlots
+    const windowMs = queue === undefined ? WINDOW_TARGET_MS : QUEUE_WINDOW_MS
+    const more = Math.ceil((this.slots * windowMs) / Math.max(averageRunMs, 0.001))
     let window = this.slots + Math.min(more, MAX_WINDOW_TASKS)
     let [peers, takenByPeers] = [0, 0]
     for (const { spec, attempts, priority: other } of this.#inFlight.values()) {
@@ -200,9 +203,9 @@ export class WorkerLoad {
     return this.isSelf && room < (own - this.slots) * MIN_OWN_REFILL ? 0 : room
   }
 
-  /** The idle slots. One task may wait on a busy worker, or other backlogs would starve this one. */
-  pacedRoomFor({ id }: BacklogSpec): number {
-    return Math.max(this.slots - this.#inFlightCount, this.hasTasksOf(id) ? 0 : 1)
+  /** How many more tasks would begin at once. */
+  get idleSlots(): number {
+    return (this.isSick ? 1 : this.slots) - this.#inFlightCount
   }
 
   /** The full names of the worker's tasks that this name means. */
@@ -233,7 +236,8 @@ export class WorkerLoad {
   /** The worker's tasks of a backlog. */
   begunOf(backlogId: string): Begun {
     const { workerId, incarnation } = this
-    return { workerId, incarnation, items: this.#inFlight.get(backlogId)?.attempts.items() ?? [] }
+    const slots = this.slots > 1 ? this.slots : undefined
+    return { workerId, incarnation, slots, items: this.#inFlight.get(backlogId)?.attempts.items() ?? [] }
   }
 
   hasTasksOf(backlogId: string): boolean {
@@ -244,13 +248,13 @@ export class WorkerLoad {
     return this.#inFlight.get(backlogId)?.attempts.has(index) === true
   }
 
-  put(spec: BacklogSpec, [index, attempt]: Item, priority: number): void {
+  put(spec: BacklogSpec, [index, attempt]: Item, priority: number, hasSlot = false): void {
     let tasks = this.#inFlight.get(spec.id)
     if (tasks === undefined)
       this.#inFlight.set(spec.id, (tasks = { spec, attempts: new AttemptTable(), priority: 0 }))
     tasks.priority = priority
     const { size } = tasks.attempts
-    tasks.attempts.set(index, attempt)
+    tasks.attempts.set(index, attempt, hasSlot ? IN_SLOT : this.#nextRank++)
     this.#inFlightCount += tasks.attempts.size - size
     this.node.inFlightCount += tasks.attempts.size - size
   }
@@ -261,12 +265,14 @@ export class WorkerLoad {
     if (attempts?.delete(index) !== true) return false
     if (attempts.size === 0) this.#inFlight.delete(backlogId)
     if (this.#waits.size > 0) this.setWait(backlogId, index, [], 0)
+    if (this.suspects.size > 0) this.suspects.delete(`${index} ${backlogId}`)
     this.#subtract(1)
     return true
   }
 
   removeBacklog(backlogId: string): void {
     for (const [key, { spec }] of this.#waits) if (spec.id === backlogId) this.#waits.delete(key)
+    for (const key of this.suspects) if (key.endsWith(` ${backlogId}`)) this.suspects.delete(key)
     this.#subtract(this.#inFlight.get(backlogId)?.attempts.size ?? 0)
     this.#inFlight.delete(backlogId)
   }

@@ -154,7 +154,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     const times = [
       this.#retries.advance(nowMs),
       this.#startsAtMs,
-      this.#limiter?.nextAtMs ?? 0,
+      this.#limiter?.nextAtMs() ?? 0,
       this.#deadlineAtMs,
     ]
     return Math.min(...times.filter(atMs => atMs > nowMs))

@@ -87,6 +87,7 @@ export class LeaderLink {
       case 'refused':
         throw new LinkError(`node ${this.#options.workerId} refused the link: ${message.reason}`)
       case 'results':
+      case 'begun':
       case 'steps':
       case 'stepPing':
       case 'waits':

@@ -41,6 +41,8 @@ type LeaderBody =
       readonly isLent?: boolean | undefined
       /** Nothing waits for these tasks, so their results may wait for others. Any other assignment acts like `hurry`. */
       readonly isLazy?: true | undefined
+      /** A rate limit waits for the start of each task, so the worker must report it at once. */
+      readonly isPaced?: true | undefined
       readonly items: readonly AssignedItem[]
     }
   /** Report the results of all earlier assignments without delay. Nodes up to release 0.3.0 do that anyway, and ignore this. */
@@ -70,6 +72,11 @@ export type WorkerMessage = Pooled & WorkerBody
 
 type WorkerBody =
   | (JobName & { readonly type: 'results'; readonly items: readonly ResultItem[] })
+  /**
+   * These attempts have begun, and still run. A worker says so within 200 ms, on each new link, and before each
+   * `recalled`. Leaders before 0.5.0 ignore this.
+   */
+  | { readonly type: 'begun'; readonly items: readonly BegunItem[] }
   /** Each line is the `StepRequests` of the running attempt with the index at its position. `journal` follows. */
   | { readonly type: 'steps'; readonly jobId: string; readonly items: readonly number[] }
   /** These running attempts have begun or ceased to wait for other tasks. Leaders of release 0.2.0 ignore this. */
@@ -159,6 +166,8 @@ export interface WorkerIntroduction {
   readonly labels: readonly string[]
   /** Absent for nodes of release 0.2.0. */
   readonly runsQueues?: boolean | undefined
+  /** The worker sends `begun`. Absent for nodes before 0.5.0. */
+  readonly reportsStarts?: true | undefined
   readonly codeVersion?: string | undefined
   readonly held: HeldBacklogs
   /** The only queues whose tasks the general slots run. Absent: all queues. */
@@ -169,7 +178,7 @@ export interface WorkerIntroduction {
 /** Slots of a node that serve one queue. The leader treats each pool as a worker of its own. */
 export interface PoolIntroduction extends Pick<
   WorkerIntroduction,
-  'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion' | 'held'
+  'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion' | 'held' | 'reportsStarts'
 > {
   readonly name: string
   readonly queue: string
@@ -203,6 +212,8 @@ export type ResultItem = readonly [
   runMs: number,
   log?: AttemptLog,
 ]
+
+export type BegunItem = readonly [jobId: string, index: number, agoMs: number]
 
 /** What a running attempt waits for now. Without targets, it does not wait. */
 export type WaitItem = readonly [jobId: string, index: number, targets: readonly WaitTarget[]]

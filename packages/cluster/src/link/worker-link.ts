@@ -94,7 +94,7 @@ export class WorkerLink {
 
   send(message: WorkerMessage, lines: readonly string[] = []): void {
     // Results often follow. In one write, they share the commit of the steps.
-    if (message.type === 'steps') this.#link.sendSoon(message, lines)
+    if (message.type === 'steps' || message.type === 'begun') this.#link.sendSoon(message, lines)
     else this.#link.send(message, lines)
   }
 

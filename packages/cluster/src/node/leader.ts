@@ -75,6 +75,7 @@ export class Leader {
       firstTicket: Number(fencingToken),
       dispatch: {
         step: event => dispatcher.step(event),
+        askForStarts: () => dispatcher.askForStarts(),
         recalled: () => dispatcher.recalled(),
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),

@@ -74,6 +74,7 @@ export class Pool {
           home.onEnded(outcomes, place)
           this.assignments.onEnded(outcomes)
         },
+        onBegun: starts => this.assignments.onBegun(starts),
         onSteps: lines => this.assignments.onSteps(lines),
         onPing: onPong => this.assignments.ping(onPong),
         onWaits: waits => this.assignments.onWaits(waits),
@@ -115,6 +116,7 @@ export class Pool {
       incarnation: this.#incarnation,
       slots: this.#slots,
       ...(this.#home.isFailing() ? { tasks: [], withheldTasks: tasks } : { tasks }),
+      reportsStarts: true,
       hasHandlers: handlers !== undefined,
       isPaused: this.description.state !== 'working',
       codeVersion: handlers === undefined ? this.#code!.codeVersion : this.#spec.codeVersion,

@@ -115,6 +115,7 @@ export class Worker {
       {
         onEnded: (outcomes, place) => this.#onEnded(outcomes, place),
         onEvents: events => this.#onEvents(events),
+        onBegun: starts => this.#assignments.onBegun(starts),
         onSteps: lines => this.#assignments.onSteps(lines),
         onPing: onPong => this.#assignments.ping(onPong),
         onWaits: waits => this.#assignments.onWaits(waits),
@@ -362,6 +363,7 @@ export class Worker {
       incarnation: this.incarnation,
       hostProcess: this.hostProcess,
       credentials: session(),
+      reportsStarts: true,
       runsQueues: knowsPools || queueSlots === undefined,
       queues: queueSlots && [CALLS_QUEUE],
       pools: knowsPools ? this.pools.onLeader(link, leader.fencingToken) : undefined,

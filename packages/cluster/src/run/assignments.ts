@@ -5,7 +5,7 @@ import type { WorkerLink } from '../link/worker-link.ts'
 import { RETURNED, type AttemptResult } from '../tasks/outcome.ts'
 import { decodeQueuedInput } from '../tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../tasks/retry-later.ts'
-import type { Attempt, AttemptOutcome, AttemptSpec } from './run-events.ts'
+import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'
 import type { TaskRunner } from './task-runner.ts'
 import type { AttemptWait, StepLine } from './thread-messages.ts'
 import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
@@ -137,6 +137,10 @@ export class Assignments {
     this.#steps.step({ type: 'unlinked' })
   }
 
+  onBegun(starts: readonly AttemptStart[]): void {
+    this.#steps.step({ type: 'begun', starts })
+  }
+
   onEnded(outcomes: readonly AttemptOutcome[]): void {
     if (this.#waits.size > 0) for (const { attempt } of outcomes) this.#waits.delete(attempt.id)
     for (const outcome of outcomes) if (holdsOthers(outcome)) this.#holds.push(outcome)
@@ -229,6 +233,7 @@ export class Assignments {
       task,
       timeoutMs,
       priority,
+      isPaced: message.isPaced,
       fencingToken: BigInt(fencingToken),
       leaderToken: this.#leaderToken,
     }
@@ -269,7 +274,12 @@ export class Assignments {
     switch (effect.type) {
       case 'add':
       case 'cancel':
+      case 'recall':
         return this.#runner.step(effect)
+      case 'sendBegun':
+        for (const items of batchesOf(effect.items, ([jobId]) => jobId.length + 32))
+          this.#leader?.send({ type: 'begun', items })
+        return
       case 'send':
         for (const batch of batchesOf(effect.results, sizeOf)) {
           const lines = batch.map(({ json }) => json)

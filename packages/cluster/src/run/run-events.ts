@@ -22,6 +22,8 @@ export interface AttemptSpec {
   /** `Infinity`: no limit. */
   readonly timeoutMs: number
   readonly priority: number
+  /** The thread tells the node the moment at which it calls each task. */
+  readonly isPaced?: true | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
 }
@@ -51,6 +53,11 @@ export interface ThreadOutcome extends Ending {
 export interface AttemptOutcome extends Ending {
   readonly attempt: Attempt
   readonly runMs: number
+}
+
+export interface AttemptStart {
+  readonly attempt: Attempt
+  readonly atMs: number
 }
 
 /** `Pulse.holder` of a thread that waits for events. */
@@ -89,7 +96,7 @@ export type RunEvent =
   | { readonly type: 'add'; readonly attempts: readonly Attempt[] }
   /** Nobody needs these attempts any more. */
   | { readonly type: 'cancel'; readonly ids: readonly number[] }
-  /** Return the assigned attempts of these owners that wait for a slot. With `isStrict`, also those that wait in a thread. */
+  /** Return the assigned attempts of these owners that wait for a slot. With `isStrict`, also those in a thread, and report all starts. */
   | { readonly type: 'recall'; readonly ownerIds: readonly string[]; readonly isStrict?: true | undefined }
   /** Return all attempts that have not begun. The others have this much time to finish. */
   | { readonly type: 'leave'; readonly withinMs: number }
@@ -135,6 +142,8 @@ export type RunEffect =
   | { readonly type: 'endPrograms'; readonly id: number; readonly isUrgent: boolean }
   /** Answer with `threadEnded`. */
   | { readonly type: 'endThread'; readonly thread: number; readonly reason: EndReason }
+  /** These attempts have begun, and still run. A short attempt may end without this effect. */
+  | { readonly type: 'begun'; readonly starts: readonly AttemptStart[] }
   /** The attempts have stopped. `place` is a small number for their thread, which its replacement inherits. */
   | { readonly type: 'ended'; readonly place: number; readonly outcomes: readonly AttemptOutcome[] }
   /** An aborted attempt goes on in a borrowed thread. It counts as ended. */

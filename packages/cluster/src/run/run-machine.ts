@@ -90,6 +90,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
         if (this.#state === 'latent') this.#state = 'running'
         return
       case 'add':
+        for (const thread of this.#threads.all.values())
+          if (thread.isOvertakenBy(event.attempts[0]!.spec)) this.#withdraw(thread)
         return this.#queues[event.attempts[0]!.spec.lane].add(event.attempts)
       case 'cancel':
         return this.#cancel(new Set(event.ids))
@@ -97,6 +99,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
         const isRecalled = ({ spec }: Attempt): boolean => event.ownerIds.includes(spec.ownerId)
         for (const thread of this.#threads.all.values())
           if (event.isStrict && thread.recall(isRecalled)) this.#withdraw(thread)
+          else if (event.isStrict && thread.hasUnbegun && thread.state === 'ready')
+            this.#effects.push({ type: 'look', thread: thread.id, withdraw: false })
         return this.#finish(this.#queues.assigned.remove(isRecalled), RETURNED)
       }
       case 'resize':
@@ -195,6 +199,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       ended.push({ attempt, end, json, runMs })
     }
     if (ended.length > 0) this.#effects.push({ type: 'ended', place: thread.place, outcomes: ended })
+    const starts = thread.startsOf(begun, ended, this.#nowMs)
+    if (starts.length > 0) this.#effects.push({ type: 'begun', starts })
     this.#putBack(thread, withdrawn)
     for (const outcome of outcomes)
       if (holdsOthers(outcome))

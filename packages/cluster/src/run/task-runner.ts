@@ -11,7 +11,7 @@ import type { JobResponder } from './job-questions.ts'
 import { LazyResults } from './lazy-results.ts'
 import { printToLog, printUnchanged, type TaskOutputMode } from './printer.ts'
 import { Programs } from './programs.ts'
-import type { AttemptOutcome, EndReason, RunEffect, RunEvent } from './run-events.ts'
+import type { AttemptOutcome, AttemptStart, EndReason, RunEffect, RunEvent } from './run-events.ts'
 import { RunMachine, type RunLimits } from './run-machine.ts'
 import { SessionPermits, type NodeSession } from './session-permits.ts'
 import { describeCode, type LoadedCode, type TaskCode } from './task-code.ts'
@@ -55,6 +55,7 @@ export interface TaskRunnerOptions {
 export interface TaskRunnerHandler {
   /** The attempts have stopped. `place` is the number of their thread. */
   onEnded(outcomes: readonly AttemptOutcome[], place: number): void
+  onBegun(starts: readonly AttemptStart[]): void
   onEvents(events: OwnedEvents): void
   onSteps(lines: readonly StepLine[]): void
   onWaits(waits: readonly AttemptWait[]): void
@@ -188,6 +189,8 @@ export class TaskRunner {
         return this.#options.logger.log('warn', 'a handler did not end when its signal was aborted', {
           task: effect.task,
         })
+      case 'begun':
+        return this.#handler.onBegun(effect.starts)
       case 'ended':
         this.#options.jobs.onEnded(effect.outcomes)
         return this.#handler.onEnded(effect.outcomes, effect.place)
@@ -278,6 +281,10 @@ export class TaskRunner {
         return report.owned && this.#onEvents(report.owned)
       case 'steps':
         return this.#onSteps(thread, report)
+      case 'calling': {
+        const attempt = this.machine.find(report.id)?.attempt
+        return attempt && this.#handler.onBegun([{ attempt, atMs: this.#options.platform.clock.nowMs() }])
+      }
       case 'needsPermit':
         return this.#permits.grant()
       case 'strayed':

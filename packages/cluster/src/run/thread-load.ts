@@ -1,7 +1,16 @@
 import { YoungMap } from '@conclave/core'
 import type { Ending } from '../tasks/outcome.ts'
 import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
-import { IDLE, type Attempt, type EndReason, type Lane, type Pulse } from './run-events.ts'
+import {
+  IDLE,
+  type Attempt,
+  type AttemptOutcome,
+  type AttemptSpec,
+  type AttemptStart,
+  type EndReason,
+  type Lane,
+  type Pulse,
+} from './run-events.ts'
 
 /** How often the machine looks at a thread that has attempts. With short timeouts, it looks more often. */
 const LOOK_MS = 100
@@ -21,6 +30,7 @@ export const OPENING_MS = 30_000
 /** An attempt that a thread has. */
 export interface Run {
   readonly attempt: Attempt
+  readonly givenAtMs: number
   isBegun: boolean
   /** Never earlier than the true timeout. */
   timeoutAtMs: number
@@ -51,6 +61,7 @@ export class ThreadLoad {
   #unbegun = 0
   /** Since when the thread has had attempts that it has not begun. */
   #givenAtMs = 0
+  #seenAtMs = 0
   #lookEveryMs = LOOK_MS
   #checkAtMs = Infinity
   #checkedAtMs = 0
@@ -107,7 +118,14 @@ export class ThreadLoad {
     if (this.#unbegun === 0) this.#givenAtMs = nowMs
     let shortestMs = Infinity
     for (const attempt of attempts) {
-      const run = { attempt, isBegun: false, timeoutAtMs: Infinity, aborted: undefined, hasPrograms: false }
+      const run = {
+        attempt,
+        givenAtMs: nowMs,
+        isBegun: false,
+        timeoutAtMs: Infinity,
+        aborted: undefined,
+        hasPrograms: false,
+      }
       this.runs.set(attempt.id, run)
       this.#counts[attempt.spec.lane]++
       shortestMs = Math.min(shortestMs, attempt.spec.timeoutMs)
@@ -125,6 +143,30 @@ export class ThreadLoad {
     run.timeoutAtMs = nowMs + run.attempt.spec.timeoutMs
     this.#unbegun--
     this.hasRun = true
+  }
+
+  /**
+   * Returns which of the attempts that have begun since the last look still run. The thread records no times. An
+   * attempt begins when the thread gets it, unless it must wait for the attempts that have `ended`.
+   */
+  startsOf(begun: readonly number[], ended: readonly AttemptOutcome[], nowMs: number): AttemptStart[] {
+    const starts: AttemptStart[] = []
+    for (const id of this.runs.size === 0 ? [] : begun) {
+      const run = this.runs.get(id)
+      if (run === undefined || run.attempt.spec.isPaced) continue
+      const waitedMs = this.isShared ? 0 : ended.reduce((sum, { runMs }) => sum + runMs, 0)
+      const atMs = Math.min(nowMs, Math.max(this.#seenAtMs, run.givenAtMs + waitedMs))
+      starts.push({ attempt: run.attempt, atMs })
+    }
+    this.#seenAtMs = nowMs
+    return starts
+  }
+
+  /** Whether an attempt of this spec should begin before the rest of the thread's chunk. */
+  isOvertakenBy({ lane, priority }: AttemptSpec): boolean {
+    if (this.isShared || this.isIsolated || !this.hasUnbegun || this.runs.size < 2) return false
+    const [first] = this.runs.values()
+    return first!.attempt.spec.lane === lane && first!.attempt.spec.priority < priority
   }
 
   opening(): void {

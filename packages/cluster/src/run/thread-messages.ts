@@ -133,6 +133,8 @@ export type ThreadMessage =
   | { readonly type: 'waits'; readonly waits: readonly AttemptWait[] }
   /** The thread's permit is over. `permit` follows. */
   | { readonly type: 'needsPermit' }
+  /** See `AttemptSpec.isPaced`. */
+  | { readonly type: 'calling'; readonly id: number }
   /** The attempt is about to start a program. */
   | { readonly type: 'program'; readonly id: number }
   /** Nothing has caught this error. */

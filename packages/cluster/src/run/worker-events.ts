@@ -1,10 +1,12 @@
+import type { BegunItem } from '../link/messages.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
-import type { Attempt, AttemptOutcome } from './run-events.ts'
+import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 
 /** The events of a worker. A backlog is known by the `ownerId` of its attempts. */
 export type WorkerEvent =
   /** The attempts have the same `spec`. */
   | { readonly type: 'assigned'; readonly attempts: readonly Attempt[] }
+  | { readonly type: 'begun'; readonly starts: readonly AttemptStart[] }
   | { readonly type: 'ended'; readonly outcomes: readonly AttemptOutcome[] }
   | { readonly type: 'released'; readonly backlogId: string; readonly indexes: readonly number[] }
   | { readonly type: 'dropped'; readonly backlogId: string }
@@ -22,6 +24,8 @@ export type WorkerEffect =
   /** For the runner. `ended` follows. */
   | { readonly type: 'add'; readonly attempts: readonly Attempt[] }
   | { readonly type: 'cancel'; readonly ids: readonly number[] }
+  | { readonly type: 'recall'; readonly ownerIds: readonly string[]; readonly isStrict: true }
+  | { readonly type: 'sendBegun'; readonly items: readonly BegunItem[] }
   | { readonly type: 'send'; readonly backlogId: string; readonly results: readonly AttemptResult[] }
   /** Tell the leader that the worker leaves. `dismissed` follows. */
   | { readonly type: 'sendLeaving' }

@@ -1,14 +1,17 @@
 import { assert, type Machine, YoungMap } from '@conclave/core'
+import type { BegunItem } from '../link/messages.ts'
 import { isLogWanted } from '../tasks/attempt-log.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
-import type { Attempt, AttemptOutcome } from './run-events.ts'
+import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
 
 interface HeldTask {
   /** The id of the attempt. */
   readonly id: number
   readonly attempt: number
+  readonly isQueued: boolean
+  begunAtMs: number | undefined
   /** Set when the attempt has ended. */
   result: AttemptResult | undefined
 }
@@ -48,6 +51,8 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
     switch (event.type) {
       case 'assigned':
         return this.#assigned(event.attempts)
+      case 'begun':
+        return this.#begun(event.starts, event.nowMs)
       case 'ended':
         return this.#ended(event.outcomes)
       case 'released':
@@ -59,12 +64,7 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
         this.#linked = event.type === 'linked'
         // The first message of each link tells the leader that this worker is leaving.
         this.#isDismissed = this.isLeaving
-        for (const [backlogId, tasks] of this.#held)
-          this.#send(
-            backlogId,
-            [...tasks.values()].flatMap(({ result }) => result ?? []),
-          )
-        return
+        return this.#linked ? this.#reportAll(event.nowMs) : this.#giveUpQueued()
       case 'dismissed':
         this.#isDismissed = true
         return
@@ -106,9 +106,45 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
     this.#held.set(backlogId, tasks)
     // A new leader may assign tasks that its predecessor has already assigned.
     const attempts = assigned.filter(({ index }) => !tasks.has(index))
-    for (const { id, index, number } of attempts) tasks.set(index, { id, attempt: number, result: undefined })
+    for (const { id, index, number, spec } of attempts)
+      tasks.set(index, {
+        id,
+        attempt: number,
+        isQueued: spec.queue !== undefined,
+        begunAtMs: undefined,
+        result: undefined,
+      })
     this.#unfinished += attempts.length
     if (attempts.length > 0) this.#effects.push({ type: 'add', attempts })
+  }
+
+  #begun(starts: readonly AttemptStart[], nowMs: number): void {
+    const items: BegunItem[] = []
+    for (const { attempt, atMs } of starts) {
+      const held = this.#held.get(attempt.spec.ownerId)?.get(attempt.index)
+      if (held?.id !== attempt.id) continue
+      held.begunAtMs = atMs
+      items.push([attempt.spec.ownerId, attempt.index, Math.floor(nowMs - atMs)])
+    }
+    if (this.#linked && items.length > 0) this.#effects.push({ type: 'sendBegun', items })
+  }
+
+  #reportAll(nowMs: number): void {
+    const items: BegunItem[] = []
+    for (const [backlogId, tasks] of this.#held) {
+      const results: AttemptResult[] = []
+      for (const [index, { result, begunAtMs }] of tasks)
+        if (result !== undefined) results.push(result)
+        else if (begunAtMs !== undefined) items.push([backlogId, index, Math.floor(nowMs - begunAtMs)])
+      this.#send(backlogId, results)
+    }
+    if (items.length > 0) this.#effects.push({ type: 'sendBegun', items })
+  }
+
+  /** Without a link, no queued task may begin: the worker would miss a pause, a change or a more urgent task. */
+  #giveUpQueued(): void {
+    const ownerIds = [...this.#held].flatMap(([id, tasks]) => ([...tasks.values()][0]?.isQueued ? id : []))
+    if (ownerIds.length > 0) this.#effects.push({ type: 'recall', ownerIds, isStrict: true })
   }
 
   #ended(outcomes: readonly AttemptOutcome[]): void {
@@ -121,6 +157,8 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
       if (attempt.recorder !== undefined && isLogWanted(held.result, attempt.input))
         held.result = { ...held.result, log: attempt.recorder.toLog() }
       this.#unfinished--
+      // The next leader takes back all tasks that the worker does not name, before it assigns any.
+      if (end === 'returned' && held.isQueued && !this.#linked) this.#release(spec.ownerId, [index])
       const results = byBacklog.get(spec.ownerId)
       if (results === undefined) byBacklog.set(spec.ownerId, [held.result])
       else results.push(held.result)

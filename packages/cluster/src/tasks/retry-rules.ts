@@ -22,11 +22,16 @@ export interface AttemptHistory {
   readonly doubts?: number | undefined
 }
 
-/**
- * How an attempt was lost with its worker. `lostAlone`: the worker had no other task. `lostAmongOthers`: another task may have
- * killed the worker. `lostInQueue`: the worker had more tasks than slots, so the attempt may not have begun.
- */
-export type Loss = 'lostAlone' | 'lostAmongOthers' | 'lostInQueue'
+/** How a task was lost with its worker. */
+export type Loss =
+  /** The node had no other task. */
+  | 'lostAlone'
+  /** Another task may have killed the node. */
+  | 'lostAmongOthers'
+  /** The attempt may not have begun, or the leader had put a suspect beside it. */
+  | 'lostInDoubt'
+  /** The task waited for a slot, as far as anybody knows. It loses nothing. */
+  | 'lostWaiting'
 
 /** Why an attempt has no result. `final`: a further attempt would be useless. */
 export type FailureCause = 'thrown' | 'final' | Loss
@@ -47,6 +52,7 @@ export function planRetry(
   random: () => number,
 ): PlannedRetry | undefined {
   if (cause === 'final' || isAtMostOnce(policy)) return undefined
+  if (cause === 'lostWaiting') return { attempts, doubts, waitMs: 0 }
   const attempt = attempts + 1
   if (attempt < policy.attempts) {
     return cause === 'thrown'
@@ -54,7 +60,7 @@ export function planRetry(
       : { attempts: attempt, doubts: doubts ?? 0, waitMs: 0 }
   }
   // A last attempt does not count if it may not have begun, or if another suspect may have killed the worker.
-  const isInDoubt = cause === 'lostInQueue' || (cause === 'lostAmongOthers' && doubts !== undefined)
+  const isInDoubt = cause === 'lostInDoubt' || (cause === 'lostAmongOthers' && doubts !== undefined)
   return isInDoubt ? { attempts, doubts: (doubts ?? 0) + 1, waitMs: 0 } : undefined
 }
 
@@ -63,15 +69,9 @@ export function isAtMostOnce({ attempts }: RetryPolicy): boolean {
   return attempts === 1
 }
 
-/** A suspect may have killed a worker, and has one attempt left. It runs alone, so that a further loss proves its guilt. */
+/** A suspect may have killed a worker, and has one attempt left. Only a loss without any other task proves its guilt. */
 export function isSuspect(policy: RetryPolicy, { attempts = 0, doubts }: AttemptHistory): boolean {
   return doubts !== undefined && attempts + 1 >= policy.attempts
-}
-
-/** Returns how each task of a dead worker was lost. */
-export function lossOf(worker: { readonly tasks: number; readonly slots: number }): Loss {
-  if (worker.tasks === 1) return 'lostAlone'
-  return worker.tasks > worker.slots ? 'lostInQueue' : 'lostAmongOthers'
 }
 
 export function workerLostError(attempt: number): TaskError {

@@ -71,6 +71,8 @@ export interface Begun {
   readonly workerId: string
   /** Identifies the process. A later process with the same node id has another incarnation. */
   readonly incarnation: string
+  /** How many of its tasks the worker can have begun. Absent: 1. */
+  readonly slots?: number | undefined
   readonly items: readonly (readonly [index: number, attempt: number])[]
 }
 

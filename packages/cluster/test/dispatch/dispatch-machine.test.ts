@@ -274,7 +274,7 @@ describe('dispatch machine', () => {
     ])
     expect(assignments(driver.link('late'))).toEqual([])
     const [lost] = writes(driver.step({ type: 'workerGone', workerId: 'b' }))
-    expect(lost!.writes[0]!.segment!.lines).toMatchObject([
+    expect(lost!.writes[0]!.segment!.lines.toSorted()).toMatchObject([
       expect.stringContaining('[1,1,1,"b",{"name":"WorkerLostError"'),
       expect.stringContaining('[3,1,1,"b"'),
     ])

@@ -15,6 +15,7 @@ test('leader - takes over the tasks that a worker holds, and hands out only the 
   await using coordination = await SimulatedCoordination.start()
   const job = await submit(coordination, 2)
   const worker = await listening(coordination, 'w')
+  worker.slots = 2
   worker.held = [{ jobId: job.id, items: [[0, 1]] }]
   const { leader, process } = await electLeader(coordination)
   // The job takes longer to load than the worker to link.
@@ -49,6 +50,7 @@ describe('leader - with a rate limit', () => {
     const inherited = await submit(coordination, 1, { rateLimit })
     await earlier.lease.release()
     const worker = await listening(coordination, 'w')
+    worker.slots = 2
     const { leader } = await electLeader(coordination)
     await leader.start()
     leader.workerAdded(worker.instance)

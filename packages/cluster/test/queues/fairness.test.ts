@@ -87,12 +87,12 @@ test(
   },
 )
 
-test('priorities - an urgent task passes the tasks that a worker has got in advance', () => {
+test('priorities - an urgent task gets the next slot', () => {
   const rig = new LeaderRig()
   rig.add(many(50, at => ({ priority: at + 1 })))
   rig.link('w')
   rig.add([{ priority: 1_000 }])
-  expect(rig.running.at(-1)).toMatchObject({ number: 50, assignment: { priority: 1_000 } })
+  expect(rig.drain().slice(0, 3)).toEqual([49, 50, 48])
 })
 
 test('priorities - keys take turns within each', () => {

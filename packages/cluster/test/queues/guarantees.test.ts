@@ -6,6 +6,7 @@ import { TaskHandle } from '../../src/queues/client/queued-task.ts'
 import { parseTaskId } from '../../src/tasks/task-id.ts'
 import type { Add } from '../support/queues/history.ts'
 import { QueueWorld, type QueueWorldOptions } from '../support/queues/queue-world.ts'
+import { warmUp } from '../support/queues/scene.ts'
 import { addSleeper, finish } from '../support/queues/scenarios.ts'
 
 const ORDERLY = { settings: {}, isOrderly: true }
@@ -149,9 +150,10 @@ test.for(['pause', 'cancel'])(
   '%s - resolves only when a distant worker has given its tasks up',
   async what => {
     await using scene = await start(2)
-    const { world, producer, runsOf, untilBegun } = scene
+    const { world, producer, runsOf } = scene
+    await warmUp(scene)
     const adds = Array.from({ length: 3 }, () => producer.add({ runMs: 300 }))
-    await untilBegun(adds[1]!)
+    await world.advance(50)
     // The third task gets its slot before the worker hears of the change.
     ;[...world.nodes][1]!.toPeers.delay(500)
     const change = what === 'pause' ? producer.queue().pause() : adds[2]!.task!.cancel()

@@ -323,7 +323,7 @@ test('failures - are no longer sent when the follower leaves its loop', async ()
   expect(subscribers.reportFailure({ queue: 'q' } as never, '{}')).toEqual([])
 })
 
-test('pause - returns the tasks that a worker holds to the front of the queue', async () => {
+test('pause - keeps the order of the tasks', async () => {
   await using scene = await startScene(0)
   const { world, queue, pass } = scene
   world.addNode(1, { only: 'leads' })
@@ -333,7 +333,7 @@ test('pause - returns the tasks that a worker holds to the front of the queue', 
   for (let count = 0; count < 6; count++) adds.push(await scene.add({ runMs: 2_000 }))
   await pass(queue.resume())
   await scene.untilBegun(adds[0]!)
-  expect((await pass(queue.stats())).running).toBeGreaterThan(1)
+  expect((await pass(queue.stats())).running).toBe(1)
   await pass(queue.pause())
   expect(await pass(queue.stats())).toMatchObject({ running: 1, waiting: 5 })
   await pass(queue.resume())

@@ -23,7 +23,8 @@ test('turns - a key with many tasks delays no other key', () => {
   for (const [row, key] of keys.entries()) turns.push(kindQueue, key, row)
   const order = Array.from({ length: 6 }, () => {
     const row = turns.next(kindQueue, 1)
-    turns.start(kindQueue, keys[row], row, 1)
+    turns.assign(kindQueue, keys[row], row)
+    turns.begin(kindQueue, keys[row], 1)
     return row
   })
   expect(order).toEqual([0, 100, 101, 1, 102, 2])
@@ -90,7 +91,8 @@ test('turns - start a task exactly when a plain count of all limits allows it, a
           turns.roomOf(kindQueue, nowMs) > 0 && (next = turns.next(kindQueue, nowMs)) !== NONE;
         ) {
           expect(mayStart(tasks[next]!)).toBe(true)
-          turns.start(kindQueue, tasks[next]!.key, next, nowMs)
+          turns.assign(kindQueue, tasks[next]!.key, next)
+          turns.begin(kindQueue, tasks[next]!.key, nowMs)
           Object.assign(tasks[next]!, { state: 'running', atMs: nowMs })
         }
       }

@@ -50,6 +50,14 @@ export class LeaderRig {
     return [...totals].reduce((sum, { failed }) => sum + failed, ofJob)
   }
 
+  /** What a worker with all running attempts says when it links. */
+  get held() {
+    return this.running.map(({ assignment, index, attempt }) => ({
+      backlogId: assignment.spec.id,
+      items: [[index, attempt] as const],
+    }))
+  }
+
   /** Starts tasks as a job, or in a queue. The limits of a job become the settings of the queue. */
   start(place: 'job' | 'queue', count: number, options: Partial<JobOptions> = {}): void {
     if (place === 'job') {

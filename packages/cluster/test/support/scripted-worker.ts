@@ -10,6 +10,7 @@ export class ScriptedWorker {
   readonly id: string
   /** Everything that leaders have sent, in order. */
   readonly messages: LeaderMessage[] = []
+  slots = 1
   held: HeldJobs = []
   session: SharedSession = { sessionId: '0x1', sessionPassword: '' }
   /** What this worker says as a witness. */
@@ -47,7 +48,7 @@ export class ScriptedWorker {
           onLeader: () => ({
             incarnation: this.id,
             credentials: this.session,
-            slots: 1,
+            slots: this.slots,
             tasks: ['tasks#work'],
             labels: [],
             held: this.held,

@@ -17,10 +17,10 @@ const STORIES: readonly [string, RetryPolicy, Story][] = [
   ['an unrecoverable error', { attempts: 3 }, [['final', 'dead']]],
   ['a lost attempt counts, without a backoff', { attempts: 2, backoff }, [['lostAlone', [2, 0]], ['lostAlone', 'dead']]],
   ['a lost last attempt that had begun', { attempts: 2 }, [['thrown', [2, 0]], ['lostAmongOthers', 'dead']]],
-  ['a lost last attempt that may not have begun', { attempts: 2 }, [['thrown', [2, 0]], ['lostInQueue', [2, 0]], ['lostAlone', 'dead']]],
+  ['a lost last attempt that may not have begun', { attempts: 2 }, [['thrown', [2, 0]], ['lostInDoubt', [2, 0]], ['lostAlone', 'dead']]],
   ['a suspect that was not alone', { attempts: 2 }, [['lostAlone', [2, 0]], ['lostAmongOthers', [2, 0]], ['thrown', 'dead']]],
   ['a single attempt, among others', { attempts: 1 }, [['lostAmongOthers', 'dead']]],
-  ['a single attempt, in a queue', { attempts: 1 }, [['lostInQueue', 'dead']]],
+  ['a single attempt, in a queue', { attempts: 1 }, [['lostInDoubt', 'dead']]],
 ]
 
 describe.each(STORIES)('end of an attempt - %s', (_title, policy, story) => {
@@ -42,10 +42,9 @@ describe.each(STORIES)('end of an attempt - %s', (_title, policy, story) => {
       const isLoss = cause !== 'thrown' && cause !== 'final'
       if (isLoss) {
         // The worker links again with the slots for this cause, and gets a neighbour.
-        const { assignment, index, attempt } = own()!
-        const held = [{ backlogId: assignment.spec.id, items: [[index, attempt] as const] }]
-        rig.link('w', { slots: cause === 'lostInQueue' ? 1 : 2, held })
+        rig.link('w', { slots: 2, held: rig.held, reportsStarts: true })
         if (cause !== 'lostAlone') rig.add([{ queue: `other ${at}`, task: 'a', attempts: 2 }])
+        if (cause === 'lostInDoubt') rig.link('w', { slots: 1, held: rig.held, reportsStarts: true })
         rig.kill('w')
         rig.configure({ isPaused: true }, `other ${at}`)
         rig.link('w')

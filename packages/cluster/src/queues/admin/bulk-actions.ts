@@ -15,6 +15,7 @@ import type {
   Target,
 } from '../model/control.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
+import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { releaseJobs } from '../rules/journals/child-jobs.ts'
 import { audit, noteAction } from '../rules/tasks/actions.ts'
@@ -88,6 +89,8 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
       if (shelving.problemOf(shelf) === undefined) break
       continue
     }
+    // The worker has not said whether the task still waits, and the filter depends on that.
+    if (filter.state !== undefined && row !== NONE && state.ready.phaseOf(row) === Phase.held) break
     // A dead letter with another ticket has been retried meanwhile, and has died again.
     const isSame = action === 'cancel' || tasks.tickets[row] === target[1]
     if (row !== NONE && isMatch[handled]! && isSame && fits(state, action, row)) {

@@ -45,7 +45,7 @@ export function answerChange(state: AdmissionState, request: ChangeRequest): Cha
 /** Whether the task waits for its time or for a step's backoff, even if its order key also blocks it. */
 export function isDelayed(state: AdmissionState, row: Row): boolean {
   const { tasks, ready, ports } = state
-  if (tasks.details[row]?.state !== undefined || ready.phaseOf(row) === Phase.running) return false
+  if (tasks.details[row]?.state !== undefined || ready.isAssigned(row)) return false
   return ready.dueAtMsOf(row) > ports.now() || stepsInBackoff(state, row).length > 0
 }
 

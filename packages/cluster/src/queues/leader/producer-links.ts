@@ -16,6 +16,7 @@ import {
   type Request,
   type TaskView,
 } from '../model/messages.ts'
+import { afterAskingWorkers, type AskPorts } from './admin/ask-workers.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
@@ -30,7 +31,7 @@ const UPLOAD_GONE: ChangeAnswer = {
   isUploadGone: true,
 }
 
-export interface ProducerLinksOptions {
+export interface ProducerLinksOptions extends AskPorts {
   readonly machine: QueueMachine
   readonly inbox: InboxReader
   readonly archive: OutcomeArchive
@@ -41,8 +42,6 @@ export interface ProducerLinksOptions {
   /** Resolves when the changes so far are durable, and the workers have applied them. */
   readonly applied: () => Promise<void>
   readonly owners: ValueOwners
-  /** The machine has effects. */
-  readonly onChange: () => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -210,10 +209,10 @@ export class ProducerLinks {
   async #checkAndAnswer(link: number, number: number, request: Request): Promise<void> {
     const { machine, owners } = this.#options
     const input = request.type === 'change' ? request.changes.input : undefined
-    if (input === undefined || !isReference(input)) return this.#answer(link, number, request)
-    const isAnswered = await owners.whileHeld([input], () =>
-      this.#answer(link, number, request).then(() => true),
-    )
+    const answer = (): Promise<void> =>
+      afterAskingWorkers(this.#options, request, () => this.#answer(link, number, request))
+    if (input === undefined || !isReference(input)) return answer()
+    const isAnswered = await owners.whileHeld([input], () => answer().then(() => true))
     if (isAnswered !== true) machine.tell(link, { type: 'answer', number }, [JSON.stringify(UPLOAD_GONE)])
   }
 

@@ -40,6 +40,8 @@ export interface QueueDispatch {
   step(event: DispatchEvent<never>): void
   /** Resolves when the workers have applied the pauses, limits and cancellations so far. */
   recalled(): Promise<void>
+  /** Resolves when the workers have said which tasks they have begun. */
+  askForStarts(): Promise<void>
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
@@ -152,6 +154,10 @@ export class QueueService {
       archive: this.#archive,
       responder: new Responder(machine, this.#archive, shelves, clock, signal),
       cold: new ColdTasks(reading),
+      held: machine.held,
+      clock,
+      askForStarts: () => dispatch.askForStarts(),
+      recalled: () => this.durable().then(() => dispatch.recalled()),
       stalls,
       applied,
       owners,

@@ -28,7 +28,7 @@ import { postponeTask } from '../rules/tasks/postponing.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { parkTask } from '../rules/flows/steps.ts'
 
-/** The assumed run time until the first results arrive. It gives each slot three tasks. */
+/** The assumed run time until the first results arrive. Until then, no worker fetches tasks ahead. */
 const FIRST_RUN_MS = 125
 /** Weight of a new result in the average. */
 const AVERAGE_WEIGHT = 0.1
@@ -135,16 +135,16 @@ export class KindBacklog implements Backlog {
   }
 
   start(ticket: Ticket): number {
-    const { ready, tasks, ports } = this.#state
+    const { ready, tasks } = this.#state
     const row = tasks.rowOfTicket(ticket)
-    const details = tasks.details[row]
-    const nowMs = ports.now()
-    if (details?.journal?.seen === undefined)
-      this.waitMs.add(Math.max(0, nowMs - Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row))))
     this.#refusedAtMs = undefined
-    ready.start(row, nowMs)
-    this.#state.feeds.onStarted(row)
-    return (details?.attempts ?? 0) + 1
+    ready.assign(row)
+    return (tasks.details[row]?.attempts ?? 0) + 1
+  }
+
+  begin(ticket: number, agoMs: number): void {
+    this.#begin(this.#rowOf(ticket), agoMs)
+    if (this.isPaced) this.#state.ports.onChange()
   }
 
   /** The machine owns all timers. Wake it, because a rate limit may just have set a timer. */
@@ -160,14 +160,14 @@ export class KindBacklog implements Backlog {
 
   isAssigned(ticket: number): boolean {
     const row = this.#rowOf(ticket)
-    return row !== NONE && this.#state.ready.phaseOf(row) === Phase.running
+    return row !== NONE && this.#state.ready.isAssigned(row)
   }
 
   adopt([ticket]: Item): boolean {
-    const { ready, ports } = this.#state
+    const { ready } = this.#state
     const row = this.#rowOf(ticket)
     if (row === NONE) return false
-    if (ready.phaseOf(row) !== Phase.running) ready.start(row, ports.now())
+    if (!ready.isAssigned(row)) ready.assign(row)
     return true
   }
 
@@ -180,11 +180,9 @@ export class KindBacklog implements Backlog {
     if (row === NONE) return 'release'
     if (end === 'returned') {
       if (!isInFlight(ticket)) this.takeBack([ticket, 0])
-      // Otherwise a pause would move the oldest tasks behind the whole backlog.
-      if (state.ready.phaseOf(row) === Phase.ready)
-        state.ready.turns.putFirst(this.#track.kindQueue, state.ready.keyOf(row), row)
       return 'release'
     }
+    this.#begin(row, runMs)
     this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
     this.runMs.add(runMs)
     const postponement = postponementOf({ end, json })
@@ -214,14 +212,27 @@ export class KindBacklog implements Backlog {
     running.listeners.delete(ticket as Ticket)
     ready.withdraw(row)
     ready.place(row, ports.now())
+    ready.putBack(row)
   }
 
   lose([ticket]: Item, workerId: string, cause: Loss, codeVersion?: string): void {
     const row = this.#rowOf(ticket)
     if (row === NONE) return
-    const error = JSON.stringify(workerLostError((this.#state.tasks.details[row]?.attempts ?? 0) + 1))
-    this.#state.log.beginGroup()
-    failTask(this.#state, row, { error, workerId, codeVersion, cause })
+    const state = this.#state
+    const { tasks, ready, log, effects } = state
+    const [id, resume] = [tasks.ids[row]!, ready.turns.suspend(tasks.kinds[row]!.queue)]
+    log.beginGroup()
+    if (cause === 'lostWaiting') {
+      this.takeBack([ticket, 0])
+      log.raiseFencingToken()
+    } else {
+      this.#begin(row, 0)
+      const error = JSON.stringify(workerLostError((tasks.details[row]?.attempts ?? 0) + 1))
+      failTask(state, row, { error, workerId, codeVersion, cause })
+      effects.whenDurable({ type: 'durable', resolve: () => tasks.rowOf(id) === row && ready.putBack(row) })
+    }
+    // Later tasks must not overtake the lost tasks, and these need the higher fencing token.
+    effects.whenDurable({ type: 'durable', resolve: resume })
   }
 
   /** Fails the tasks that are ready now, except for flows that have begun. Later tasks may find other nodes. */
@@ -257,8 +268,20 @@ export class KindBacklog implements Backlog {
     const { tasks, ready } = this.#state
     const { kind } = this.#track.kindQueue
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++)
-      if (tasks.kinds[row] === kind && ready.phaseOf(row) === Phase.running)
+      if (tasks.kinds[row] === kind && ready.isAssigned(row))
         assert(isInFlight(tasks.tickets[row]!), `each running task of ${kind.id} is with a worker`)
+  }
+
+  #begin(row: Row, agoMs: number): void {
+    const { ready, tasks, feeds, ports } = this.#state
+    if (row === NONE || ready.phaseOf(row) !== Phase.held) return
+    const nowMs = ports.now()
+    const atMs = nowMs - agoMs
+    ready.begin(row, atMs, nowMs)
+    if (atMs < ready.turns.inheritedAtMs) return
+    if (tasks.details[row]?.journal?.seen === undefined)
+      this.waitMs.add(Math.max(0, atMs - Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row))))
+    feeds.onStarted(row, agoMs)
   }
 
   #room(): number {

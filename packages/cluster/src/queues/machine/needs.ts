@@ -27,7 +27,7 @@ export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Gen
       yield OUTSIDE
     } else if (phase === Phase.behind) rows.add(ready.order.firstBefore(row))
     else if (phase === Phase.ready || phase === Phase.suspect) yield needOfReady(state, row)
-    else if (phase === Phase.running)
+    else if (phase === Phase.held || phase === Phase.running)
       yield { type: 'running', backlogId: tasks.kinds[row]!.id, index: tasks.tickets[row]! }
     else if (phase !== Phase.parked) yield OUTSIDE
     else

@@ -33,7 +33,7 @@ export function outlookOf(
   for (const [entry, { phases }] of tracks) {
     const canStart = backlogs.get(entry)!.readyCount() > 0
     const reason = canStart ? stalls.get(entry.id) : undefined
-    if (phases[Phase.running]! > 0 || (canStart && reason === undefined))
+    if (phases[Phase.held]! + phases[Phase.running]! > 0 || (canStart && reason === undefined))
       activity ??= `the task '${entry.kind.task}' in the queue '${entry.kind.queue}'`
     stall ??= reason
     isLimited ||= !entry.queue.settings.isPaused && phases[Phase.ready]! + phases[Phase.suspect]! > 0

@@ -47,6 +47,7 @@ import type { QueueEffect } from '../state/effects.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import { Inspection } from '../admin/inspection.ts'
 import { settleDue } from '../rules/journals/journal-news.ts'
+import { HeldTasks } from './held-tasks.ts'
 import { KindBacklog } from './kind-backlog.ts'
 import { forgetUnusedKinds } from '../rules/tasks/kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
@@ -90,6 +91,7 @@ export class QueueMachine {
   readonly inspection: Inspection
   readonly shelving: Shelving
   readonly reach: Reach
+  readonly held: HeldTasks
   readonly wayBack: WayBack
   readonly #state: QueueState
   readonly #limits: FoldLimits
@@ -117,6 +119,7 @@ export class QueueMachine {
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     this.reach = new Reach(this.#state)
     restoreDeferred(this.#state)
+    this.held = new HeldTasks(this.#state)
     this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
   }
@@ -283,8 +286,7 @@ export class QueueMachine {
   recordSteps(workerId: string, ticket: Ticket, requests: StepRequests): void {
     const { tasks, ready } = this.#state
     const row = tasks.rowOfTicket(ticket)
-    if (row !== NONE && ready.phaseOf(row) === Phase.running)
-      recordSteps(this.#state, row, requests, workerId)
+    if (row !== NONE && ready.isAssigned(row)) recordSteps(this.#state, row, requests, workerId)
   }
 
   /** The file of this backlog's task may have a new name. */
@@ -331,7 +333,7 @@ export class QueueMachine {
       else if (phase !== Phase.delayed && state.tasks.details[row]?.journal === undefined) {
         if (phase === Phase.ready) replaceIfOutdated(state, row)
       } else if (phase !== Phase.delayed && settleDue(state, row, dueMs)) continue
-      else if (phase === Phase.running) state.ready.watchJournal(row)
+      else if (state.ready.isAssigned(row)) state.ready.watchJournal(row)
       else state.ready.place(row, nowMs)
     }
   }

@@ -4,6 +4,8 @@ import { RowHeaps, type RowHeap } from './row-heaps.ts'
 import { RowLists, type RowList } from './row-lists.ts'
 
 const OUT = -1
+/** Bounds the work for each returned task. */
+const MAX_PASSED = 1_024
 
 /** The ready tasks of one key and one kind: by priority, then the oldest first. */
 export interface KeyQueue<Owner> extends RowList, RowHeap {
@@ -85,6 +87,19 @@ export class KeyQueues<Owner> {
     this.#rowsOf(keyQueue).unshift(keyQueue, row)
   }
 
+  /** Moves a task that a worker has returned to the front, but behind the returned tasks that `precede` it. */
+  putBack(keyQueue: KeyQueue<Owner>, row: Row, precedes: (other: Row) => boolean): void {
+    const rows = this.#rowsOf(keyQueue)
+    const earlier: Row[] = []
+    rows.remove(keyQueue, row)
+    while (keyQueue.head !== NONE && earlier.length < MAX_PASSED && precedes(keyQueue.head)) {
+      earlier.push(keyQueue.head)
+      rows.remove(keyQueue, keyQueue.head)
+    }
+    rows.unshift(keyQueue, row)
+    for (const each of earlier.reverse()) rows.unshift(keyQueue, each)
+  }
+
   isOut(keyQueue: KeyQueue<Owner>): boolean {
     return keyQueue.index === OUT
   }
@@ -103,9 +118,9 @@ export class KeyQueues<Owner> {
     keyQueue.roundRobin.ready -= keyQueue.length
   }
 
-  /** The key queue's next turn comes after all others. */
-  passTurn(keyQueue: KeyQueue<Owner>): void {
-    keyQueue.turn = this.newTurn()
+  /** The key queue's next turn has this number. By default, it comes after all others. */
+  passTurn(keyQueue: KeyQueue<Owner>, turn: number = this.newTurn()): void {
+    keyQueue.turn = turn
     if (keyQueue.index !== OUT) heapUpdate(keyQueue.roundRobin.keyQueues, TURN_ORDER, keyQueue)
   }
 

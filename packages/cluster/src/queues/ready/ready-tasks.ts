@@ -26,16 +26,18 @@ export const Phase = {
   delayed: 3,
   /** Its turn. */
   ready: 4,
-  /** A worker of its own, because it may have killed a worker. */
+  /** A worker with few other suspects, because it may have killed a worker. */
   suspect: 5,
-  running: 6,
-  parked: 7,
+  /** Its start. A worker has the task, but has not reported that it has begun. Users see it as waiting. */
+  held: 6,
+  running: 7,
+  parked: 8,
   /** Room in a queue, because the task is a flow. */
-  roomless: 8,
-  dead: 9,
-  remembered: 10,
+  roomless: 9,
+  dead: 10,
+  remembered: 11,
   /** The row stands for a shelf. */
-  shelved: 11,
+  shelved: 12,
 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]
 
@@ -68,6 +70,8 @@ export class ReadyTasks {
   #beginsKey: Uint8Array = new Uint8Array(0)
   /** Grows on demand, because most rows of a large backlog have never run. */
   #startedAtMs: Float64Array = new Float64Array(0)
+  /** The turn that each held task has used up. */
+  #usedTurns: Float64Array = new Float64Array(0)
   /** Caches the last lookup. Consecutive calls nearly always concern the same kind. */
   #lastTrack: Track | undefined
 
@@ -89,7 +93,12 @@ export class ReadyTasks {
     return this.#phases[row] as Phase
   }
 
-  /** When a worker got this running task, or this leader learned of that. */
+  /** Whether a worker has the task, begun or not. */
+  isAssigned(row: Row): boolean {
+    return this.#phases[row] === Phase.held || this.#phases[row] === Phase.running
+  }
+
+  /** When the attempt at a running task began. */
   startedAtMsOf(row: Row): number {
     return this.#startedAtMs[row]!
   }
@@ -123,7 +132,7 @@ export class ReadyTasks {
       const rows = this.#rowsInOrder(
         row =>
           this.#tasks.kinds[row]!.queue === queue &&
-          (this.phaseOf(row) === Phase.ready || this.phaseOf(row) === Phase.running),
+          (this.phaseOf(row) === Phase.ready || this.isAssigned(row)),
       )
       const keys = rows.map(row => this.keyOf(row))
       if (hasLimits) this.#withKeyLimits.add(queue)
@@ -135,6 +144,7 @@ export class ReadyTasks {
             this.#trackOf(row).kindQueue,
             { from, to },
             this.phaseOf(row) === Phase.ready ? row : NONE,
+            this.phaseOf(row) === Phase.held,
           )
       }
     }
@@ -233,7 +243,7 @@ export class ReadyTasks {
     this.timers.clear(row)
     const phase = this.phaseOf(row)
     const { kindQueue, suspects } = this.#trackOf(row)
-    if (phase === Phase.running) this.turns.stop(kindQueue, this.keyOf(row))
+    if (this.isAssigned(row)) this.turns.stop(kindQueue, this.keyOf(row), phase === Phase.held)
     else if (phase === Phase.ready) this.turns.remove(kindQueue, this.keyOf(row), row)
     else if (phase === Phase.suspect) suspects.delete(row)
     this.#set(row, Phase.none)
@@ -307,15 +317,43 @@ export class ReadyTasks {
     this.turns.push(this.#trackOf(row).kindQueue, this.keyOf(row), row)
   }
 
-  /** A worker has the task. */
-  start(row: Row, nowMs: number): void {
+  /** A worker gets the task. */
+  assign(row: Row): void {
     const isReady = this.phaseOf(row) === Phase.ready
     if (!isReady) this.withdraw(row)
-    this.turns.start(this.#trackOf(row).kindQueue, this.keyOf(row), isReady ? row : NONE, nowMs)
-    this.#set(row, Phase.running)
-    if (row >= this.#startedAtMs.length) this.#startedAtMs = grown(this.#startedAtMs, 2 * row + 1)
-    this.#startedAtMs[row] = nowMs
+    if (row >= this.#usedTurns.length) {
+      this.#usedTurns = grown(this.#usedTurns, 2 * row + 1)
+      this.#startedAtMs = grown(this.#startedAtMs, 2 * row + 1)
+    }
+    this.#usedTurns[row] = this.turns.assign(
+      this.#trackOf(row).kindQueue,
+      this.keyOf(row),
+      isReady ? row : NONE,
+    )
+    this.#set(row, Phase.held)
     this.watchJournal(row)
+  }
+
+  /** A held task began at `atMs`. */
+  begin(row: Row, atMs: number, nowMs: number): void {
+    this.turns.begin(this.#trackOf(row).kindQueue, this.keyOf(row), nowMs)
+    this.#startedAtMs[row] = atMs
+    this.#usedTurns[row] = Infinity
+    this.#set(row, Phase.running)
+  }
+
+  /** A worker has had the task in vain. If it is ready, it gets its place back, and its turn unless it had begun. */
+  putBack(row: Row): void {
+    if (this.phaseOf(row) !== Phase.ready) return
+    const tasks = this.#tasks
+    const precedes = (other: Row): boolean => tasks.placeOf(other) < tasks.placeOf(row)
+    this.turns.putBack(
+      this.#trackOf(row).kindQueue,
+      this.keyOf(row),
+      row,
+      this.#usedTurns[row] ?? 0,
+      precedes,
+    )
   }
 
   /** Sets the timer of a running flow, whose sleeps and waits may end during the attempt. */
@@ -335,7 +373,7 @@ export class ReadyTasks {
         orderKeys[row] === undefined ||
         phase === Phase.unwritten ||
         phase >= Phase.dead ||
-        (phase === Phase.running && this.shelfWaits.isIndexing) ||
+        (this.isAssigned(row) && this.shelfWaits.isIndexing) ||
         (phase === Phase.behind && loans.isUnread(row))
       )
         continue
@@ -396,7 +434,7 @@ export class ReadyTasks {
     if (before !== Phase.none) phases[before]!--
     if (phase !== Phase.none) phases[phase]!++
     this.#phases[row] = phase
-    if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row, phase === Phase.running)
+    if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row, phase === Phase.held)
   }
 
   #trackOf(row: Row): Track {

@@ -23,7 +23,9 @@ interface Group {
   readonly key: string | undefined
   /** One for each kind, in the order of their turns. */
   keyQueues: KeyQueue<Group>[]
+  /** The tasks with workers, and how many of them have not begun. */
   running: number
+  held: number
   limiter: RateLimiter | undefined
   startedAtMs: number
   hasTimer: boolean
@@ -35,8 +37,12 @@ interface Group {
 interface Gate {
   readonly queue: QueueEntry
   readonly kindQueues: Set<KindQueue>
+  /** See `suspend`. */
+  suspensions: number
   readonly groups: Map<string | undefined, Group>
+  /** The tasks with workers, and how many of them have not begun. */
   running: number
+  held: number
   limiter: RateLimiter | undefined
   hasTimer: boolean
 }
@@ -80,8 +86,10 @@ export class Turns {
       this.#gates.set(queue, {
         queue,
         kindQueues: new Set(),
+        suspensions: 0,
         groups: new Map(),
         running: 0,
+        held: 0,
         limiter: undefined,
         hasTimer: false,
       })
@@ -125,6 +133,27 @@ export class Turns {
     this.#keyQueues.putFirst(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!, row)
   }
 
+  /** Gives a ready task the place and the `turn` that it had before a worker got it. */
+  putBack(
+    kindQueue: KindQueue,
+    key: string | undefined,
+    row: Row,
+    turn: number,
+    precedes: (other: Row) => boolean,
+  ): void {
+    const keyQueue = keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!
+    this.#keyQueues.putBack(keyQueue, row, precedes)
+    this.#keyQueues.passTurn(keyQueue, Math.min(keyQueue.turn, turn))
+    kindQueue.lastTurn = Math.min(kindQueue.lastTurn, turn)
+  }
+
+  /** No task of the queue starts until the returned function is called. */
+  suspend(queue: QueueEntry): () => void {
+    const gate = this.#gates.get(queue)!
+    if (gate.suspensions++ === 0) this.#changeAll(gate)
+    return () => void (--gate.suspensions === 0 && this.#changeAll(gate))
+  }
+
   /** How many keys of the kind queue's queue have tasks that are ready or run. */
   keysOf({ gate }: KindQueue): number {
     return gate.groups.size
@@ -141,15 +170,16 @@ export class Turns {
     return this.#keyQueues.isOut(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!)
   }
 
-  /** Gives a task another key. `row` is `NONE` if the task runs. */
+  /** Gives a task another key. `row` is `NONE` if a worker has the task. */
   move(
     kindQueue: KindQueue,
     { from, to }: { readonly from: string | undefined; readonly to: string | undefined },
     row: Row,
+    isHeld: boolean,
   ): void {
     if (row === NONE) {
-      this.stop(kindQueue, from)
-      this.occupy(kindQueue, to)
+      this.stop(kindQueue, from, isHeld)
+      this.occupy(kindQueue, to, isHeld)
     } else {
       this.remove(kindQueue, from, row)
       this.push(kindQueue, to, row)
@@ -159,7 +189,8 @@ export class Turns {
   /** How many tasks of the queue may start now. */
   roomOf({ gate }: KindQueue, nowMs: number): number {
     const { isPaused, concurrency = Infinity, rateLimit } = gate.queue.settings
-    if (isPaused || this.#isHeld(gate, gate.queue.holds.get(WHOLE_QUEUE), nowMs)) return 0
+    if (isPaused || gate.suspensions > 0 || this.#isHeld(gate, gate.queue.holds.get(WHOLE_QUEUE), nowMs))
+      return 0
     const byRate = this.#rateOf(gate, rateLimit, nowMs)
     return Math.max(0, Math.min(concurrency - gate.running, byRate))
   }
@@ -203,32 +234,43 @@ export class Turns {
     return this.firstKeyQueue(kindQueue, nowMs)?.head ?? NONE
   }
 
-  /** A worker gets the task, and the turn passes to the next key. `row` is `NONE` if the task is in no key queue. */
-  start(kindQueue: KindQueue, key: string | undefined, row: Row, nowMs: number): void {
-    const group = row === NONE ? this.#groupOf(kindQueue.gate, key) : this.#take(kindQueue, key, row)
-    const { rateLimit, keyRateLimit } = kindQueue.gate.queue.settings
-    group.running++
-    kindQueue.gate.running++
+  /** A worker gets the task, and the next key has its turn. Returns the used turn. `row` is `NONE` unless the task is ready. */
+  assign(kindQueue: KindQueue, key: string | undefined, row: Row): number {
+    const group = this.#groupOf(kindQueue.gate, key)
+    const turn = row === NONE ? 0 : keyQueueOf(group, kindQueue)!.turn
+    if (row !== NONE) this.#take(kindQueue, key, row)
+    count(group, 1, 1)
     this.#passTurn(group, kindQueue)
-    if (rateLimit !== undefined) this.#limiterOf(kindQueue.gate, rateLimit).start(nowMs)
+    return turn
+  }
+
+  /** A held task has begun. The rate limits count from now, which is never before the real start. */
+  begin({ gate }: KindQueue, key: string | undefined, nowMs: number): void {
+    const group = gate.groups.get(key)!
+    const { rateLimit, keyRateLimit } = gate.queue.settings
+    count(group, 0, -1)
+    if (rateLimit !== undefined) {
+      this.#limiterOf(gate, rateLimit).start(nowMs)
+      this.#rateOf(gate, rateLimit, nowMs)
+    }
     if (keyRateLimit === undefined || key === undefined) return
     this.#limiterOf(group, keyRateLimit).start(nowMs)
+    this.#rateOf(group, keyRateLimit, nowMs)
     group.startedAtMs = nowMs
   }
 
-  /** Counts a task as running until `stop`. It is no start for the rate limits. */
-  occupy({ gate }: KindQueue, key: string | undefined): void {
-    this.#groupOf(gate, key).running++
-    gate.running++
+  /** Counts a task towards the concurrency until `stop`. */
+  occupy({ gate }: KindQueue, key: string | undefined, isHeld = false): void {
+    count(this.#groupOf(gate, key), 1, Number(isHeld))
   }
 
-  /** The task no longer runs. */
-  stop(kindQueue: KindQueue, key: string | undefined): void {
+  /** No worker has the task any more. */
+  stop(kindQueue: KindQueue, key: string | undefined, isHeld = false): void {
     const { gate } = kindQueue
     const group = gate.groups.get(key)!
-    group.running--
-    gate.running--
-    if (gate.queue.settings.concurrency !== undefined || this.sharesLimits(kindQueue)) this.#changeAll(gate)
+    count(group, -1, isHeld ? -1 : 0)
+    if (isHeld || gate.queue.settings.concurrency !== undefined || this.sharesLimits(kindQueue))
+      this.#changeAll(gate)
     this.#resume(group)
     this.#tidy(group)
   }
@@ -270,6 +312,7 @@ export class Turns {
         key,
         keyQueues: [],
         running: 0,
+        held: 0,
         limiter: undefined,
         startedAtMs: 0,
         hasTimer: false,
@@ -328,8 +371,8 @@ export class Turns {
   #rateOf(owner: Group | Gate, limit: RateLimit | undefined, nowMs: number): number {
     if (limit === undefined) return Infinity
     const limiter = this.#limiterOf(owner, limit)
-    const available = limiter.availableAt(nowMs)
-    if (available === 0) this.#wakeAt(owner, limiter.nextAtMs)
+    const available = limiter.availableAt(nowMs, owner.held)
+    if (available === 0) this.#wakeAt(owner, limiter.nextAtMs(owner.held))
     return available
   }
 
@@ -353,6 +396,7 @@ export class Turns {
   }
 
   #wakeAt(owner: Group | Gate, atMs: number): void {
+    if (atMs === Infinity) return
     if (!owner.hasTimer) this.#timers.push(atMs, owner)
     owner.hasTimer = true
   }
@@ -365,4 +409,11 @@ export class Turns {
 function keyQueueOf({ keyQueues }: Group, kindQueue: KindQueue): KeyQueue<Group> | undefined {
   for (const keyQueue of keyQueues) if (keyQueue.roundRobin === kindQueue) return keyQueue
   return undefined
+}
+
+function count(group: Group, running: number, held: number): void {
+  group.running += running
+  group.gate.running += running
+  group.held += held
+  group.gate.held += held
 }

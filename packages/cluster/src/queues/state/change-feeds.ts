@@ -66,8 +66,9 @@ export class ChangeFeeds {
     return () => waiters.delete(wake)
   }
 
-  onStarted(row: Row): void {
-    if (this.#feeds.size > 0) this.#push('started', this.#state.tasks.ids[row]!, this.#state.tasks.kinds[row])
+  onStarted(row: Row, agoMs: number): void {
+    if (this.#feeds.size > 0)
+      this.#push('started', this.#state.tasks.ids[row]!, this.#state.tasks.kinds[row], agoMs)
   }
 
   /** No record names the dead letters of a shelf that is discarded as a whole. */
@@ -106,10 +107,10 @@ export class ChangeFeeds {
     if (type !== undefined && !isDuplicate) this.#push(type, id, tasks.kinds[row])
   }
 
-  #push(type: Change[0], id: TaskId, kind: KindEntry | undefined): void {
+  #push(type: Change[0], id: TaskId, kind: KindEntry | undefined, agoMs = 0): void {
     const feed = kind && this.#feeds.get(kind.queue.name)
     if (feed === undefined) return
-    const atMs = Math.floor(this.#state.ports.now()) - this.#state.ready.leadMs()
+    const atMs = Math.floor(this.#state.ports.now() - agoMs) - this.#state.ready.leadMs()
     feed.changes[feed.next++ % FEED_LENGTH] = [type, id, kind!.kind.task, atMs]
     if (feed.waiters.size === 0) return
     for (const wake of feed.waiters) wake()

@@ -134,6 +134,13 @@ export class CommitLog {
     this.#append(record, text)
   }
 
+  /** The attempts after the open commit get a higher fencing token, even if no task changes. */
+  raiseFencingToken(): void {
+    this.stamp()
+    if (this.#open.lines.length === 0) this.#append(['time', this.#ledger.atMs], '')
+    this.#open.needsZxid = true
+  }
+
   /** Brings the time of the ledger up to date. */
   stamp(): void {
     const atMs = Math.floor(this.#now())

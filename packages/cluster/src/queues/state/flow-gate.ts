@@ -111,7 +111,8 @@ export class FlowGate {
   /** How large the result of a child may be in the queue of its parent. The running children share the room. */
   resultBytesOf(child: Row, parent: Row): number {
     const { tasks, ready } = this.#state
-    const running = ready.tracks.get(tasks.kinds[child]!)!.phases[Phase.running]!
+    const { phases } = ready.tracks.get(tasks.kinds[child]!)!
+    const running = phases[Phase.held]! + phases[Phase.running]!
     const room = journalRoomOf(this.#state.load, tasks.kinds[parent]!.queue, Tier.resume)
     return Math.max(ALWAYS_INLINE_BYTES, Math.floor(room / Math.max(1, running)))
   }

@@ -38,8 +38,8 @@ export class RunningAttempts {
     const isNext = phase === Phase.ready || phase === Phase.suspect || phase === Phase.roomless
     // The task may wait for the store only because this leader is new.
     const isLoading = this.#tasks.loans.isUnread(row) || this.#ready.shelfWaits.isUndecided(row)
-    const isHeld = phase === Phase.behind && isLoading && this.#ready.order.firstBefore(row) === row
-    if (!isNext && !isKept && !isHeld) return phase === Phase.running
+    const isBlocked = phase === Phase.behind && isLoading && this.#ready.order.firstBefore(row) === row
+    if (!isNext && !isKept && !isBlocked) return this.#ready.isAssigned(row)
     return this.isInherited(row) && this.#now() < this.#ready.reportedAtMs
   }
 
@@ -76,8 +76,9 @@ export class RunningAttempts {
    * `workerId` has reported the end, and is empty if the leader has decided it.
    */
   release(row: Row, workerId: string): void {
-    const isRunning = this.#ready.phaseOf(row) === Phase.running
-    if (!isRunning && workerId === '') return
+    if (!this.#ready.isAssigned(row) && workerId === '') return
+    // A held task may still begin before its worker hears of this, so it counts towards the rate limits.
+    if (this.#ready.phaseOf(row) === Phase.held) this.#ready.begin(row, this.#now(), this.#now())
     const { released } = this.#log.open
     const kind = this.#tasks.kinds[row]!
     const ticket = this.#tasks.tickets[row]!

@@ -199,6 +199,7 @@ export class AttemptHost {
       const decoded = decodeValue(input)
       attempt.calledWith = decoded
       observer?.onCalled(attempt)
+      if (attempt.spec.isPaced) this.#send({ type: 'calling', id: attempt.id })
       const value = withMiddleware(task, middleware)(decoded, attempt.context)
       // Query builders and promise libraries return objects that are no `Promise`.
       if (typeof (value as PromiseLike<unknown> | null | undefined)?.then !== 'function')

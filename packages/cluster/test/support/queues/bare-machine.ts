@@ -66,6 +66,7 @@ export function bareMachine() {
     const index = backlog?.next()
     if (backlog === undefined || index === undefined) return undefined
     const attempt = backlog.start(index)
+    backlog.begin(index, 0)
     return (result: Partial<AttemptResult> = {}): void => {
       const from = { workerId: 'w', codeVersion: 'v1', isInFlight: () => false }
       backlog.settle({ index, attempt, runMs: 5, end: 'succeeded', json: '1', ...result }, from)

@@ -163,7 +163,7 @@ function* checkConcurrency(lives: Life[], limit?: number | null, countsAborted =
 
 function* checkRate(lives: Life[], limit: QueueChanges['rateLimit']): Generator<string> {
   if (!limit) return
-  const times = lives.flatMap(({ runs }) => runs.map(run => run.assignedAtMs)).sort((a, b) => a - b)
+  const times = lives.flatMap(({ runs }) => runs.map(run => run.startedAtMs)).sort((a, b) => a - b)
   for (const [at, atMs] of times.entries())
     if (times[at + limit.max]! - atMs < limit.durationMs - SLACK_MS)
       yield `more than ${limit.max} tasks were handed out within ${limit.durationMs} ms after ${atMs} ms`

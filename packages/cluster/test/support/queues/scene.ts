@@ -1,6 +1,6 @@
 import type { Add } from './history.ts'
 import { QueueWorld, type QueueWorldOptions } from './queue-world.ts'
-import type { Order } from './simulated-producer.ts'
+import type { Order, SimulatedProducer } from './simulated-producer.ts'
 
 export const OFTEN = { foldLimits: { commits: 4, bytes: 1e6, ageMs: 2_000 } }
 
@@ -37,4 +37,13 @@ export async function startScene(nodes: number, options: QueueWorldOptions = OFT
     },
     [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
   }
+}
+
+/** Runs short tasks, so that the workers fetch further tasks with these options ahead. */
+export async function warmUp(
+  { world, producer }: { world: QueueWorld; producer: SimulatedProducer },
+  order: Order = {},
+) {
+  const adds = Array.from({ length: 80 }, () => producer.add({ ...order, runMs: 0 }))
+  await world.until(() => adds.some(({ result }) => result === undefined) && 'a task does not end')
 }

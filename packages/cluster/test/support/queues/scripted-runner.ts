@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@conclave/core'
-import type { Attempt, AttemptOutcome, RunEvent } from '../../../src/run/run-events.ts'
+import type { Attempt, AttemptOutcome, AttemptStart, RunEvent } from '../../../src/run/run-events.ts'
 import type { Replay } from '../../../src/run/steps/replay.ts'
 import type { AttemptWait, StepLine } from '../../../src/run/thread-messages.ts'
 import type { JournalEntry } from '../../../src/tasks/journal-entry.ts'
@@ -18,6 +18,7 @@ export interface ScriptedRunnerOptions {
   readonly clock: Clock
   readonly history: History
   readonly code: TaskCode | undefined
+  readonly onBegun: (starts: readonly AttemptStart[]) => void
   readonly onEnded: (outcomes: readonly AttemptOutcome[]) => void
   readonly onSteps: (lines: readonly StepLine[]) => void
   readonly onWaits: (waits: readonly AttemptWait[]) => void
@@ -97,6 +98,7 @@ export class ScriptedRunner {
       const { attempt, assignedAtMs } = this.#waiting.splice(at, 1)[0]!
       if (attempt.spec.lane === 'lent') this.#options.history.count('lent slots')
       else this.#inSlots.add(attempt.id)
+      this.#options.onBegun([{ attempt, atMs: this.#options.clock.nowMs() }])
       this.#begin(attempt, assignedAtMs)
     }
   }

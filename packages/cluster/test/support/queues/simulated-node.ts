@@ -88,6 +88,7 @@ export class SimulatedNode {
     const { clock } = this.toPeers.platform
     const runner = this.#newRunner({
       onEnded: outcomes => this.#assignments.onEnded(outcomes),
+      onBegun: starts => this.#assignments.onBegun(starts),
       onSteps: lines => this.#assignments.onSteps(lines),
       onWaits: waits => this.#assignments.onWaits(waits),
     })
@@ -104,7 +105,9 @@ export class SimulatedNode {
     })
   }
 
-  #newRunner(handler: Pick<ScriptedRunnerOptions, 'onEnded' | 'onSteps' | 'onWaits'>): ScriptedRunner {
+  #newRunner(
+    handler: Pick<ScriptedRunnerOptions, 'onBegun' | 'onEnded' | 'onSteps' | 'onWaits'>,
+  ): ScriptedRunner {
     const runner = new ScriptedRunner({
       nodeId: this.id,
       slots: this.#slots,
@@ -238,6 +241,7 @@ export class SimulatedNode {
         onLeader: ({ fencingToken }) => ({
           incarnation: this.id,
           runsQueues: true,
+          reportsStarts: true,
           slots: this.#slots,
           tasks: hasModules ? TASKS.map(name => `tasks#${name}`) : [],
           labels: this.#role.labels ?? [],

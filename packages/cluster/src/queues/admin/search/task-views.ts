@@ -33,6 +33,7 @@ export const STATES: Readonly<Partial<Record<Phase, LiveState>>> = {
   [Phase.behind]: 'waiting',
   [Phase.ready]: 'waiting',
   [Phase.suspect]: 'waiting',
+  [Phase.held]: 'waiting',
   [Phase.roomless]: 'waiting',
   [Phase.delayed]: 'delayed',
   [Phase.running]: 'running',

@@ -94,7 +94,7 @@ function giveUp(state: AdmissionState, row: Row, workerId: string): void {
     message: 'the servers have lost steps of the attempt',
   }
   state.log.beginGroup()
-  failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'lostInQueue' })
+  failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'lostInDoubt' })
 }
 
 /** Returns `false` if the attempt is over, because its journal or a queue cannot take an entry. */

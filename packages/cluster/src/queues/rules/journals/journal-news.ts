@@ -68,7 +68,7 @@ export function wake(state: WaitState, row: Row, begun: ReadonlySet<string> = ne
   const phase = ready.phaseOf(row)
   if (phase === Phase.parked || phase === Phase.unwritten) return state.unwritten.hold(row)
   if (state.log.open.lines.length > 0) state.unwritten.mark(row)
-  if (phase !== Phase.running) return
+  if (!ready.isAssigned(row)) return
   ready.watchJournal(row)
   const ticket = tasks.tickets[row]!
   const listener = state.running.listeners.get(ticket)

@@ -9,6 +9,14 @@ export function replacedBy(state: EndingState, queue: QueueEntry, debounceKey: s
   const { ready } = state
   const row = queue.debounceKeys.get(debounceKey)
   if (row === undefined || state.tasks.hasBegun(row) || ready.phaseOf(row) === Phase.running) return NONE
+  if (ready.phaseOf(row) === Phase.held) {
+    // If the worker returns the task in time, `replaceIfOutdated` ends it.
+    state.effects.dispatch({
+      type: 'backlogsRestricted',
+      backlogIds: ready.kindsOf(queue).map(({ id }) => id),
+    })
+    return NONE
+  }
   // A task that was not due at `atMs` has not begun: a leader reads the inbox before it starts such a task.
   if (ready.dueAtMsOf(row) > atMs || !state.running.mayRun(row)) return row
   // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.

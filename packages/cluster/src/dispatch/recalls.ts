@@ -1,0 +1,76 @@
+import type { Agenda } from './agenda.ts'
+import { isSuitable } from './assignment.ts'
+import type { DispatchEffect } from './dispatch-events.ts'
+import { holdsQueued } from './held-tasks.ts'
+import { QUEUE_WINDOW_MS, type WorkerLoad } from './worker-load.ts'
+import type { WorkerTable } from './worker-table.ts'
+
+/** How often the leader checks the workers on which tasks wait. Short tasks end by themselves meanwhile. */
+const CHECK_MS = 50
+/**
+ * After this many checks without a result, a worker returns the tasks that wait there. Counting checks, and not
+ * time, keeps a pause of the leader from looking like a stall of all workers.
+ */
+const STALLED_CHECKS = { queues: 3, jobs: 20 }
+/** A worker also returns its queued tasks if they have turned out to fill this many windows. */
+const MAX_WINDOWS = 8
+
+type Recall = Extract<DispatchEffect<never>, { readonly type: 'recall' }>
+
+/** Takes back the tasks that wait on a worker for longer than expected, so that the next free slot gets them. */
+export class Recalls {
+  checkAtMs = Infinity
+  readonly #agenda: Agenda
+  readonly #table: WorkerTable
+
+  constructor(agenda: Agenda, table: WorkerTable) {
+    this.#agenda = agenda
+    this.#table = table
+  }
+
+  /** Call this after each assignment. `usable` are the workers that may get tasks. */
+  step(usable: readonly WorkerLoad[], nowMs: number): readonly Recall[] {
+    if (!this.#table.hasQueue) this.checkAtMs = Infinity
+    else this.checkAtMs = Math.min(this.checkAtMs, nowMs + CHECK_MS)
+    if (nowMs < this.checkAtMs) return []
+    const idle = usable.filter(worker => worker.isFreeAt(nowMs) && worker.hasIdleSlot)
+    const crowded = [...this.#table.workers.values()].filter(each => each.hasQueue && each.openRecalls === 0)
+    const isWatching = idle.length > 0 || crowded.some(each => each.stalledChecks < STALLED_CHECKS.jobs)
+    this.checkAtMs = isWatching ? nowMs + CHECK_MS : Infinity
+    return crowded.flatMap(worker => this.#check(worker, idle, nowMs))
+  }
+
+  #check(worker: WorkerLoad, idle: readonly WorkerLoad[], nowMs: number): Recall[] {
+    const ids = movableIdsOf(this.#agenda, worker)
+    const isStalled = ++worker.stalledChecks % STALLED_CHECKS[holdsQueued(worker) ? 'queues' : 'jobs'] === 0
+    if (isStalled || this.#isOverfull(worker)) return recallStrictly([worker], ids)
+    const backlogIds = ids.filter(id => idle.some(other => isSuitable(other, this.#agenda.peek(id)!, nowMs)))
+    if (backlogIds.length === 0) return []
+    worker.isCongested = true
+    return [{ type: 'recall', workerId: worker.workerId, backlogIds }]
+  }
+
+  #isOverfull(worker: WorkerLoad): boolean {
+    return [...worker.inFlight].some(({ spec, attempts }) => {
+      const runMs = spec.queue === undefined ? 0 : (this.#agenda.peek(spec.id)?.backlog.averageRunMs ?? 0)
+      return (attempts.size / worker.slots - 1) * runMs > MAX_WINDOWS * QUEUE_WINDOW_MS
+    })
+  }
+}
+
+/** Returns the backlogs whose tasks the leader may take back from this worker. */
+export function movableIdsOf(agenda: Agenda, worker: WorkerLoad): string[] {
+  return worker.backlogIds.filter(id => agenda.peek(id)?.backlog.placement.isMovable)
+}
+
+/** Makes the workers return each task of these backlogs that has not begun. */
+export function recallStrictly(workers: Iterable<WorkerLoad>, ids: readonly string[]): Recall[] {
+  return [...workers].flatMap(worker => {
+    const backlogIds = worker.linked ? ids.filter(id => worker.hasTasksOf(id)) : []
+    if (backlogIds.length === 0) return []
+    worker.isCongested = true
+    // Nodes of 0.2.0 never answer.
+    if (worker.reportsStarts) worker.openRecalls++
+    return { type: 'recall', workerId: worker.workerId, backlogIds, isStrict: true }
+  })
+}

@@ -1,0 +1,33 @@
+import type { TaskId } from '../../tasks/task-id.ts'
+import { NONE } from '../ledger/columns.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import type { WaitState } from '../state/queue-state.ts'
+
+/** The tasks that workers have fetched ahead. Only a worker can say whether such a task still waits. */
+export class HeldTasks {
+  readonly #state: WaitState
+
+  constructor(state: WaitState) {
+    this.#state = state
+  }
+
+  /** Whether this queue, or else any queue, has held tasks. */
+  existIn(queue: string | undefined): boolean {
+    for (const [{ kind }, { phases }] of this.#state.ready.tracks)
+      if (phases[Phase.held]! > 0 && (queue ?? kind.queue) === kind.queue) return true
+    return false
+  }
+
+  has(id: TaskId): boolean {
+    const row = this.#state.ledger.findLive(id)
+    return row !== NONE && this.#state.ready.phaseOf(row) === Phase.held
+  }
+
+  /** Recalls all held tasks of this task's queue, to keep their order. None starts until the result is called. */
+  recall(id: TaskId): () => void {
+    const { tasks, ready, effects } = this.#state
+    const { queue } = tasks.kinds[tasks.rowOf(id)]!
+    effects.dispatch({ type: 'backlogsRestricted', backlogIds: ready.kindsOf(queue).map(kind => kind.id) })
+    return ready.turns.suspend(queue)
+  }
+}
