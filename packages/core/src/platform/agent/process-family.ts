@@ -39,6 +39,7 @@ export function environmentWithoutOwner(): NodeJS.ProcessEnv {
  * @internal
  */
 export class ProcessFamily {
+  /** The first process of the family. */
   readonly child: ChildProcess
   readonly #mark = randomUUID()
   readonly #canSearch = process.platform === 'linux' && pidScope() !== undefined
@@ -108,6 +109,7 @@ export class ProcessFamily {
     return waitedMs < MAX_KILL_MS
   }
 
+  /** False once the child has been reaped. Another process may then get its pid. */
   get #isChildRunning(): boolean {
     const { pid, exitCode, signalCode } = this.child
     return pid !== undefined && exitCode === null && signalCode === null
