@@ -135,7 +135,11 @@ export class SimulatedWorker {
     switch (effect.type) {
       case 'add':
       case 'cancel':
+      case 'recall':
         return this.#run(effect)
+      // These workers report no starts, like those of older releases.
+      case 'sendBegun':
+        return
       case 'send':
         return this.link?.sendToLeader({ ...effect, type: 'results', workerId: this.id })
       case 'sendLeaving':
