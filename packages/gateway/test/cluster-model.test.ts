@@ -114,6 +114,15 @@ describe('a cluster of two nodes', () => {
     })
   })
 
+  test('takeover - shows although its report arrives before the news of the death', () => {
+    report('b', { role: 'leader' })
+    model.onLost('a', nowMs)
+    expect(model.view(nowMs).failover!.steps).toMatchObject([
+      { kind: 'died' },
+      { kind: 'tookOver', nodeId: 'b' },
+    ])
+  })
+
   test('silent node - it is frozen after some seconds, and up again with its next report', () => {
     nowMs += 4_000
     report('a', { role: 'leader' })

@@ -94,6 +94,9 @@ export class ClusterModel {
     const wasLeader = isInOffice(node.report)
     this.#record('died', node, nowMs)
     this.#failover = { atMs: nowMs, wasLeader, steps: [{ afterMs: 0, kind: 'died', nodeId }] }
+    // A busy gateway can read the report of the successor before the end of this connection.
+    const successor = wasLeader ? this.#inOffice() : undefined
+    if (successor !== undefined) this.#step({ kind: 'tookOver', nodeId: successor.id }, nowMs)
   }
 
   /** Somebody has cut the network of a node. */
