@@ -95,11 +95,15 @@ test('retry later - a thread begins no further task of its chunk, and a job coun
 })
 
 test.each([
-  [{ delayMs: -1 }, 'delayMs is -1; it must be a number of milliseconds from 0 to a year'],
+  [{ delayMs: -Infinity }, 'delayMs is -Infinity; it must be a number of milliseconds from 0 to a year'],
   [{ delayMs: Number.NaN }, 'delayMs is NaN'],
   [{ delayMs: 366 * 24 * HOUR + 1 }, 'from 0 to a year'],
   [{ delay: 5 }, "use 'delayMs'"],
   [{ delayMs: 0, scope: 'all' }, "scope is all; it must be 'task', 'key' or 'queue'"],
 ])('retry later - the error refuses %o', (options, message) => {
   expect(() => new RetryLaterError(options as RetryLaterOptions)).toThrow(message)
+})
+
+test('RetryLaterError - a delay that has passed means now', () => {
+  expect(new RetryLaterError({ delayMs: -1 }).delayMs).toBe(0)
 })

@@ -8,7 +8,7 @@ const SCOPES = ['task', 'key', 'queue'] as const
 const MAX_DELAY_MS = 366 * 24 * 3_600_000
 
 export interface RetryLaterOptions {
-  /** How long to wait, in milliseconds. From 0 to a year. */
+  /** How long to wait, in milliseconds. At most a year. A time that has passed, below 0, means now. */
   readonly delayMs: number
   /** What else must wait: the tasks with the same `key`, or the whole `queue`, on all workers. Default `task`: nothing else. */
   readonly scope?: 'task' | 'key' | 'queue' | undefined
@@ -32,7 +32,8 @@ export class RetryLaterError extends ConclaveError {
   /** Throws `UsageError`. */
   constructor(options: RetryLaterOptions) {
     checkOptions('RetryLaterError', options, { delayMs: true, scope: true, cause: true })
-    const { delayMs, scope = 'task', cause } = options
+    const { scope = 'task', cause } = options
+    const delayMs = Number.isFinite(options.delayMs) ? Math.max(0, options.delayMs) : options.delayMs
     if (!isDelay(delayMs))
       throw new UsageError(
         `delayMs is ${String(delayMs)}; it must be a number of milliseconds from 0 to a year`,
