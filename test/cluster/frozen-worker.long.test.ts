@@ -13,7 +13,7 @@ test.each(MODES)(
   async ({ threads }) => {
     await using scene = await TaskCluster.start({ tasks: [] })
     await eventually(() => scene.nodes[0]!.role === 'leader')
-    const options = JSON.stringify({ nodeId: 'frozen', slots: 2, threads, labels: ['frozen'] })
+    const options = JSON.stringify({ nodeId: 'frozen', slots: 3, threads, labels: ['frozen'] })
     const worker = new TestProcess(process.execPath, [
       fileURLToPath(tasks),
       scene.connect,
@@ -27,13 +27,12 @@ test.each(MODES)(
     const added = [await queue.add('flow', input), await queue.add('gated', input)]
     const before = ['between frozen', 'first frozen', 'gated frozen']
     await eventually(() => expect(scene.lines('trace').sort()).toEqual(before))
-    added.push(await queue.add('note', input))
-    // The worker holds this task in advance.
-    await eventually(async () => (await queue.stats()).running === 3)
 
     process.kill(worker.pid, 'SIGSTOP')
     // On a busy machine, its threads go on until one of them has got the signal.
     await eventually(() => stateOf(worker.pid).startsWith('T'), { what: 'the freeze' })
+    // The idle slot gets this task, and the worker finds it when it thaws.
+    added.push(await queue.add('note', input))
     scene.write('gate')
     await scene.join({ tasks, nodeId: 'other', threads: 1 })
     await Promise.all(added.map(task => task.result()))
