@@ -14,6 +14,7 @@ const MAX_GAP_MS = 5_000
  */
 export class WorkingFolder {
   readonly #real = process.cwd()
+  /** The absolute name, with its links unresolved. */
   readonly path: string = givenName(this.#real)
   #missingSinceMs: number | undefined
   #substitute: string | undefined
