@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { checkBackup } from '../../src/backup/backup-reader.ts'
+import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { DAY_MS, layout, refusalOf } from '../support/applications.ts'
 import { MEMORY_URL } from '../support/memory-store.ts'
 import { FILE, HANDLERS, LARGE, withBackups } from './backup-scene.ts'
@@ -70,6 +71,8 @@ test('backup - leaves unused objects out, unless a damaged record may name them'
     await (
       await fill()
     )(app)
+    // The ledger names the objects of returned tasks until a fold closes their loans.
+    await world.sleep(2 * LOAN_MS + 1)
     await app.cluster.schedule('nightly', String(DAY_MS), 'repeat', 1)
     await app.cluster.close()
     expect(await backUp()).toMatchObject({ objects: 0, largeValues: 1 })
