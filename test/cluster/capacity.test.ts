@@ -44,12 +44,7 @@ test('capacity - a mail takes one of the next free slots, ahead of the videos th
   await scene.cluster.queue('videos').addMany(many(40, 'hold'))
   await until(() => expect(scene.lines('begun')).toHaveLength(4))
   const mail = await scene.cluster.queue('mails').add('hold', 'mail')
-  await until(async () => expect((await mail.info()).state).toBe('running'))
-  await using observer = await scene.cluster.observe()
-  const held = (await scene.cluster.queue('videos').stats()).running + 1
-  await new Promise<void>(resolve =>
-    observer.on('report', ({ busySlots, queuedTasks }) => busySlots + queuedTasks >= held && resolve()),
-  )
+  expect((await mail.info()).state).toBe('waiting')
   for (const input of [0, 1]) scene.write(`free-${input}`)
   await until(() => expect(scene.lines('begun')).toHaveLength(6))
   expect(scene.lines('begun').slice(4)).toContain('mails')
