@@ -9,6 +9,12 @@ type Names = Readonly<Record<string, true>>
 /** Programs pass one object with these options to all their calls. */
 const SHARED: ReadonlySet<string> = new Set(['signal', 'timeoutMs'])
 
+/** Some of these resemble options. */
+const CONTEXT_FIELDS: ReadonlySet<string> = new Set(
+  `jobId index attempt workerId fencingToken leaderToken task queue taskId restarts maxAttempts addedAtMs ownId key orderKey
+  dedupKey debounceKey progress log isLastAttempt step spawn map sleep restart waitFor toJSON`.split(/\s+/),
+)
+
 /** What other libraries call some options. */
 const FOREIGN_NAMES: ReadonlyMap<string, string> = new Map([
   ['abortSignal', 'signal'],
@@ -42,12 +48,17 @@ export function optionsError(call: string, options: object, known: Names): Usage
   }
   for (const name in options) {
     if (known[name] === true || SHARED.has(name) || Reflect.get(options, name) === undefined) continue
+    if (isTaskContext(options) && CONTEXT_FIELDS.has(name)) continue
     const unset = Object.keys(known).filter(option => !(option in options))
     if (unset.length === Object.keys(known).length || meantOption(name, unset) !== undefined) {
       return unknownOptionError(call, name, Object.keys(known))
     }
   }
   return undefined
+}
+
+function isTaskContext(options: object): boolean {
+  return 'isLastAttempt' in options
 }
 
 /** Returns an error that names the option that was probably meant, or else all options. @internal */

@@ -31,6 +31,7 @@ export {
   parseTokenFile,
   readTokenFile,
   TOKEN_SCOPES,
+  weaknessOf,
   type Grant,
   type TokenEntry,
   type TokenScope,
@@ -56,6 +57,7 @@ export { startListening as listenWith } from './platform/node-listener.ts'
 export * from './platform/node-network.ts'
 export * from './platform/node-platform.ts'
 export * from './platform/node-random.ts'
+export * from './platform/expand-home.ts'
 export * from './platform/pid-scope.ts'
 export { answerProbe, serveProbes, type Probes } from './platform/probes.ts'
 export * from './platform/process-identity.ts'

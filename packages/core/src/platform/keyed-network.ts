@@ -88,7 +88,7 @@ export function keyedNetwork(keys: KeyRing): Network {
         forget()
         handshakes.endAll()
       }
-      return endingFirst(end, await startListening(server, endpoint))
+      return endingFirst(end, await startListening(server, endpoint, { exclusive: true }))
     },
 
     lookup: host => nodeNetwork.lookup(host),

@@ -1,12 +1,18 @@
-import { constants } from 'node:fs'
+import { constants, fdatasync, fsync } from 'node:fs'
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { promisify } from 'node:util'
 import type { Disk, DiskFile } from '../disk.ts'
 import { codeOf } from '../errors.ts'
 import { BlockingFile } from './blocking-file.ts'
 
+/** Yarn's Plug'n'Play replaces the file handles of Node.js with its own, which cannot sync. */
+const HANDLES_CAN_SYNC = process.versions['pnp'] === undefined
+
 class HandleFile implements DiskFile {
   readonly #handle: FileHandle
+  /** The syncs that bypass the handle. The descriptor must stay open until they end. */
+  #syncs: Promise<void> | undefined
 
   constructor(handle: FileHandle) {
     this.#handle = handle
@@ -44,7 +50,10 @@ class HandleFile implements DiskFile {
   }
 
   sync(): Promise<void> {
-    return this.#handle.datasync()
+    if (HANDLES_CAN_SYNC) return this.#handle.datasync()
+    const synced = promisify(fdatasync)(this.#handle.fd)
+    this.#syncs = Promise.allSettled([this.#syncs, synced]).then(() => {})
+    return synced
   }
 
   truncate(lengthBytes: number): Promise<void> {
@@ -60,7 +69,7 @@ class HandleFile implements DiskFile {
   }
 
   close(): Promise<void> {
-    return this.#handle.close()
+    return this.#syncs?.then(() => this.#handle.close()) ?? this.#handle.close()
   }
 }
 
@@ -113,7 +122,7 @@ export const nodeDisk: Disk = {
   async syncFolder(path) {
     const handle = await open(path, 'r')
     try {
-      await handle.sync()
+      await (HANDLES_CAN_SYNC ? handle.sync() : promisify(fsync)(handle.fd))
     } catch (error) {
       // Windows syncs only what is open for writing (EPERM). Some network file systems cannot sync folders (EINVAL).
       if (codeOf(error) !== 'EPERM' && codeOf(error) !== 'EINVAL') throw error

@@ -4,8 +4,17 @@ import { removeSocket, withShortPath } from './unix-socket.ts'
 
 const BACKLOG = 4096
 
-/** Resolves when a Node.js server accepts connections. Rejects with `ListenError` if this is impossible. @internal */
-export function startListening(server: Server, endpoint: Endpoint): Promise<Listener> {
+/**
+ * Resolves when a Node.js server accepts connections. Rejects with `ListenError` if this is impossible. Unless `exclusive` is
+ * set, the processes of `node:cluster` share one port, even if each asks for any free port.
+ *
+ * @internal
+ */
+export function startListening(
+  server: Server,
+  endpoint: Endpoint,
+  { exclusive = endpoint.port === 0 } = {},
+): Promise<Listener> {
   return new Promise((resolve, reject) => {
     const refuse = (error: unknown): void => reject(new ListenError(endpoint, error))
     server.once('error', refuse)
@@ -17,7 +26,7 @@ export function startListening(server: Server, endpoint: Endpoint): Promise<List
     })
     try {
       if (isUnixSocket(endpoint)) listenOnSocket(server, endpoint.host)
-      else server.listen({ host: endpoint.host, port: endpoint.port, backlog: BACKLOG })
+      else server.listen({ host: endpoint.host, port: endpoint.port, backlog: BACKLOG, exclusive })
     } catch (error) {
       refuse(error)
     }

@@ -23,3 +23,14 @@ export function parseTime(text: string, withoutZone: 'local' | 'invalid'): numbe
   // `Date` turns February 30 into a day in March.
   return atMs >= 0 && new Date(date).toJSON().startsWith(date) ? atMs : undefined
 }
+
+/**
+ * Reads a day, such as `2030-01-31` or `20300131`. Returns its start in this zone, or `undefined` for anything else.
+ *
+ * @internal
+ */
+export function parseDay(text: string, zone: 'local' | 'utc'): number | undefined {
+  const day = /^(\d{4})(-?)(\d\d)\2(\d\d)$/.exec(text.trim())
+  if (day === null) return undefined
+  return parseTime(`${day[1]}-${day[3]}-${day[4]}T00:00${zone === 'utc' ? 'Z' : ''}`, 'local')
+}

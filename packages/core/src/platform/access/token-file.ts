@@ -41,7 +41,7 @@ export function hashOfEntry({ token, sha256 }: TokenEntry): string {
   return sha256?.toLowerCase() ?? hashOfToken(token!)
 }
 
-/** Says why a token is easy to guess. No check can tell whether a token is random. */
+/** Says why a token is easy to guess. No check can tell whether a token is random. @internal */
 export function weaknessOf(token: string): string | undefined {
   if (token.length < MIN_CHARS) return `it has fewer than ${MIN_CHARS} characters`
   if (new Set(token).size < MIN_DIFFERENT_CHARS)
