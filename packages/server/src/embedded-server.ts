@@ -173,6 +173,12 @@ export class EmbeddedServer {
     return this.#ports.metricsEndpoint
   }
 
+  /** What the server lacks to accept all writes. */
+  get shortage(): 'disk' | 'memory' | undefined {
+    if (this.#core?.pipeline.isWritable === false) return 'disk'
+    return this.#core?.memory.isFull === true ? 'memory' : undefined
+  }
+
   /** The address for `ZooKeeper.connect`: `host:port`, or the path of the Unix socket. */
   get connectString(): string {
     return formatEndpoint(this.endpoint)

@@ -1,17 +1,23 @@
 // All limits of the server that are not options. Apache ZooKeeper has only one: `jute.maxbuffer`, the largest
 // request (`ServerOptions.maxFrameBytes`). A valid request below that can still take seconds or gigabytes.
-// The limits here prevent this. Each is far above what applications need.
+// The limits here prevent this. Each is far above what applications need. The log names each refusal.
 
 import { getHeapStatistics } from 'node:v8'
 
+/** The client of a request. */
+export interface Requester {
+  /** Call this for each refusal that Apache's server would not make. Its error code does not tell the client why. */
+  logRefusal(reason: string): void
+}
+
+/** Logs the reason, and returns the error code. */
+export function refuse<Code extends number>(requester: Requester, code: Code, reason: string): Code {
+  requester.logRefusal(reason)
+  return code
+}
+
 /** Long work yields to other clients after this time. */
 export const MAX_SLICE_MS = 5
-
-/**
- * Operations in one `multi` or `multiRead`. A transaction cannot be interrupted, and each operation takes
- * about 3 µs.
- */
-export const MAX_MULTI_OPS = 5_000
 
 /**
  * Size of the reply to a `multiRead`. The reply to a single read can be larger, because a znode or a list of
@@ -38,6 +44,7 @@ export const MAX_IDENTITY_LENGTH = 4_096
  * about 400,000 paths of usual length.
  */
 export const MAX_WATCH_BYTES = 64 << 20
+export const TOO_MANY_WATCHES = 'the connection holds too many watches'
 
 /** While a connection has more unsent replies than this, its next requests wait. */
 export const MAX_ANSWERED_BYTES = 256 << 10
@@ -82,3 +89,4 @@ export function maxTransactionBytes(maxFrameBytes: number): number {
  */
 export const FULL_HEAP = 0.7
 export const FULL_MEMORY = 0.85
+export const MEMORY_IS_FULL = 'memory is nearly full'

@@ -1,4 +1,5 @@
 import { descriptorFigures } from './process-figures.ts'
+import { quotaFigures, type KeyedFigure } from './quota-figures.ts'
 import { nodeCount, VERSION, type ServerFacts } from './server-facts.ts'
 import type { LatencyStats } from './server-stats.ts'
 
@@ -6,6 +7,7 @@ import type { LatencyStats } from './server-stats.ts'
 export type Figure =
   | { readonly name: string; readonly kind: 'gauge' | 'counter'; readonly value: number }
   | { readonly name: string; readonly kind: 'summary'; readonly values: LatencyStats }
+  | KeyedFigure
 
 /** Rounds a value. Returns 0 if nothing was measured. */
 export function orZero(value: number): number {
@@ -67,6 +69,7 @@ export async function figuresOf(facts: ServerFacts): Promise<readonly Figure[]> 
     ...Object.entries(gauges).map(([name, value]) => ({ name, kind: 'gauge' as const, value })),
     ...Object.entries(counters).map(([name, value]) => ({ name, kind: 'counter' as const, value })),
     ...Object.entries(summaries).map(([name, values]) => ({ name, kind: 'summary' as const, values })),
+    ...quotaFigures(facts),
   ]
 }
 
@@ -81,6 +84,10 @@ export function monitorLines(figures: readonly Figure[]): string[] {
 export function monitorValues(figures: readonly Figure[]): Record<string, string | number> {
   const values: Record<string, string | number> = { version: VERSION, server_state: 'standalone' }
   for (const figure of figures) {
+    if ('byKey' in figure) {
+      for (const [key, value] of figure.byKey) values[`${key}_${figure.name}`] = value
+      continue
+    }
     if (figure.kind !== 'summary') {
       values[figure.name] = figure.value
       continue
@@ -108,6 +115,9 @@ export function prometheusPage(figures: readonly Figure[]): string {
 
 function samples(figure: Figure): string {
   const { name } = figure
+  // A path has no control characters, so JSON escapes it as Prometheus does.
+  if ('byKey' in figure)
+    return [...figure.byKey].map(([key, value]) => `${name}{key=${JSON.stringify(key)}} ${value}\n`).join('')
   if (figure.kind !== 'summary') return `${name} ${figure.value}\n`
   return `${name}_count ${figure.values.count}\n${name}_sum ${figure.values.totalMs}\n`
 }

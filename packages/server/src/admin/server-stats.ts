@@ -54,6 +54,8 @@ export class ServerStats extends TrafficStats {
   plainRemoteConnections = 0
   sessionlessExpired = 0
   sessionsExpired = 0
+  /** Writes that a hard quota has refused, by namespace. */
+  readonly quotaRefusals = new Map<string, number>()
   /** Number of batches whose sync took longer than `slowSyncMs`. */
   slowSyncs = 0
   /** Size in bytes of each reply and event, without the length before it. */
@@ -74,6 +76,10 @@ export class ServerStats extends TrafficStats {
     if (isSecure) return
     if (host === '' || isLoopback(host)) this.plainLocalConnections++
     else this.plainRemoteConnections++
+  }
+
+  countQuotaRefusal(namespace: string): void {
+    this.quotaRefusals.set(namespace, (this.quotaRefusals.get(namespace) ?? 0) + 1)
   }
 
   override reset(): void {

@@ -20,6 +20,8 @@ export interface ZooCfg {
 
 /** The port of Apache's AdminServer. */
 const ADMIN_PORT = 8080
+/** The port of Apache's exporter for Prometheus, up to release 3.9. */
+const METRICS_PORT = 7000
 
 const JAAS_FILE = 'java.security.auth.login.config'
 const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
@@ -65,12 +67,15 @@ function orDefault(value: number | undefined): number | undefined {
 
 function basics(settings: Settings): PartialOptions {
   const retained = settings.decimal('autopurge.snapRetainCount')
-  const preAllocKb = orDefault(settings.decimal('preAllocSize'))
+  const snapCount = orDefault(settings.anyRadix('snapCount'))
+  // With 0, Apache's server preallocates nothing. This server always does.
+  const preAllocKb = orDefault(settings.decimal('preAllocSize')) || undefined
   return {
     dataDir: settings.text('dataDir'),
     dataLogDir: settings.text('dataLogDir'),
     tickTimeMs: orDefault(settings.decimal('tickTime')),
-    snapCount: orDefault(settings.anyRadix('snapCount')),
+    // Apache's minimum.
+    snapCount: snapCount === undefined ? undefined : Math.max(2, snapCount),
     snapLogBytes: kilobytes(settings.anyRadix('snapSizeLimitInKb')),
     // Apache's minimum.
     snapRetainCount: retained === undefined ? undefined : Math.max(3, retained),
@@ -78,8 +83,17 @@ function basics(settings: Settings): PartialOptions {
     preAllocBytes: preAllocKb === undefined ? undefined : preAllocKb * 1024,
     slowSyncMs: orDefault(settings.anyRadix('fsync.warningthresholdms')),
     containerCheckIntervalMs: orDefault(settings.anyRadix('znode.container.checkIntervalMs')),
-    fourLetterWords: settings.list('4lw.commands.whitelist'),
+    fourLetterWords: fourLetterWords(settings),
   }
+}
+
+/** Apache's server adds the words that its own tools send: `srvr` for `zkServer.sh`, and `isro` for read-only clients. */
+function fourLetterWords(settings: Settings): string[] | undefined {
+  const listed = settings.list('4lw.commands.whitelist')
+  if (listed === undefined) return undefined
+  return [
+    ...new Set([...listed, 'srvr', ...(settings.text('readonlymode.enabled') === 'true' ? ['isro'] : [])]),
+  ]
 }
 
 /** Accepts the names of Apache's server, but refuses unknown ones, which Apache's server ignores. */
@@ -189,7 +203,10 @@ function admin(settings: Settings): ServerOptions['admin'] {
 function metrics(settings: Settings): ServerOptions['metrics'] {
   const className = settings.text('metricsProvider.className')
   if (className?.endsWith('PrometheusMetricsProvider') !== true) return undefined
-  const port = orDefault(settings.decimal('metricsProvider.httpPort'))
+  // A file that asks only for HTTPS must not open a plain port.
+  const wantsTls = settings.unread().includes('metricsProvider.httpsPort')
+  const port =
+    orDefault(settings.decimal('metricsProvider.httpPort')) ?? (wantsTls ? undefined : METRICS_PORT)
   const host = settings.host('metricsProvider.httpHost')
   if (port === undefined)
     throw settings.refusal(

@@ -63,6 +63,7 @@ export interface ConnectionOwner {
   /** Reports a number of replies that were sent, and how long their requests took. */
   onReplies(count: number, latencyMs: number): void
   log(message: string, client: ClientConnection): void
+  logRefusal(reason: string, client: ClientConnection): void
   /** An unexpected error occurred. The server closes the connection and continues. */
   onUnexpectedError(client: ClientConnection, error: unknown): void
 }
@@ -82,6 +83,8 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
   readonly host: string
   /** The client's address and port, stored because a closed socket no longer knows them. */
   readonly remote: string
+  /** Only a hub has such connections. */
+  readonly isInProcess: boolean
   readonly outbox: Outbox
   readonly stats: ConnectionStats
   /** Set after the handshake. */
@@ -115,9 +118,14 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
    */
   #longRequest: LongRequest | undefined
 
-  constructor(transport: Connection, owner: ConnectionOwner, establishedMs: number) {
+  constructor(
+    transport: Connection & { readonly isInProcess?: boolean },
+    owner: ConnectionOwner,
+    establishedMs: number,
+  ) {
     this.stats = new ConnectionStats(establishedMs)
     this.#transport = transport
+    this.isInProcess = transport.isInProcess === true
     const { host, port } = transport.remote
     this.host = host.replace(/^::ffff:(?=\d+\.)/, '')
     this.remote = formatEndpoint({ host: this.host, port })
@@ -204,6 +212,10 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
     if (this.#unprocessed === undefined) return
     this.#transport.pause()
     this.#continue()
+  }
+
+  logRefusal(reason: string): void {
+    this.#owner.logRefusal(reason, this)
   }
 
   #fail(error: unknown): void {
@@ -309,7 +321,7 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
     this.endFrame(start)
     this.#owner.onOutput(this)
     if (writer.length > MAX_UNSENT_BYTES) {
-      this.#owner.log('connection ended: it is told more than it reads', this)
+      this.logRefusal('the connection is closed, because it does not read its watch events')
       this.destroy()
     }
   }

@@ -7,6 +7,7 @@ import {
   Permission,
   SetAclRequest,
 } from '@conclave/protocol'
+import { MEMORY_IS_FULL, refuse } from '../limits.ts'
 import { isAllowed, resolveAcl } from '../state/access.ts'
 import { writeStat } from '../state/znode.ts'
 import type { ReadOperation } from './read-operation.ts'
@@ -25,13 +26,13 @@ export const setAcl: AuditedOperation<SetAclRequest, TxnOf<typeof OpCode.setAcl>
   request: SetAclRequest,
   prepare(scope, { path, acl: asked, version }) {
     if (pathProblem(path) !== undefined) return ErrorCode.badArguments
-    const acl = resolveAcl(asked, scope.identities)
+    const acl = resolveAcl(asked, scope.identities, scope.requester)
     if (acl === ErrorCode.invalidAcl) return acl
     const znode = scope.view.get(path)
     if (znode === undefined) return ErrorCode.noNode
     if (!isAllowed(znode.acl.acl, Permission.admin, scope.identities)) return ErrorCode.noAuth
     if (version !== -1 && version !== znode.aversion) return ErrorCode.badVersion
-    if (scope.isMemoryFull) return ErrorCode.quotaExceeded
+    if (scope.isMemoryFull) return refuse(scope.requester, ErrorCode.quotaExceeded, MEMORY_IS_FULL)
     return { type: OpCode.setAcl, path, acl, version: nextVersion(znode.aversion) }
   },
   apply: ({ tree }, { path, acl, version }) => tree.setAcl(path, acl, version),

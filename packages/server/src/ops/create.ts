@@ -11,7 +11,7 @@ import {
   pathProblem,
   Permission,
 } from '@conclave/protocol'
-import { MAX_PATH_LENGTH, MAX_PATH_LEVELS } from '../limits.ts'
+import { MAX_PATH_LENGTH, MAX_PATH_LEVELS, MEMORY_IS_FULL, refuse } from '../limits.ts'
 import { isAllowed, resolveAcl } from '../state/access.ts'
 import { CONTAINER_OWNER, MAX_TTL_MS, ownerKind, ttlOwner, writeStat } from '../state/znode.ts'
 import {
@@ -27,6 +27,8 @@ type CreateOpCode =
 type CreateTxn = TxnOf<CreateOpCode>
 type AnyCreateRequest = CreateRequest & Partial<CreateTtlRequest>
 
+const PATH_LIMIT = `a path may have ${MAX_PATH_LENGTH} characters and ${MAX_PATH_LEVELS} levels`
+
 /** Checks a creation in the same order as Apache's `PrepRequestProcessor.pRequest2TxnCreate`. */
 function prepareCreate(scope: WriteScope, type: CreateOpCode, request: AnyCreateRequest): CreateTxn | number {
   const { data, ttlMs = -1 } = request
@@ -34,19 +36,21 @@ function prepareCreate(scope: WriteScope, type: CreateOpCode, request: AnyCreate
   if (mode === undefined) return ErrorCode.badArguments
   if (hasTtl(mode) ? ttlMs <= 0 || ttlMs > MAX_TTL_MS : ttlMs >= 0) return ErrorCode.badArguments
   // Apache's server accepts this combination and then crashes.
-  if (type === OpCode.createTtl && !hasTtl(mode)) return ErrorCode.badArguments
+  if (type === OpCode.createTtl && !hasTtl(mode))
+    return refuse(scope.requester, ErrorCode.badArguments, 'createTtl needs a mode with a time to live')
   if (!request.path.includes('/') || request.path.includes('\0')) return ErrorCode.badArguments
-  const acl = resolveAcl(request.acl, scope.identities)
+  const acl = resolveAcl(request.acl, scope.identities, scope.requester)
   if (acl === ErrorCode.invalidAcl) return acl
   const parent = scope.view.parentOf(request.path)
   if (parent === undefined) return ErrorCode.noNode
   if (!isAllowed(parent.acl.acl, Permission.create, scope.identities)) return ErrorCode.noAuth
   const path = isSequential(mode) ? request.path + formatSequence(parent.cversion) : request.path
-  if (pathProblem(path) !== undefined || isTooLong(path)) return ErrorCode.badArguments
+  if (pathProblem(path) !== undefined) return ErrorCode.badArguments
+  if (isTooLong(path)) return refuse(scope.requester, ErrorCode.badArguments, PATH_LIMIT)
   if (scope.view.get(path) !== undefined) return ErrorCode.nodeExists
   if (ownerKind(parent.owner) === 'session') return ErrorCode.noChildrenForEphemerals
-  const isExceeded = scope.isMemoryFull || scope.quotas?.isExceededBy(path, data?.length ?? 0, 1) === true
-  if (isExceeded) return ErrorCode.quotaExceeded
+  if (scope.isMemoryFull) return refuse(scope.requester, ErrorCode.quotaExceeded, MEMORY_IS_FULL)
+  if (scope.quotas?.isExceededBy(path, data?.length ?? 0, 1) === true) return ErrorCode.quotaExceeded
   const parentCversion = (parent.cversion + 1) | 0
   switch (type) {
     case OpCode.createContainer:

@@ -10,7 +10,7 @@ import {
   type MultiOp,
   type Txn,
 } from '@conclave/protocol'
-import { MAX_MULTI_OPS, MAX_MULTI_READ_BYTES } from '../limits.ts'
+import { MAX_MULTI_READ_BYTES, refuse } from '../limits.ts'
 import type { DataTree } from '../state/data-tree.ts'
 import { PendingChanges } from '../state/pending-changes.ts'
 import { PendingQuotas, type Quotas } from '../state/quotas.ts'
@@ -48,12 +48,11 @@ const PARTS_BY_CODE: ReadonlyMap<number, PartOperation<unknown, Txn>> = new Map(
  */
 export function prepareMulti(
   tree: DataTree,
-  who: Pick<WriteScope, 'sessionId' | 'identities' | 'isMemoryFull'>,
+  who: Pick<WriteScope, 'sessionId' | 'identities' | 'isMemoryFull' | 'requester'>,
   limits: Quotas | undefined,
   reader: JuteReader,
-): MultiTxn | typeof ErrorCode.badArguments {
+): MultiTxn {
   const { ops } = MultiRequest.read(reader)
-  if (ops.length > MAX_MULTI_OPS) return ErrorCode.badArguments
   const quotas = limits === undefined ? undefined : new PendingQuotas(limits)
   const view = new PendingChanges(tree, quotas)
   const scope: WriteScope = { ...who, view, quotas }
@@ -114,18 +113,19 @@ export function writeMultiEnd(writer: JuteWriter): void {
   writeResultHeader(writer, -1, true, -1)
 }
 
-/**
- * Handles several reads in one request. Returns `badArguments` if they are too many, or if their results are
- * too large.
- */
+/** Handles several reads in one request. Returns `badArguments` if their results are too large. */
 export const multiRead: ReadOperation = (scope, reader, writer) => {
   const { ops } = MultiRequest.read(reader)
-  if (ops.length > MAX_MULTI_OPS) return ErrorCode.badArguments
   const start = writer.length
   for (const op of ops) {
     if (op.op !== 'getData' && op.op !== 'getChildren') return ErrorCode.marshallingError
     writeReadResult(scope, writer, op.op, op.path)
-    if (writer.length - start > MAX_MULTI_READ_BYTES) return ErrorCode.badArguments
+    if (writer.length - start > MAX_MULTI_READ_BYTES)
+      return refuse(
+        scope.requester,
+        ErrorCode.badArguments,
+        `the reply to a multiRead may have ${MAX_MULTI_READ_BYTES} bytes`,
+      )
   }
   writeMultiEnd(writer)
   return ErrorCode.ok

@@ -1,4 +1,5 @@
 import type { JuteReader, JuteWriter } from '@conclave/protocol'
+import type { Requester } from '../limits.ts'
 import type { Identity } from '../state/access.ts'
 import type { DataTree } from '../state/data-tree.ts'
 import type { Watcher } from '../state/watch-manager.ts'
@@ -9,6 +10,7 @@ export interface ReadScope {
   readonly sessionId: bigint
   readonly identities: readonly Identity[]
   readonly watcher: Watcher
+  readonly requester: Requester
 }
 
 /**

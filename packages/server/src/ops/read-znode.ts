@@ -6,6 +6,7 @@ import {
   Permission,
   type JuteWriter,
 } from '@conclave/protocol'
+import { TOO_MANY_WATCHES } from '../limits.ts'
 import { isAllowed } from '../state/access.ts'
 import { WatchMode, type WatchManager } from '../state/watch-manager.ts'
 import { writeStat, type Znode } from '../state/znode.ts'
@@ -59,8 +60,10 @@ function getChildrenOperation(withStat: boolean): ReadOperation {
 }
 
 /** Returns `false` if the connection has too many watches. */
-function watchOnce(watches: WatchManager, { watcher }: ReadScope, path: string): boolean {
-  return watches.add(path, watcher, WatchMode.standard)
+function watchOnce(watches: WatchManager, { watcher, requester }: ReadScope, path: string): boolean {
+  if (watches.add(path, watcher, WatchMode.standard)) return true
+  requester.logRefusal(TOO_MANY_WATCHES)
+  return false
 }
 
 export const getChildren = getChildrenOperation(false)

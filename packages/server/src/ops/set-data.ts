@@ -1,4 +1,5 @@
 import { ErrorCode, OpCode, pathProblem, Permission, SetDataRequest } from '@conclave/protocol'
+import { MEMORY_IS_FULL, refuse } from '../limits.ts'
 import { isAllowed } from '../state/access.ts'
 import { writeStat } from '../state/znode.ts'
 import { nextVersion } from './versions.ts'
@@ -16,9 +17,9 @@ export const setData: AuditedOperation<SetDataRequest, SetDataTxn> &
     }
     if (!isAllowed(znode.acl.acl, Permission.write, scope.identities)) return ErrorCode.noAuth
     const bytesDiff = (data?.length ?? 0) - znode.dataLength
-    const isExceeded =
-      (scope.isMemoryFull && bytesDiff > 0) || scope.quotas?.isExceededBy(path, bytesDiff, 0) === true
-    if (isExceeded) return ErrorCode.quotaExceeded
+    if (scope.isMemoryFull && bytesDiff > 0)
+      return refuse(scope.requester, ErrorCode.quotaExceeded, MEMORY_IS_FULL)
+    if (scope.quotas?.isExceededBy(path, bytesDiff, 0) === true) return ErrorCode.quotaExceeded
     if (version !== -1 && version !== znode.version) return ErrorCode.badVersion
     return { type: OpCode.setData, path, data, version: nextVersion(znode.version) }
   },

@@ -10,6 +10,7 @@ import {
   WatcherType,
   WatchesRequest,
 } from '@conclave/protocol'
+import { refuse, TOO_MANY_WATCHES } from '../limits.ts'
 import { isAllowed } from '../state/access.ts'
 import { WatchMode } from '../state/watch-manager.ts'
 import type { BodylessOperation, LongOperation, LongRun, ReadOperation, ReadScope } from './read-operation.ts'
@@ -18,8 +19,6 @@ import type { BodylessOperation, LongOperation, LongRun, ReadOperation, ReadScop
 const NO_ZXID = -1
 /** This many watches take about 0.1 ms. */
 const SET_AT_ONCE = 128
-/** Clients ignore an error in this reply and would miss events, so the connection is closed. */
-const TOO_MANY = 'the connection holds too many watches'
 
 export const addWatch: ReadOperation = (scope, reader, writer) => {
   const { path, mode } = AddWatchRequest.read(reader)
@@ -27,7 +26,7 @@ export const addWatch: ReadOperation = (scope, reader, writer) => {
     return ErrorCode.marshallingError
   }
   if (!scope.tree.addPersistentWatch(path, scope.watcher, mode === AddWatchMode.persistentRecursive)) {
-    return ErrorCode.quotaExceeded
+    return refuse(scope.requester, ErrorCode.quotaExceeded, TOO_MANY_WATCHES)
   }
   writer.int32(0)
   return ErrorCode.ok
@@ -107,7 +106,7 @@ function* settingWatches(
     for (const path of paths) {
       const eventType = eventSince(kind, path)
       if (eventType !== undefined) watcher.onWatchEvent(eventType, path, NO_ZXID, [])
-      else if (!watches.add(path, watcher, WatchMode.standard)) throw new ProtocolError(TOO_MANY)
+      else if (!watches.add(path, watcher, WatchMode.standard)) throw tooManyWatches(scope)
       if (++count % SET_AT_ONCE === 0) yield
     }
   }
@@ -116,9 +115,15 @@ function* settingWatches(
     [true, persistentRecursiveWatches],
   ] as const) {
     for (const path of paths) {
-      if (!tree.addPersistentWatch(path, watcher, isRecursive)) throw new ProtocolError(TOO_MANY)
+      if (!tree.addPersistentWatch(path, watcher, isRecursive)) throw tooManyWatches(scope)
       if (++count % SET_AT_ONCE === 0) yield
     }
   }
   return () => {}
+}
+
+/** Clients ignore an error in the reply to `setWatches` and would miss events, so the connection is closed. */
+function tooManyWatches({ requester }: ReadScope): ProtocolError {
+  requester.logRefusal(TOO_MANY_WATCHES)
+  return new ProtocolError(TOO_MANY_WATCHES)
 }

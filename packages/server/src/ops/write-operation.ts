@@ -1,5 +1,6 @@
 import type { Acl, JuteReader, JuteWriter, OpCodeName, Txn, TxnHeader } from '@conclave/protocol'
 import type { AuditDetails, AuditEvent } from '../audit/audit-event.ts'
+import type { Requester } from '../limits.ts'
 import type { Identity } from '../state/access.ts'
 import type { DataTree } from '../state/data-tree.ts'
 import type { PendingChanges, TreeView } from '../state/pending-changes.ts'
@@ -55,6 +56,7 @@ export interface WriteScope {
   readonly quotas: QuotaCheck | undefined
   /** Whether writes that need more memory must be refused. */
   readonly isMemoryFull: boolean
+  readonly requester: Requester
   readonly sessionId: bigint
   readonly identities: readonly Identity[]
 }

@@ -20,7 +20,7 @@ import { prepareMulti, writeMultiEnd, writeMultiResult, type MultiTxn } from '..
 import { BODYLESS_OPERATIONS, LONG_OPERATIONS, READ_OPERATIONS, WRITE_OPERATIONS } from '../ops/op-table.ts'
 import type { LongOperation, LongRun, ReadOperation, ReadScope } from '../ops/read-operation.ts'
 import type { WriteOperation, WriteScope } from '../ops/write-operation.ts'
-import type { Quotas } from '../state/quotas.ts'
+import { namespaceOf, type Quotas } from '../state/quotas.ts'
 import type { ServerState } from '../server-state.ts'
 import { unusedZnodes } from '../state/unused-znodes.ts'
 import { Authentication, type AuthenticationOptions } from './authentication.ts'
@@ -114,6 +114,10 @@ export class RequestPipeline implements ConnectionOwner {
       },
     })
     state.tree.quotas.run = steps => this.runQueue.start(inSteps(steps))
+    state.tree.quotas.onExcess = excess => {
+      if (excess.isRefused) this.stats.countQuotaRefusal(namespaceOf(excess.path))
+      ports.logger.log('warn', 'a quota is exceeded', { ...excess })
+    }
     this.#replies = replies
     this.#transactions = transactions
     this.#sessions = new SessionStage(
@@ -285,6 +289,10 @@ export class RequestPipeline implements ConnectionOwner {
     this.#logger.log('debug', message, { remote: client.remote, session: client.sessionId })
   }
 
+  logRefusal(reason: string, { remote, sessionId: session }: ClientConnection): void {
+    this.#logger.log('warn', `refused: ${reason}`, { remote, session })
+  }
+
   onConnectRequest(client: ClientConnection, request: ConnectRequest): void {
     if (this.#stopped) return client.destroy()
     this.stats.connectionRequests++
@@ -352,7 +360,7 @@ export class RequestPipeline implements ConnectionOwner {
 
   #readScope(client: ClientConnection): ReadScope {
     const { sessionId, identities } = client
-    return { tree: this.#state.tree, sessionId, identities, watcher: client }
+    return { tree: this.#state.tree, sessionId, identities, watcher: client, requester: client }
   }
 
   /** The quotas to enforce. `undefined` if quotas are only counted. */
@@ -360,9 +368,11 @@ export class RequestPipeline implements ConnectionOwner {
     return this.#options.enforceQuota ? this.#state.tree.quotas : undefined
   }
 
-  #writeScope({ sessionId, identities }: ClientConnection): WriteScope {
-    const { isFull: isMemoryFull } = this.#options.memory
-    return { view: this.#state.tree, sessionId, identities, quotas: this.#quotas, isMemoryFull }
+  #writeScope(requester: ClientConnection): WriteScope {
+    const { sessionId, identities } = requester
+    // The leader of a hub must write to end tasks, which frees the memory. The hub refuses new work instead.
+    const isMemoryFull = this.#options.memory.isFull && !requester.isInProcess
+    return { view: this.#state.tree, sessionId, identities, quotas: this.#quotas, isMemoryFull, requester }
   }
 
   /** Sends a reply that consists of a header. */
@@ -429,6 +439,7 @@ export class RequestPipeline implements ConnectionOwner {
    * own log.
    */
   #refuseTooLarge(client: ClientConnection, xid: number): number {
+    client.logRefusal('a transaction may have twice the size of jute.maxbuffer')
     return this.#refuse(client, xid, ErrorCode.badArguments)
   }
 

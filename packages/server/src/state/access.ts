@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { BlockList, isIP } from 'node:net'
 import { ErrorCode, Permission, type Acl } from '@conclave/protocol'
-import { MAX_ACL_ENTRIES } from '../limits.ts'
+import { MAX_ACL_ENTRIES, type Requester } from '../limits.ts'
 
 /** An authenticated identity of a client. */
 export interface Identity {
@@ -117,10 +117,14 @@ function grantsOf(acl: readonly Acl[]): Grants {
 export function resolveAcl(
   acl: readonly Acl[],
   identities: readonly Identity[],
+  requester?: Requester,
 ): readonly Acl[] | typeof ErrorCode.invalidAcl {
   const only = acl[0]
   if (acl.length === 1 && only?.scheme === 'world' && only.id === 'anyone') return acl
-  if (acl.length > MAX_ACL_ENTRIES) return ErrorCode.invalidAcl
+  if (acl.length > MAX_ACL_ENTRIES) {
+    requester?.logRefusal(`an access list may have ${MAX_ACL_ENTRIES} entries`)
+    return ErrorCode.invalidAcl
+  }
   const resolved: Acl[] = []
   for (const entry of withoutRepetitions(acl)) {
     if (entry.scheme === 'world' && entry.id === 'anyone') resolved.push(entry)

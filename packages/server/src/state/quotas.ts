@@ -34,6 +34,26 @@ export function parseQuota(text: string): QuotaFigures {
   }
 }
 
+/** A write that goes beyond a limit. */
+export interface QuotaExcess {
+  /** The path that has the quota. */
+  readonly path: string
+  readonly quota: keyof QuotaFigures
+  readonly limit: number
+  readonly used: number
+  readonly isRefused: boolean
+}
+
+type Usage = Pick<QuotaFigures, 'count' | 'bytes'>
+
+/** What each limit measures. */
+const MEASURES = { count: 'count', bytes: 'bytes', countHardLimit: 'count', byteHardLimit: 'bytes' } as const
+
+/** Apache's figures add up the quotas by the first name of their paths. */
+export function namespaceOf(path: string): string {
+  return path.split('/', 2)[1] ?? ''
+}
+
 export interface QuotaCheck {
   /** Whether a change would exceed a hard limit. `countDiff` is 1, -1 or 0. */
   isExceededBy(path: string, bytesDiff: number, countDiff: number): boolean
@@ -58,8 +78,11 @@ export class Quotas implements QuotaCheck {
   run = (steps: Generator<void>): void => {
     for (const _ of steps);
   }
+  /** Gets each refused write, and the first accepted write beyond a limit. Absent during recovery. */
+  onExcess: ((excess: QuotaExcess) => void) | undefined
   readonly #tree: QuotaTree
-  readonly #limited = new PathMap<true>()
+  /** For each path, the limits that are exceeded and reported, with their values. */
+  readonly #limited = new PathMap<Partial<Record<keyof QuotaFigures, number | undefined>>>()
   /** Number of changes that count for a limit. */
   #changes = 0
 
@@ -70,6 +93,16 @@ export class Quotas implements QuotaCheck {
   /** Number of paths with limits. */
   get count(): number {
     return this.#limited.size
+  }
+
+  /** The limits and the usage of each path with a quota. */
+  *all(): Generator<{ readonly path: string; readonly limits: QuotaFigures; readonly used: Usage }> {
+    for (const path of this.#limited.keys())
+      yield {
+        path,
+        limits: this.#figures(this.#tree.get(limitsPath(path))),
+        used: this.#figures(this.#tree.get(statsPath(path))),
+      }
   }
 
   clear(): void {
@@ -85,7 +118,7 @@ export class Quotas implements QuotaCheck {
   /** Yields after each znode. */
   *#restoring(): Generator<void> {
     for (const [path] of this.#tree.walk(QUOTA_ROOT)) {
-      if (baseName(path) === LIMITS) this.#limited.set(limitedPath(path), true)
+      if (baseName(path) === LIMITS) this.#limited.set(limitedPath(path), {})
       yield
     }
     for (const path of this.#limited.keys()) yield* this.#recounting(path)
@@ -103,6 +136,20 @@ export class Quotas implements QuotaCheck {
     this.#changes++
     const { count, bytes } = this.#figures(stats)
     this.#write(limited, count + countDiff, bytes + bytesDiff)
+    if (this.onExcess !== undefined)
+      this.#report(limited, { count: count + countDiff, bytes: bytes + bytesDiff })
+  }
+
+  #report(path: string, usage: Usage): void {
+    const limits = this.#figures(this.#tree.get(limitsPath(path)))
+    const reported = this.#limited.get(path)!
+    for (const quota of Object.keys(MEASURES) as (keyof QuotaFigures)[]) {
+      const [limit, used] = [limits[quota], usage[MEASURES[quota]]]
+      const isExceeded = limit > -1 && used > limit
+      if (isExceeded && reported[quota] !== limit)
+        this.onExcess?.({ path, quota, limit, used, isRefused: false })
+      reported[quota] = isExceeded ? limit : undefined
+    }
   }
 
   isExceededBy(path: string, bytesDiff: number, countDiff: number): boolean {
@@ -110,15 +157,22 @@ export class Quotas implements QuotaCheck {
     return limited !== undefined && this.exceeds(limited, bytesDiff, countDiff)
   }
 
-  /** Whether a change would exceed the hard limits of the path `limited`. */
+  /** Whether a change would exceed the hard limits of the path `limited`. The caller must then refuse it. */
   exceeds(limited: string, bytesDiff: number, countDiff: number): boolean {
-    const limits = this.#tree.get(`${QUOTA_ROOT}${limited}/${LIMITS}`)
+    const limits = this.#tree.get(limitsPath(limited))
     const stats = this.#tree.get(statsPath(limited))
     if (limits === undefined || stats === undefined) return false
-    const { countHardLimit, byteHardLimit } = this.#figures(limits)
-    const used = this.#figures(stats)
-    const tooMany = countDiff !== 0 && countHardLimit > -1 && used.count + countDiff > countHardLimit
-    return tooMany || (bytesDiff !== 0 && byteHardLimit > -1 && used.bytes + bytesDiff > byteHardLimit)
+    const [allowed, usage] = [this.#figures(limits), this.#figures(stats)]
+    for (const [quota, diff] of [
+      ['countHardLimit', countDiff],
+      ['byteHardLimit', bytesDiff],
+    ] as const) {
+      const [limit, used] = [allowed[quota], usage[MEASURES[quota]] + diff]
+      if (diff === 0 || limit < 0 || used <= limit) continue
+      this.onExcess?.({ path: limited, quota, limit, used, isRefused: true })
+      return true
+    }
+    return false
   }
 
   #onQuotaChange(path: string, countDiff: number): void {
@@ -127,7 +181,7 @@ export class Quotas implements QuotaCheck {
     const limited = limitedPath(path)
     if (name === STATS) {
       if (countDiff > 0) this.run(this.#recounting(limited))
-    } else if (countDiff > 0) this.#limited.set(limited, true)
+    } else if (countDiff > 0) this.#limited.set(limited, {})
     else this.#limited.delete(limited)
   }
 
@@ -136,8 +190,8 @@ export class Quotas implements QuotaCheck {
     return this.#limited.atAndAbove(path).at(-1)
   }
 
-  #figures(znode: Znode): QuotaFigures {
-    return parseQuota(this.#tree.dataOf(znode)?.toString() ?? '')
+  #figures(znode: Znode | undefined): QuotaFigures {
+    return parseQuota((znode && this.#tree.dataOf(znode))?.toString() ?? '')
   }
 
   *#recounting(path: string): Generator<void> {
@@ -195,6 +249,10 @@ export class PendingQuotas implements QuotaCheck {
     const { bytes, count } = this.#taken.get(limited) ?? { bytes: 0, count: 0 }
     this.#taken.set(limited, { bytes: bytes + bytesDiff, count: count + countDiff })
   }
+}
+
+function limitsPath(limited: string): string {
+  return `${QUOTA_ROOT}${limited}/${LIMITS}`
 }
 
 function statsPath(limited: string): string {

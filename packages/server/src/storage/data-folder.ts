@@ -1,4 +1,4 @@
-import { codeOf, type Disk } from '@conclave/core'
+import { codeOf, expandHome, type Disk } from '@conclave/core'
 import { EXTENSIONS, type SnapshotForm } from './compression/snapshot-form.ts'
 import { checkFileVersion } from './folder-format.ts'
 import { DataFolderError } from './storage-errors.ts'
@@ -63,9 +63,9 @@ export class DataFolder {
 
   constructor(disk: Disk, path: string, logPath: string = path) {
     this.disk = disk
-    this.path = path
-    this.versionPath = `${path}/${VERSION_FOLDER}`
-    this.logVersionPath = `${logPath}/${VERSION_FOLDER}`
+    this.path = expandHome(path)
+    this.versionPath = `${this.path}/${VERSION_FOLDER}`
+    this.logVersionPath = `${expandHome(logPath)}/${VERSION_FOLDER}`
   }
 
   /** Creates the folder if necessary. Throws `DataFolderError` if it belongs to another program, and `NewerFormatError`. */

@@ -3,7 +3,7 @@ import { FILE_VERSION } from '@conclave/protocol'
 import { readFile } from './read-file.ts'
 
 /**
- * The version of what Conclave adds to the files of Apache ZooKeeper. docs/guides/upgrading.md lists the versions. It has a
+ * The version of what Conclave adds to the files of Apache ZooKeeper. docs/reference/rules/formats.md lists the versions. It has a
  * file of its own, because Apache's server accepts only its own version in the headers.
  */
 const FOLDER_FORMAT = 1

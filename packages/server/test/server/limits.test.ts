@@ -39,7 +39,6 @@ import {
   MAX_DELETED_AT_ONCE,
   MAX_IDENTITIES,
   MAX_IDENTITY_LENGTH,
-  MAX_MULTI_OPS,
   MAX_MULTI_READ_BYTES,
   MAX_PATH_LENGTH,
   MAX_PATH_LEVELS,
@@ -90,17 +89,37 @@ test('limits - the length and depth of paths are limited', async () => {
   expect(await make(session, '/x'.repeat(MAX_PATH_LEVELS + 1))).toBe(BAD_ARGUMENTS)
 })
 
-test('limits - the number of operations in a multi is limited', async () => {
+test('limits - a multi may have as many operations as fit into a request', async () => {
   await using running = await startServer()
   await using session = await RawSession.connect(running.server.endpoint)
   const ops = (count: number): MultiOp[] =>
     Array.from({ length: count }, () => ({ op: 'check', path: '/', version: -1 }))
   const reads = (count: number): MultiOp[] =>
     Array.from({ length: count }, () => ({ op: 'getData', path: '/', watch: false }))
-  expect((await session.call(multi, { ops: ops(MAX_MULTI_OPS) })).errorCode).toBe(0)
-  expect((await session.call(multi, { ops: ops(MAX_MULTI_OPS + 1) })).errorCode).toBe(BAD_ARGUMENTS)
-  expect((await session.call(multiRead, { ops: reads(MAX_MULTI_OPS) })).errorCode).toBe(0)
-  expect((await session.call(multiRead, { ops: reads(MAX_MULTI_OPS + 1) })).errorCode).toBe(BAD_ARGUMENTS)
+  expect((await session.call(multi, { ops: ops(58_000) })).response?.results).toHaveLength(58_000)
+  expect((await session.call(multiRead, { ops: reads(5_200) })).response?.results).toHaveLength(5_200)
+})
+
+test('limits - the log names each refusal that Apache would not make, and no other', async () => {
+  const refusals: string[] = []
+  const log = (_: string, message: string) => void (message.startsWith('refused') && refusals.push(message))
+  await using running = await startServer({ logger: { log } })
+  await using session = await RawSession.connect(running.server.endpoint)
+  await make(session, '/no/parent')
+  await session.call(multi, { ops: [creation('/' + 'x'.repeat(MAX_PATH_LENGTH))] })
+  await session.call(create, {
+    path: '/a',
+    data: null,
+    acl: Array(MAX_ACL_ENTRIES + 1).fill(OPEN_ACL[0]),
+    flags: 0,
+  })
+  await make(session, '/large', Buffer.alloc(1_000_000))
+  await session.call(multiRead, { ops: Array(17).fill({ op: 'getData', path: '/large', watch: false }) })
+  expect(refusals).toEqual([
+    'refused: a path may have 4096 characters and 128 levels',
+    'refused: an access list may have 1000 entries',
+    'refused: the reply to a multiRead may have 16777216 bytes',
+  ])
 })
 
 test('limits - a multiRead whose reply would be too large is refused', async () => {

@@ -144,3 +144,30 @@ test('quota - the statistics belong to the reported data size', async () => {
   }
   expect(await size()).toBe(before)
 })
+
+test('quota - the log tells when a soft limit is passed and when a hard one refuses, and so do the figures', async () => {
+  const logged: unknown[] = []
+  const log = (_: string, message: string, fields?: object) =>
+    void (message.includes('quota') && logged.push(fields))
+  await using running = await startServer({ enforceQuota: true, logger: { log }, admin: { port: 0 } })
+  await using session = await RawSession.connect(running.server.endpoint)
+  await make(session, '/app', '')
+  await limit(session, 'count=2,bytes=-1=;byteHardLimit=3;countHardLimit=-1')
+  for (const name of 'abcd') await make(session, `/app/${name}`, 'x')
+  expect(logged).toEqual([
+    { path: '/app', quota: 'count', limit: 2, used: 3, isRefused: false },
+    { path: '/app', quota: 'byteHardLimit', limit: 3, used: 4, isRefused: true },
+  ])
+  const mntr = await fourLetterWord(running.server.endpoint, 'mntr')
+  const page = await (await fetch(`http://127.0.0.1:${running.server.adminEndpoint!.port}/metrics`)).text()
+  for (const [name, value] of Object.entries({
+    count_limit: 2,
+    count_usage: 4,
+    bytes_limit: 3,
+    bytes_usage: 3,
+    exceeded_error: 1,
+  })) {
+    expect(mntr).toContain(`zk_app_quota_${name}_per_namespace\t${value}\n`)
+    expect(page).toContain(`quota_${name}_per_namespace{key="app"} ${value}\n`)
+  }
+})

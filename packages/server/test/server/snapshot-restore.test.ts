@@ -4,6 +4,7 @@ import { nodeDisk, type Disk } from '@conclave/core'
 import {
   create,
   decodeTokenOffset,
+  deleteNode,
   exists,
   getData,
   OPEN_ACL,
@@ -274,4 +275,17 @@ test('admin snapshot - a snapshot of a changing tree contains exactly the change
   for (const path of ['/znode-0', '/znode-299']) {
     expect(await read(after, path)).toBe(then.get(path)?.data?.toString())
   }
+})
+
+test('admin restore - sequential znodes continue where the saved server was', async () => {
+  await using first = await start()
+  await using session = await RawSession.connect(first.server.endpoint)
+  await put(session, '/q', '')
+  await put(session, '/q/', 'old', 2)
+  await session.call(deleteNode, { path: '/q/0000000000', version: -1 })
+  await using second = await start()
+  await restore(second, await snapshotOf(first))
+  await using after = await RawSession.connect(second.server.endpoint)
+  await put(after, '/q/', 'new', 2)
+  expect(await read(after, '/q/0000000001')).toBe('new')
 })

@@ -14,7 +14,7 @@ import {
 import { EmbeddedServer, inspectLog, type LoggedChange } from '@conclave/server'
 import { RawSession } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { MAX_IDENTITY_LENGTH, MAX_MULTI_OPS, maxTransactionBytes } from '../../src/limits.ts'
+import { MAX_IDENTITY_LENGTH, maxTransactionBytes } from '../../src/limits.ts'
 import { startServer, type TestServer } from '../support/embedded.ts'
 
 const MAX_FRAME_BYTES = 10_000
@@ -68,7 +68,7 @@ test('transaction size - the largest multi is accepted, even with the creator in
   await using session = await RawSession.connect(running.server.endpoint)
   await session.call(auth, { type: 0, scheme: 'digest', auth: Buffer.from('somebody:password') })
   // The operations have slightly less than 1,048,575 bytes.
-  const ops: MultiOp[] = Array.from({ length: MAX_MULTI_OPS }, (_, i) => {
+  const ops: MultiOp[] = Array.from({ length: 5_000 }, (_, i) => {
     return creation(`/${String(i).padStart(162, '0')}`, CREATOR_ALL_ACL)
   })
   expect((await session.call(multi, { ops })).errorCode).toBe(0)

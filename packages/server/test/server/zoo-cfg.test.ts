@@ -51,7 +51,7 @@ X509AuthenticationProvider.superUser=CN=admin,O=Conclave
     maxFrameBytes: 4_194_304,
     enforceQuota: true,
     superDigest: 'super:xQJmxLMiHGwaqBvst5y6rkB6HQs=',
-    fourLetterWords: ['stat', 'ruok'],
+    fourLetterWords: ['stat', 'ruok', 'srvr'],
     maxOutstanding: 1_000,
     maxCnxns: 500,
     sessionlessTimeoutMs: 4_000,
@@ -256,7 +256,10 @@ test.each([
   ['dataDir=/d\nsecureClientPort=1\nssl.keyStore.location=/none/a.pem', /cannot read \/none\/a.pem/],
   ['dataDir=/d\nenforce.auth.enabled=true', /needs enforce.auth.schemes/],
   ['dataDir=/d\njava.security.auth.login.config=/dev/null', /no section Server/],
-  ['dataDir=/d\nmetricsProvider.className=PrometheusMetricsProvider', /needs metricsProvider.httpPort/],
+  [
+    'dataDir=/d\nmetricsProvider.className=PrometheusMetricsProvider\nmetricsProvider.httpsPort=1',
+    /needs metricsProvider.httpPort/,
+  ],
 ])('zoo.cfg - %j is refused', (text, message) => {
   expect(() => readZooCfg(text)).toThrow(message)
 })
@@ -277,4 +280,14 @@ test('zoo.cfg - dataLogDir is the folder of the logs', async () => {
   await using resumed = await RawSession.connect(again.endpoint, { sessionId, password })
   expect(resumed.sessionId).toBe(sessionId)
   await again.close()
+})
+
+test.each([
+  ['4lw.commands.whitelist=ruok,mntr', { fourLetterWords: ['ruok', 'mntr', 'srvr'] }],
+  ['4lw.commands.whitelist=', { fourLetterWords: ['srvr'] }],
+  ['4lw.commands.whitelist=srvr\nreadonlymode.enabled=true', { fourLetterWords: ['srvr', 'isro'] }],
+  ['snapCount=0', { snapCount: 2 }],
+  ['metricsProvider.className=PrometheusMetricsProvider', { metrics: { port: 7000 } }],
+])("zoo.cfg - %j implies the same as for Apache's server", (text, options) => {
+  expect(readZooCfg(text).options).toMatchObject(options)
 })
