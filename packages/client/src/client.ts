@@ -19,6 +19,7 @@ import { resolveOptions, type ConnectOptions, type ResolvedOptions } from './opt
 import { exitOnSignal } from './shutdown/exit-on-signal.ts'
 import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
+import { verifiers } from './watches/watch-verifier.ts'
 import { Session, type ClientEvents } from './session/session.ts'
 import { reportSessions } from './session/report-sessions.ts'
 import { StateHistory } from './session/state-history.ts'
@@ -55,6 +56,7 @@ export class ZooKeeper extends Operations {
     this.#session = session
     const { platform, logger, drainTimeoutMs } = options
     this.#shutdown = new Shutdown(platform, { clock: platform.clock, logger, drainTimeoutMs })
+    verifiers.set(platform, znodes => session.pipeline.verifier.add(znodes, path => root.prepend(path)))
     this.#history = new StateHistory({ state: 'connecting' })
     this.#session.events.on('state', change => this.#history.add(change))
   }
@@ -65,7 +67,7 @@ export class ZooKeeper extends Operations {
    * server refuses the credentials. A host provider that can never find servers rejects with `UsageError`.
    */
   static async connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<ZooKeeper> {
-    const zk = new ZooKeeper(target, resolveOptions(options))
+    const zk = new ZooKeeper(target, resolveOptions(options, target))
     reportSessions(zk.#session, target, options)
     await zk.#open()
     return zk

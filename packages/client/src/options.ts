@@ -10,7 +10,10 @@ import {
   type TlsSource,
 } from '@conclave/core'
 import { DEFAULT_MAX_FRAME_BYTES, OPEN_ACL, type Acl } from '@conclave/protocol'
+import { HubDialer } from './hub/hub-dialer.ts'
+import { isHubUrl, parseHubUrl } from './hub/hub-url.ts'
 import type { SessionCredentials } from './session/connection-state.ts'
+import type { ConnectTarget } from './session/host-provider.ts'
 import type { SaslCredentials } from './session/sasl-digest-md5.ts'
 import { checkDuration, DRAIN_TIMEOUT_MS } from './shutdown/shutdown.ts'
 
@@ -117,13 +120,14 @@ const MAX_CONNECT_TIMEOUT_MS = 3_000
 const DEFAULT_MAX_REPLY_BYTES = 64 * 1024 * 1024
 
 /** Adds the defaults. Throws `UsageError` for an unknown option or an invalid duration. */
-export function resolveOptions(options: ConnectOptions): ResolvedOptions {
+export function resolveOptions(options: ConnectOptions, target?: ConnectTarget): ResolvedOptions {
   const { sessionTimeoutMs = 10_000, session, signal, platform, tls, sasl, maxStallMs, ...given } = options
   const shortMs = Math.min(MAX_CONNECT_TIMEOUT_MS, Math.ceil(sessionTimeoutMs / 3))
   const defaults: Defaults = {
     sessionTimeoutMs,
-    connectTimeoutMs: shortMs,
-    establishTimeoutMs: sessionTimeoutMs,
+    // There is no other server to try, and each new attempt costs a busy hub a handshake.
+    connectTimeoutMs: isHubUrl(target) ? sessionTimeoutMs : shortMs,
+    establishTimeoutMs: (isHubUrl(target) ? parseHubUrl(target).outageMs : undefined) ?? sessionTimeoutMs,
     waitForServer: true,
     closeTimeoutMs: shortMs,
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
@@ -163,6 +167,11 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     signal,
     sasl,
     tls,
-    platform: { ...nodePlatform, network, ...definedOf(platform ?? {}) },
+    platform: {
+      ...nodePlatform,
+      network,
+      ...definedOf(platform ?? {}),
+      ...(isHubUrl(target) && { network: new HubDialer(target) }),
+    },
   }
 }

@@ -7,6 +7,7 @@ import {
   type Endpoint,
   type TlsSource,
 } from '@conclave/core'
+import type { HubDialer } from '../hub/hub-dialer.ts'
 import type { Proof, ProofHandler, ProofSettings } from '../proof/prover.ts'
 import type { ClientStream } from '../session/connection.ts'
 import type { FromWorker, HeartbeatWorkerData, ToWorker } from './messages.ts'
@@ -19,6 +20,7 @@ const HIGH_WATER_BYTES = 1024 * 1024
 export interface HeartbeatThreadOptions {
   readonly clock: Clock
   readonly tls: TlsSource | undefined
+  readonly hub: HubDialer | undefined
   readonly maxReplyBytes: number
   /** The thread stops its pings when the event loop has been blocked for this time. */
   readonly maxStallMs: number
@@ -81,6 +83,7 @@ export class HeartbeatThread {
       beat: this.#stalls.beat.buffer,
       maxStallMs: this.#options.maxStallMs,
       maxReplyBytes: this.#options.maxReplyBytes,
+      hubUrl: this.#options.hub?.revealUrl(),
     }
     // Do not pass on the options of the process, for example those of a debugger.
     const worker = new Worker(this.#program, { workerData, execArgv: [] })
@@ -166,7 +169,7 @@ class ThreadStream implements ClientStream, Proof {
         if (message.provenNs === this.#proven.ns) this.#proofHandler?.onOverdue()
         return
       case 'closed':
-        return this.#handler?.onClose(message.error)
+        return this.#handler?.onClose(message.error && Object.assign(message.error, { code: message.code }))
     }
   }
 

@@ -4,7 +4,15 @@
  * hangs must lose its session and its locks.
  */
 import { parentPort, workerData } from 'node:worker_threads'
-import { nodeClock, nodeNetwork, tlsNetwork, type Clock, type Connection, type Timer } from '@conclave/core'
+import {
+  codeOf,
+  nodeClock,
+  nodeNetwork,
+  tlsNetwork,
+  type Clock,
+  type Connection,
+  type Timer,
+} from '@conclave/core'
 import {
   FrameDecoder,
   JuteReader,
@@ -14,12 +22,14 @@ import {
   SpecialXid,
   type Operation,
 } from '@conclave/protocol'
+import { HubDialer } from '../hub/hub-dialer.ts'
 import { Prover, type ProofChannel } from '../proof/prover.ts'
 import type { FromWorker, HeartbeatWorkerData, ToWorker } from './messages.ts'
 import { processNs, SharedTime } from './shared-time.ts'
 
 const port = parentPort!
-const { beat, maxStallMs, maxReplyBytes } = workerData as HeartbeatWorkerData
+const { beat, maxStallMs, maxReplyBytes, hubUrl } = workerData as HeartbeatWorkerData
+const hub = hubUrl === undefined ? undefined : new HubDialer(hubUrl)
 const clientBeat = new SharedTime(beat)
 const connections = new Map<number, KeptConnection>()
 /** Its scale is that of `SharedTime`. */
@@ -56,7 +66,7 @@ class KeptConnection implements ProofChannel {
       tell({ type: 'taken', id, bytes: this.#untaken })
       this.#untaken = 0
     }
-    this.#stream = (tls === undefined ? nodeNetwork : tlsNetwork(tls)).connect(endpoint)
+    this.#stream = (hub ?? (tls === undefined ? nodeNetwork : tlsNetwork(tls))).connect(endpoint)
     this.#stream.start({
       onConnect: () => tell({ type: 'connected', id, localAddress: this.#stream.localAddress }),
       onData: bytes => {
@@ -69,7 +79,7 @@ class KeptConnection implements ProofChannel {
         this.#timer?.cancel()
         this.#prover?.close()
         connections.delete(id)
-        tell({ type: 'closed', id, error })
+        tell({ type: 'closed', id, error, code: codeOf(error) })
       },
     })
   }

@@ -7,6 +7,7 @@ export interface HeartbeatWorkerData {
   readonly beat: SharedArrayBuffer
   readonly maxStallMs: number
   readonly maxReplyBytes: number
+  readonly hubUrl: string | undefined
 }
 
 /** A message from the client to the thread. `id` is the number of the connection. */
@@ -44,4 +45,10 @@ export type FromWorker =
   | { readonly type: 'proven'; readonly id: number; readonly isStandalone: boolean }
   /** If the shared time of the proof is not `provenNs` any more, the reply has come after all. */
   | { readonly type: 'overdue'; readonly id: number; readonly provenNs: bigint }
-  | { readonly type: 'closed'; readonly id: number; readonly error: Error | undefined }
+  /** An error loses its code on the way. */
+  | {
+      readonly type: 'closed'
+      readonly id: number
+      readonly error: Error | undefined
+      readonly code?: string | undefined
+    }

@@ -69,6 +69,8 @@ export interface Call<Request = unknown, Response = unknown, Result = unknown> {
   readonly absent?: { readonly result: Result; readonly watch: OneShotKind }
   /** A repeated request succeeds with `noNode`, because the first one may have deleted the znode. */
   readonly isDoneByAbsence?: true
+  /** The client sends it on its own, like a ping. Metrics and diagnostics leave it out. */
+  readonly isBackground?: true
 }
 
 /** The znode with the ensemble's configuration. It is outside of any chroot, and by default everybody may read it. */
@@ -214,6 +216,9 @@ export const checkWatchesCall: Call<WatchesRequest, void, void> = {
   repeatable: true,
   result: nothing,
 }
+
+export const backgroundExistsCall: typeof existsCall = { ...existsCall, isBackground: true }
+export const backgroundCheckWatchesCall: typeof checkWatchesCall = { ...checkWatchesCall, isBackground: true }
 
 /** Repeatable, because two equal watches at a path are one watch. */
 export const addWatchCall: Call<AddWatchRequest, ErrorResponse, void> = {

@@ -10,9 +10,18 @@ import {
   WatcherType,
   type JuteReader,
   type PathWatchRequest,
+  type Stat,
+  type StatResponse,
   type WatcherEvent,
 } from '@conclave/protocol'
-import { addWatchCall, removeWatchesCall, reportChangesCall, type Call } from './calls.ts'
+import {
+  addWatchCall,
+  backgroundCheckWatchesCall,
+  backgroundExistsCall,
+  removeWatchesCall,
+  reportChangesCall,
+  type Call,
+} from './calls.ts'
 import type { Chroot } from '../chroot.ts'
 import type { Connection } from '../session/connection.ts'
 import {
@@ -34,7 +43,9 @@ import {
 import { PendingRequest } from './pending-request.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { BadArgumentsError, errorFromCode } from '../server-errors.ts'
+import { SpentWatches } from '../watches/spent-watches.ts'
 import { inParts, WatchRegistry, type PersistentKind, type WatchKind } from '../watches/watch-registry.ts'
+import { WatchVerifier } from '../watches/watch-verifier.ts'
 import { callWatcher, type Watcher } from '../watches/watched-event.ts'
 
 /** Options of a request besides its record. */
@@ -64,6 +75,7 @@ type ErrorOf = (context: ErrorContext) => ZooKeeperError
  * wait for the next connection.
  */
 export class RequestPipeline {
+  readonly verifier: WatchVerifier
   readonly #options: RequestPipelineOptions
   readonly #pending = new PendingRequests()
   readonly #watches = new WatchRegistry()
@@ -78,6 +90,22 @@ export class RequestPipeline {
 
   constructor(options: RequestPipelineOptions) {
     this.#options = options
+    const watches = this.#watches
+    this.verifier = new WatchVerifier(options.clock, {
+      lastZxid: () => this.#lastZxid,
+      takePingZxid: () => this.#connection?.takePingZxid(),
+      stat: path => {
+        // A hidden znode that has come and gone has spent the watch for its creation, and has left no trace.
+        const watch = watches.has('exist', path) && !watches.hasPersistent(path)
+        return this.submit(backgroundExistsCall, { path, watch }, {})
+      },
+    })
+    this.verifier.add(
+      new SpentWatches(watches, {
+        checkWatch: (path, type) => this.submit(backgroundCheckWatchesCall, { path, type }, {}),
+        deliver: (path, type) => this.onEvent({ type, path }, 0n),
+      }),
+    )
   }
 
   /** The highest zxid in a reply. The client must not read from a server that is behind it. */
@@ -114,7 +142,8 @@ export class RequestPipeline {
       pending.resolve = resolve as (value: unknown) => void
       pending.reject = reject
       if (this.#ending !== undefined) return reject(this.#ending(pending.context))
-      if (requestChannel.hasSubscribers || requestStartChannel.hasSubscribers) this.#publish(pending)
+      if ((requestChannel.hasSubscribers || requestStartChannel.hasSubscribers) && !call.isBackground)
+        this.#publish(pending)
       if (signal !== undefined && !pending.abortOn(signal)) return
       if (this.#connection === undefined || this.#write(this.#connection, pending))
         this.#pending.push(pending)
@@ -165,6 +194,7 @@ export class RequestPipeline {
   open(connection: Connection): void {
     this.#connection = connection
     this.#metrics.onConnection()
+    this.verifier.start()
     this.#setWatches(connection)
     this.#pending.filter(pending => !pending.abandoned && this.#write(connection, pending))
   }
@@ -181,6 +211,7 @@ export class RequestPipeline {
 
   /** From now on, requests wait. The server still answers earlier ones. */
   hold(): void {
+    this.verifier.stop()
     this.#connection = undefined
   }
 
@@ -193,7 +224,8 @@ export class RequestPipeline {
     this.#pending.shift()
     const batch = pending.batch!
     connection.markAnswered(batch.sentMs)
-    this.#metrics.onAnswer(pending.call.name, connection.heardMs - batch.sentMs, errorCode !== 0)
+    if (!pending.call.isBackground)
+      this.#metrics.onAnswer(pending.call.name, connection.heardMs - batch.sentMs, errorCode !== 0)
     if (zxid > 0n) this.#lastZxid = zxid
     if (pending.abandoned) return
     if (errorCode === 0) this.#fulfil(connection, pending, reader)
@@ -220,7 +252,7 @@ export class RequestPipeline {
     const { call } = pending
     try {
       const response = call.operation.response.read(reader)
-      if (call.watch !== undefined) this.#addWatch(call.watch, pending)
+      if (call.watch !== undefined) this.#addWatch(call.watch, pending, (response as StatResponse).stat)
       pending.resolve(call.result(response, this.#options.chroot))
     } catch (error) {
       if (!(error instanceof ProtocolError)) return pending.reject(error)
@@ -241,11 +273,12 @@ export class RequestPipeline {
     pending.reject(errorFromCode(errorCode, pending.context))
   }
 
-  #addWatch(kind: WatchKind, { watcher, request }: PendingRequest): void {
-    if (watcher !== undefined) this.#watches.add(kind, (request as { readonly path: string }).path, watcher)
+  #addWatch(kind: WatchKind, { watcher, request }: PendingRequest, seen?: Stat): void {
+    if (watcher !== undefined)
+      this.#watches.add(kind, (request as { readonly path: string }).path, watcher, seen)
   }
 
-  onEvent({ type: eventType, path: wirePath }: WatcherEvent, zxid: bigint): void {
+  onEvent({ type: eventType, path: wirePath }: Pick<WatcherEvent, 'type' | 'path'>, zxid: bigint): void {
     this.#metrics.onEvent()
     const told = { zxid: zxid > 0n ? zxid : undefined }
     const { chroot } = this.#options
@@ -259,7 +292,7 @@ export class RequestPipeline {
 
   /** The connection is lost. Rejects requests that cannot be repeated, and keeps the others. */
   interrupt(cause: Error | undefined): void {
-    this.#connection = undefined
+    this.hold()
     this.#pending.filter(pending => {
       if (pending.abandoned) return false
       if (pending.call.repeatable || !pending.wasSent) {

@@ -6,7 +6,7 @@ import { toBytes } from '../data.ts'
 import type { ErrorContext, ZooKeeperError } from '../errors.ts'
 import type { AuthInfo } from '../options.ts'
 import { answerChallenge, type SaslCredentials } from './sasl-digest-md5.ts'
-import { errorFromCode } from '../server-errors.ts'
+import { AuthFailedError, errorFromCode } from '../server-errors.ts'
 
 /** An identity, and whether a server has accepted it. */
 interface Identity {
@@ -15,6 +15,11 @@ interface Identity {
 }
 
 const NO_TOKEN = new Uint8Array()
+
+/** A server that sends no challenge has not seen the password. It does not say which of the two causes applies. */
+const NO_SASL =
+  'the server offers no SASL with DIGEST-MD5: it needs a JAAS file with users, and a current Apache ZooKeeper ' +
+  'also needs fips-mode=false in zoo.cfg'
 
 /** Authenticates each connection: first by SASL, then with each identity. */
 export class Authentication {
@@ -26,6 +31,7 @@ export class Authentication {
   #proving: Identity[] = []
   /** The server's expected proof that it knows the password. `undefined` before the client's answer. */
   #expectedProof: string | undefined
+  #noSasl: Error | undefined
 
   constructor(options: {
     readonly auth: readonly AuthInfo[]
@@ -61,8 +67,12 @@ export class Authentication {
 
   /** Continues SASL. Returns `true` at the end. Throws if the authentication fails. */
   onSaslReply(connection: Connection, errorCode: number, reader: JuteReader): boolean {
+    const token = errorCode === 0 ? (sasl.response.read(reader).token?.toString() ?? '') : ''
+    if (this.#expectedProof === undefined && token === '') {
+      this.#noSasl = Object.assign(new Error(NO_SASL), { code: 'NO_SASL' })
+      throw this.#noSasl
+    }
     if (errorCode !== 0) throw errorFromCode(errorCode, { operation: 'sasl' })
-    const token = sasl.response.read(reader).token?.toString() ?? ''
     if (this.#expectedProof !== undefined) {
       if (token !== this.#expectedProof) throw new Error('the server does not know the password itself')
       this.#saslProven.resolve()
@@ -101,6 +111,13 @@ export class Authentication {
     const error = errorFromCode(errorCode, { operation: 'addAuth' })
     identity?.proven.reject(error)
     throw error
+  }
+
+  /** The error of each request after a server's refusal. */
+  readonly refusal = (context: ErrorContext): AuthFailedError => {
+    const cause = this.#noSasl
+    if (cause === undefined) return new AuthFailedError(context)
+    return Object.assign(new AuthFailedError({ ...context, cause }), { message: cause.message })
   }
 
   /** Rejects all unanswered identities. */

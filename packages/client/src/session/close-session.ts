@@ -38,7 +38,7 @@ export async function closeSession(
   credentials: SessionCredentials,
   options: Pick<ConnectOptions, 'connectTimeoutMs' | 'auth' | 'sasl' | 'tls' | 'platform' | 'signal'> = {},
 ): Promise<boolean> {
-  const resolved = resolveOptions(options)
+  const resolved = resolveOptions(options, target)
   const { hosts } = toHostProvider(target, resolved.platform)
   const mustProve = resolved.sasl !== undefined || resolved.auth.length > 0
   let session = credentials

@@ -1,4 +1,5 @@
 import { UsageError, type Endpoint } from '@conclave/core'
+import { withoutSecret } from '../hub/hub-url.ts'
 
 /** ZooKeeper's usual client port. @internal */
 export const DEFAULT_PORT = 2181
@@ -33,6 +34,8 @@ function parseEndpoint(text: string, whole: string): Endpoint {
   }
   const port = Number(match?.[2] ?? DEFAULT_PORT)
   if (match === null || port < 1 || port > 65_535) {
+    if (withoutSecret(whole) !== whole)
+      throw new UsageError('the connect string is neither host:port nor a URL that begins with conclave://')
     const where = text === whole ? '' : ` in ${JSON.stringify(whole)}`
     throw new UsageError(`${JSON.stringify(text)}${where} is not host:port`)
   }

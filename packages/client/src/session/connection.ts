@@ -109,6 +109,7 @@ export class Connection {
   /** When the client sent the unanswered pings. */
   readonly #pingsMs: number[] = []
   #greetedMs = 0
+  #pingZxid: bigint | undefined
   #proofXid: number | undefined
   /** `undefined` if the stream proves the session. */
   #prover: Prover | undefined
@@ -250,6 +251,13 @@ export class Connection {
     this.#pingsMs.push(this.#sentMs)
   }
 
+  /** The server's last zxid, if it has answered a ping since the last call. */
+  takePingZxid(): bigint | undefined {
+    const zxid = this.#pingZxid
+    this.#pingZxid = undefined
+    return zxid
+  }
+
   /** The server has answered a request that the client sent at this time. */
   markAnswered(sentMs: number): void {
     this.#answeredMs = sentMs
@@ -387,6 +395,7 @@ export class Connection {
         this.#handler.onEvent(WatcherEvent.read(reader), zxid)
         return
       case SpecialXid.ping:
+        this.#pingZxid = zxid
         this.markAnswered(this.#pingsMs.shift() ?? this.#answeredMs)
         return
       case this.#proofXid:

@@ -1,4 +1,5 @@
 import { formatEndpoint, shuffle, UsageError, type Endpoint, type Network, type Random } from '@conclave/core'
+import { isHubUrl, parseHubUrl } from '../hub/hub-url.ts'
 import { parseConnectString } from './connect-string.ts'
 import { rebalance } from './rebalance.ts'
 
@@ -14,7 +15,8 @@ export interface HostProvider {
 }
 
 /**
- * The servers: `host:port,host:port/chroot`, or `dns-srv://name/chroot` for a DNS SRV name, or an object that finds them.
+ * The servers: `host:port,host:port/chroot`, or `dns-srv://name/chroot` for a DNS SRV name, or the `conclave://` URL of a hub,
+ * or an object that finds them.
  */
 export type ConnectTarget = string | HostProvider
 
@@ -119,6 +121,11 @@ export function toHostProvider(
   platform: LookupPlatform,
 ): { readonly hosts: HostProvider; readonly chroot: string } {
   if (typeof target !== 'string') return { hosts: target, chroot: '/' }
+  if (isHubUrl(target)) {
+    // The first address stands for the hub. `HubDialer` looks the names up, and tries the others.
+    const endpoints = parseHubUrl(target).endpoints.slice(0, 1)
+    return { hosts: { resolve: () => Promise.resolve(endpoints) }, chroot: '/' }
+  }
   if (target.startsWith(SRV_SCHEME)) {
     const [name = '', ...path] = target.slice(SRV_SCHEME.length).split('/')
     return { hosts: new SrvHostProvider(name, platform), chroot: `/${path.join('/')}` }

@@ -21,6 +21,8 @@ const NONCE_COUNT = '00000001'
 /**
  * Answers a DIGEST-MD5 challenge (RFC 2831) with quality of protection `auth`. `cnonce` is the client's random part.
  * Throws if the challenge is invalid or asks for something else.
+ *
+ * @internal
  */
 export function answerChallenge(
   challenge: string,

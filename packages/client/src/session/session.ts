@@ -9,6 +9,8 @@ import {
   type Endpoint,
 } from '@conclave/core'
 import { ErrorCode, ProtocolError, type ConnectResponse } from '@conclave/protocol'
+import { isHubMismatch } from '../hub/handshake.ts'
+import { hubOf } from '../hub/hub-dialer.ts'
 import { Authentication } from './authentication.ts'
 import { closeSessionCall } from '../requests/calls.ts'
 import type { Chroot } from '../chroot.ts'
@@ -44,8 +46,8 @@ export interface ClientEvents {
 }
 
 interface SessionEvents extends ClientEvents {
-  /** The host provider can never find servers. */
-  unresolvable: UsageError
+  /** The host provider can never find servers, or the hub does not fit the URL. */
+  unresolvable: Error
   /** The server is too old for persistent watches. All of them have ended. */
   watchesUnknown: void
   /** The client has reconnected. The value is the last zxid that it saw on the old connection. */
@@ -151,7 +153,14 @@ export class Session {
       this.#options.logger.log('warn', 'the event loop stood still', { stalledMs, maxStallMs })
       this.events.emit('stalled', { stalledMs })
     }
-    return new HeartbeatThread({ clock: this.#clock, tls, maxReplyBytes, maxStallMs, onStalled })
+    return new HeartbeatThread({
+      clock: this.#clock,
+      tls,
+      hub: hubOf(this.#options),
+      maxReplyBytes,
+      maxStallMs,
+      onStalled,
+    })
   }
 
   get machine(): Pick<SessionMachine, 'state' | 'session' | 'lastFailure'> {
@@ -376,6 +385,8 @@ export class Session {
   #onClosed(attempt: number, { activity }: Connection, cause: Error | undefined): void {
     if (cause instanceof ProtocolError && this.#established) this.pipeline.blameUnreadable(cause)
     this.#forgetConnection()
+    if (isHubMismatch(cause)) this.events.emit('unresolvable', cause!)
+    if (codeOf(cause) === 'AUTH_FAILED') return this.#runner.step({ type: 'authFailed', attempt })
     this.#runner.step({ type: 'disconnected', attempt, cause, activity })
   }
 
@@ -398,16 +409,18 @@ export class Session {
     }
     if (reason === 'expired')
       return this.pipeline.loseSession(context => ENDINGS.expired({ ...context, cause }))
-    this.pipeline.refuseFurther(ENDINGS[reason])
-    this.pipeline.rejectAll(ENDINGS[reason])
-    this.#authentication.end(ENDINGS[reason])
+    const errorOf = reason === 'authFailed' ? this.#authentication.refusal : ENDINGS[reason]
+    this.pipeline.refuseFurther(errorOf)
+    this.pipeline.rejectAll(errorOf)
+    this.#authentication.end(errorOf)
   }
 
   /** The error when no server can be reached. The request was never sent. */
   unreachable(cause: Error | undefined, context: ErrorContext = {}): ConnectionLossError {
     const why = cause === undefined ? '' : `: ${cause.message}`
     const what = codeOf(cause) === UNANSWERED ? 'accepts this client' : 'could be reached'
-    return new ConnectionLossError({ ...context, cause }, `no ZooKeeper server ${what}${why}`)
+    const server = hubOf(this.#options) === undefined ? 'ZooKeeper server' : 'hub'
+    return new ConnectionLossError({ ...context, cause }, `no ${server} ${what}${why}`)
   }
 
   #announce(change: StateChange): void {

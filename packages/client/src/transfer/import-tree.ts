@@ -1,9 +1,10 @@
-import { checkOptions, readJsonLines, UsageError, type OptionNames } from '@conclave/core'
+import { checkOptions, isCount, readJsonLines, UsageError, type OptionNames } from '@conclave/core'
 import { parentPath, pathProblem } from '@conclave/protocol'
 import type { Operations, RequestOptions } from '../operations.ts'
 import { NoAuthError, NodeExistsError, NoNodeError } from '../server-errors.ts'
 import { ImportRecord, type Effect } from './import-record.ts'
 import { InterimAcls } from './interim-acls.ts'
+import { SequenceCounters, type CounterWriter } from './sequence-counters.ts'
 import { toZnodeLine, type ZnodeLine } from './znode-line.ts'
 
 export interface ImportOptions extends RequestOptions {
@@ -11,6 +12,11 @@ export interface ImportOptions extends RequestOptions {
   readonly existing?: 'fail' | 'keep' | 'replace' | undefined
   /** Whether to create the missing ancestors of the root, without data. Default `false`. */
   readonly createParents?: boolean | undefined
+  /**
+   * By how much the import may raise the counter of a parent of sequential znodes. Each number costs the servers a creation
+   * and a deletion. Default 10,000,000.
+   */
+  readonly maxCounterGap?: number | undefined
 }
 
 /** The result of an import. */
@@ -18,23 +24,36 @@ export interface ImportSummary {
   readonly created: number
   /** The number of existing znodes. Their data was replaced or kept as the options say. */
   readonly existing: number
+  /** Present if some parents will repeat sequence numbers, because of `maxCounterGap`, an access list or a quota. */
+  readonly lowCounters?: readonly string[] | undefined
 }
 
-type Writer = Pick<Operations, 'create' | 'setData' | 'setAcl'> & Partial<Pick<Operations, 'exists'>>
+type Writer = Pick<Operations, 'create' | 'setData' | 'setAcl'> &
+  Partial<Pick<Operations, 'exists'>> &
+  CounterWriter
 
-const OPTIONS: OptionNames<ImportOptions> = { existing: true, createParents: true, signal: true }
+const OPTIONS: OptionNames<ImportOptions> = {
+  existing: true,
+  createParents: true,
+  maxCounterGap: true,
+  signal: true,
+}
 
 /** The maximum number of znodes in flight. */
 const WINDOW = 64
+/** This many take minutes. The largest counter would take hours, and fill the servers' disks with logs. */
+const MAX_COUNTER_GAP = 10_000_000
 
 /**
  * Creates the znodes of an `exportTree` below `root`. The text can come in chunks of any size, for example from a file.
+ * Sequential znodes continue with the numbers that they would have got in the exported tree.
  *
  * The import is no transaction. It ends at an invalid line (`UsageError`) or a refused write, and the written znodes stay. The
  * message of the error names the line, and what the import has changed.
  */
 export async function importTree(
-  zk: Pick<Operations, 'create' | 'setData' | 'setAcl'> & Partial<Pick<Operations, 'exists'>>,
+  zk: Pick<Operations, 'create' | 'setData' | 'setAcl'> &
+    Partial<Pick<Operations, 'exists' | 'getAcl' | 'multi'>>,
   root: string,
   text: AsyncIterable<string | Uint8Array>,
   options: ImportOptions = {},
@@ -43,6 +62,8 @@ export async function importTree(
   if (!['fail', 'keep', 'replace'].includes(options.existing ?? 'fail')) {
     throw new UsageError(`existing must be 'fail', 'keep' or 'replace', not '${options.existing}'`)
   }
+  if (!isCount(options.maxCounterGap ?? 0))
+    throw new UsageError(`maxCounterGap must be a whole number from 0, not ${options.maxCounterGap}`)
   const problem = pathProblem(root)
   if (problem !== undefined) throw new UsageError(`cannot import as ${JSON.stringify(root)}: ${problem}`)
   return new TreeImport(zk, root, options).run(text)
@@ -56,6 +77,7 @@ class TreeImport {
   readonly #options: ImportOptions
   readonly #record = new ImportRecord()
   readonly #acls = new InterimAcls()
+  readonly #counters = new SequenceCounters()
   /** These promises never reject, because they may wait unobserved for the next line of a slow source. */
   readonly #window: Promise<Written>[] = []
   #hasRefusal = false
@@ -68,9 +90,12 @@ class TreeImport {
 
   async run(text: AsyncIterable<string | Uint8Array>): Promise<ImportSummary> {
     const record = this.#record
+    const { maxCounterGap = MAX_COUNTER_GAP, signal } = this.#options
+    let lowCounters: string[] = []
     try {
       await this.#sendAll(text)
       await this.#settle()
+      if (!record.hasFailed) lowCounters = await this.#counters.raise(this.#zk, maxCounterGap, signal)
     } catch (error) {
       await this.#settle()
       record.fail(error)
@@ -82,17 +107,19 @@ class TreeImport {
     }
     record.throwIfFailed()
     const { created, replaced, kept } = record.counts
-    return { created, existing: replaced + kept }
+    return { created, existing: replaced + kept, ...(lowCounters.length > 0 && { lowCounters }) }
   }
 
   async #sendAll(text: AsyncIterable<string | Uint8Array>): Promise<void> {
     let isFirst = true
     for await (const { number: line, value } of readJsonLines(text, 'the export')) {
       if (this.#hasRefusal) return
-      const znode = toZnodeLine(value, line)
+      const relative = toZnodeLine(value, line)
+      const znode = { ...relative, path: below(this.#root, relative.path) }
+      this.#counters.note(znode)
       // The first line goes alone, so that an import into the wrong place changes nothing.
       const mustWait = isFirst || this.#acls.mayRetry(znode.acl)
-      const written = this.#write({ ...znode, path: below(this.#root, znode.path) }, isFirst).then(
+      const written = this.#write(znode, isFirst).then(
         effect => ({ line, effect }),
         (error: unknown) => {
           this.#hasRefusal = true

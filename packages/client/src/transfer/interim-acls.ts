@@ -2,7 +2,9 @@ import { Permission, type Acl } from '@conclave/protocol'
 import type { Operations } from '../operations.ts'
 import { InvalidAclError, NoNodeError } from '../server-errors.ts'
 
-const NEEDED = Permission.create | Permission.admin
+/** `SequenceCounters` reads the counter of a parent, and deletes children. */
+const FOR_CHILDREN = Permission.create | Permission.delete | Permission.read
+const NEEDED = Permission.create | Permission.delete | Permission.admin
 const FOR_THIS_CLIENT: Acl = { perms: NEEDED, scheme: 'auth', id: '' }
 const FOR_EVERYBODY: Acl = { perms: NEEDED, scheme: 'world', id: 'anyone' }
 
@@ -74,5 +76,5 @@ export class InterimAcls {
 }
 
 function allowsChildren(acl: readonly Acl[]): boolean {
-  return acl.some(({ scheme, perms }) => scheme === 'world' && (perms & Permission.create) !== 0)
+  return acl.some(({ scheme, perms }) => scheme === 'world' && (perms & FOR_CHILDREN) === FOR_CHILDREN)
 }

@@ -1,4 +1,4 @@
-import { decodeBase64, isRecord, UsageError } from '@conclave/core'
+import { decodeBase64, isCount, isRecord, UsageError } from '@conclave/core'
 import { pathProblem, type Acl } from '@conclave/protocol'
 
 /** A line of an exported tree. In its JSON, the data are base64. */
@@ -7,15 +7,19 @@ export interface ZnodeLine {
   readonly path: string
   readonly data: Buffer | null
   readonly acl: readonly Acl[]
+  /** The number of the next sequential child. */
+  readonly counter?: number | undefined
 }
 
-export function formatLine({ path, data, acl }: ZnodeLine): string {
-  return `${JSON.stringify({ path, data: data?.toString('base64') ?? null, acl })}\n`
+const MAX_COUNTER = 2 ** 31 - 1
+
+export function formatLine({ path, data, acl, counter }: ZnodeLine): string {
+  return `${JSON.stringify({ path, data: data?.toString('base64') ?? null, acl, counter })}\n`
 }
 
 /** Checks each field of a parsed line. Throws `UsageError`, which quotes no data. */
 export function toZnodeLine(value: unknown, number: number): ZnodeLine {
-  const { path, data, acl, ...others } = isRecord(value) ? value : {}
+  const { path, data, acl, counter, ...others } = isRecord(value) ? value : {}
   if (typeof path !== 'string' || data === undefined || acl === undefined) {
     throw new UsageError(`line ${number} is not a znode with path, data and acl`)
   }
@@ -31,7 +35,9 @@ export function toZnodeLine(value: unknown, number: number): ZnodeLine {
       `the acl of line ${number} is not a list of entries such as {"perms":31,"scheme":"world","id":"anyone"}`,
     )
   }
-  return { path, data: bytes, acl }
+  if (counter !== undefined && !(isCount(counter) && counter <= MAX_COUNTER))
+    throw new UsageError(`the counter of line ${number} is not a whole number from 0 to ${MAX_COUNTER}`)
+  return { path, data: bytes, acl, counter }
 }
 
 function isAclEntry(entry: unknown): entry is Acl {

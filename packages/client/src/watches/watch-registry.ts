@@ -1,4 +1,4 @@
-import { EventType, parentPath, type SetWatches2Request } from '@conclave/protocol'
+import { EventType, parentPath, type SetWatches2Request, type Stat } from '@conclave/protocol'
 import type { WatchedEvent, Watcher } from './watched-event.ts'
 
 /**
@@ -12,10 +12,21 @@ export type PersistentKind = 'persistent' | 'persistentRecursive'
 
 export type WatchKind = OneShotKind | PersistentKind
 
-const ONE_SHOT_KINDS = ['data', 'exist', 'child'] as const
+export const ONE_SHOT_KINDS = ['data', 'exist', 'child'] as const
 const KINDS = [...ONE_SHOT_KINDS, 'persistent', 'persistentRecursive'] as const
 
-type Watchers = Map<string, Set<Watcher>>
+/** The watchers that share a watch of the server. */
+class Watch extends Set<Watcher> {
+  /** The last change that the first watcher has seen. Absent for a missing znode, and for a persistent watch. */
+  seenZxid: bigint | undefined
+}
+
+type Watchers = Map<string, Watch>
+
+/** The last change that would have fired a watch of this kind. */
+export function changeZxidOf(kind: WatchKind, { mzxid, pzxid }: Stat): bigint {
+  return kind === 'child' ? pzxid : mzxid
+}
 
 /** The maximum size of all paths in one `setWatches`. It keeps each frame far below the server's limit. */
 const SET_WATCHES_BYTES = 128 * 1024
@@ -61,11 +72,23 @@ export class WatchRegistry {
   }
 
   /** Adding the same watcher to the same path again has no effect. */
-  add(kind: WatchKind, path: string, watcher: Watcher): void {
-    const watchers = this.#byKind[kind]
-    const set = watchers.get(path)
-    if (set === undefined) watchers.set(path, new Set([watcher]))
-    else set.add(watcher)
+  add(kind: WatchKind, path: string, watcher: Watcher, seen?: Stat): void {
+    let watch = this.get(kind, path)
+    if (watch === undefined) {
+      this.#byKind[kind].set(path, (watch = new Watch()))
+      watch.seenZxid = seen && changeZxidOf(kind, seen)
+    }
+    watch.add(watcher)
+  }
+
+  /** The result stays the same object until the watch fires or is removed. */
+  get(kind: WatchKind, path: string): Watch | undefined {
+    return this.#byKind[kind].get(path)
+  }
+
+  /** A path appears once for each kind of watch. */
+  *oneShotPaths(): Generator<string> {
+    for (const kind of ONE_SHOT_KINDS) yield* this.#byKind[kind].keys()
   }
 
   /**

@@ -1,0 +1,206 @@
+import {
+  ConclaveError,
+  deferred,
+  formatEndpoint,
+  nodeClock,
+  nodeNetwork,
+  nodeRandom,
+  orAborted,
+  realClock,
+  type Connection,
+  type Endpoint,
+  type Network,
+  type Platform,
+  type Timer,
+} from '@conclave/core'
+import { AuthFailedError } from '../server-errors.ts'
+import { HUB_VERSIONS, isHubMismatch, type HubAnswer, type HubGrant, type HubRefusal } from './handshake.ts'
+import { parseHubUrl, type HubAddress } from './hub-url.ts'
+import { Liveness } from './liveness.ts'
+import { overlap, type OverlapRules } from './overlap.ts'
+import { PinnedTls } from './pinned-tls.ts'
+import { TunnelStream } from './tunnel-stream.ts'
+import { Tunnel } from './tunnel.ts'
+
+/** After a restart, a hub may have a thousand handshakes before this one. */
+const DIAL_MS = 10_000
+/** The pauses between overlapping attempts: among peers, and before any hub has said whether it has peers. */
+const PAUSE_MS = { peers: 200, unknown: 750 }
+const MAX_ATTEMPTS = 12
+
+/**
+ * A process's way to its hub. It keeps a tunnel for as long as streams are open, and dials again for the next stream. As a
+ * network, it leads connections to the hub's address to the hub's ZooKeeper server, and leaves all others alone.
+ *
+ * @internal
+ */
+export class HubDialer implements Network {
+  /** The first address of the URL. */
+  readonly endpoint: Endpoint
+  /** Known from the first tunnel on. */
+  grant: HubGrant | undefined
+  /** Private, so that no inspection of a client shows the secret. */
+  readonly #url: string
+  readonly #address: HubAddress
+  readonly #tls: PinnedTls
+  /** The service of each stream that waits for a tunnel. */
+  readonly #waiting = new Map<TunnelStream, string>()
+  #streams = 0
+  /** The number of the address that the next attempt takes. */
+  #turn: number
+  #hasPeers: boolean | undefined
+  #dialing: AbortController | undefined
+  #tunnel: Tunnel | undefined
+
+  /** Throws `UsageError`. */
+  constructor(url: string) {
+    this.#url = url
+    this.#address = parseHubUrl(url)
+    this.#tls = new PinnedTls(this.#address.pins)
+    this.endpoint = this.#address.endpoints[0]!
+    this.#turn = Math.floor(nodeRandom.float() * this.#address.endpoints.length)
+  }
+
+  /** For another thread, or for the agent. */
+  revealUrl(): string {
+    return this.#url
+  }
+
+  /** Start the stream in the same callback. Its `onClose` reports a failure to reach the hub. */
+  open(service: string): Connection {
+    const stream: TunnelStream = new TunnelStream(this.endpoint, () => {
+      this.#waiting.delete(stream)
+      if (--this.#streams > 0) return
+      this.#stopDialing()
+      this.#tunnel?.end()
+    })
+    this.#streams++
+    this.#waiting.set(stream, service)
+    queueMicrotask(() => this.#serveWaiting())
+    return stream
+  }
+
+  readonly connect = (endpoint: Endpoint): Connection =>
+    formatEndpoint(endpoint) === formatEndpoint(this.endpoint)
+      ? this.open('zookeeper')
+      : nodeNetwork.connect(endpoint)
+
+  readonly listen: Network['listen'] = (endpoint, onConnection) => nodeNetwork.listen(endpoint, onConnection)
+
+  readonly lookup: Network['lookup'] = host => nodeNetwork.lookup(host)
+
+  #serveWaiting(): void {
+    for (const [stream, service] of this.#waiting) {
+      if (this.#tunnel === undefined) return void this.#dial()
+      this.#waiting.delete(stream)
+      this.#tunnel.open(service, stream)
+    }
+  }
+
+  get #rules(): OverlapRules {
+    const { length } = this.#address.endpoints
+    const common = { maxAttempts: MAX_ATTEMPTS, isFinal: isHubMismatch }
+    if (this.#hasPeers === true)
+      return { ...common, pauseMs: PAUSE_MS.peers, eagerAttempts: Math.max(length, 3), isPatient: true }
+    const pauseMs = this.#hasPeers === false && length === 1 ? undefined : PAUSE_MS.unknown
+    return { ...common, pauseMs, eagerAttempts: length, isPatient: false }
+  }
+
+  async #dial(): Promise<void> {
+    if (this.#dialing !== undefined) return
+    const dialing = (this.#dialing = new AbortController())
+    try {
+      await overlap(realClock, this.#rules, dialing.signal, signal => this.#attempt(signal, dialing))
+    } catch (error) {
+      if (this.#dialing === dialing) for (const stream of this.#waiting.keys()) stream.abort(error as Error)
+    }
+    if (this.#dialing === dialing) this.#dialing = undefined
+    this.#serveWaiting()
+  }
+
+  #stopDialing(): void {
+    this.#dialing?.abort()
+    this.#dialing = undefined
+  }
+
+  async #attempt(signal: AbortSignal, dialing: AbortController): Promise<void> {
+    const { endpoints } = this.#address
+    const limit = new AbortController()
+    const giveUp = (): void => limit.abort(new Error(`no answer within ${DIAL_MS} ms`))
+    signal.addEventListener('abort', giveUp)
+    let timer = realClock.setTimer(DIAL_MS, giveUp)
+    try {
+      const socket = await this.#tls.connect(endpoints[this.#turn++ % endpoints.length]!, limit.signal)
+      // A crowded hub has now done the expensive part.
+      timer.cancel()
+      timer = realClock.setTimer(DIAL_MS, giveUp)
+      await this.#greet(socket, limit.signal, dialing)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  async #greet(
+    socket: Awaited<ReturnType<PinnedTls['connect']>>,
+    signal: AbortSignal,
+    dialing: AbortController,
+  ): Promise<void> {
+    const { name, secret } = this.#address
+    const greeted = deferred<void>()
+    let stopWatching: (() => void) | undefined
+    const tunnel: Tunnel = new Tunnel(socket, {
+      onGreeting: greeting => {
+        const answer = greeting as HubAnswer
+        if (answer.refusal !== undefined) throw errorOf(answer.refusal)
+        if (this.#dialing !== dialing) return tunnel.end()
+        const doubted = this.#tunnel
+        this.grant = answer.grant
+        this.#hasPeers = answer.hasPeers === true
+        this.#dialing = undefined
+        doubted?.destroy(new Error('the hub has gone silent'))
+        // The streams that have just ended will open again.
+        this.#tunnel = tunnel
+        stopWatching = this.#watch(tunnel)
+        greeted.resolve()
+      },
+      onClose: error => {
+        stopWatching?.()
+        if (this.#tunnel === tunnel) this.#tunnel = undefined
+        greeted.reject(error)
+      },
+    })
+    tunnel.greet({ versions: HUB_VERSIONS, name, secret })
+    await orAborted(greeted.promise, signal).catch((error: Error) => {
+      tunnel.destroy(error)
+      throw error
+    })
+  }
+
+  /** A hub that is only slow keeps its tunnel, unless another hub answers first. */
+  #watch(tunnel: Tunnel): () => void {
+    const liveness = new Liveness(nodeClock.wallMs(), this.#hasPeers)
+    const plan = (): Timer => realClock.setTimer(liveness.tickMs, tick, { unref: true })
+    const tick = (): void => {
+      timer = plan()
+      const verdict = liveness.tick(tunnel.takeTraffic(), nodeClock.wallMs())
+      if (verdict === 'ping') tunnel.ping()
+      if (verdict === 'silent') tunnel.destroy(new Error('the hub has gone silent'))
+      else if (verdict === 'frozen') tunnel.destroy(new Error('this process was frozen'))
+      else if (this.#streams === 0) tunnel.end()
+      else if (liveness.isInDoubt) void this.#dial()
+      else this.#stopDialing()
+    }
+    let timer = plan()
+    return () => timer.cancel()
+  }
+}
+
+/** Returns the dialer of a client that was given the URL of a hub. @internal */
+export function hubOf({ platform }: { readonly platform: Pick<Platform, 'network'> }): HubDialer | undefined {
+  return platform.network instanceof HubDialer ? platform.network : undefined
+}
+
+function errorOf({ code, message }: HubRefusal): Error {
+  if (code !== 'AUTH_FAILED') return new ConclaveError(message, { code })
+  return Object.assign(new AuthFailedError(), { message })
+}

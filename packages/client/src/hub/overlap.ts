@@ -1,0 +1,53 @@
+import { deferred, orAborted, type Clock, type Timer } from '@conclave/core'
+
+/** Each pause is longer than the one before, so that a crowd does not bury a slow hub under handshakes. */
+const GROWTH = 1.25
+const MAX_PAUSE_MS = 1_000
+
+export interface OverlapRules {
+  /** The time from the first attempt to the second. Without it, an attempt begins only after a failure. */
+  readonly pauseMs: number | undefined
+  /** Among the first so many attempts, a failure starts the next attempt at once. */
+  readonly eagerAttempts: number
+  /** Whether the search goes on when all attempts so far have failed. */
+  readonly isPatient: boolean
+  readonly maxAttempts: number
+  readonly isFinal: (error: unknown) => boolean
+}
+
+/**
+ * Makes attempts side by side until one succeeds. The signals of all attempts abort at the end. Rejects with the last failure. A silent
+ * host thus costs only a pause, also behind a proxy that hides which host it has chosen.
+ */
+export async function overlap(
+  clock: Clock,
+  rules: OverlapRules,
+  signal: AbortSignal,
+  attempt: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const [outcome, open] = [deferred<void>(), new Set<AbortController>()]
+  let begun = 0
+  let timer: Timer | undefined
+  const begin = (): void => {
+    const own = new AbortController()
+    const { pauseMs, eagerAttempts, maxAttempts, isPatient, isFinal } = rules
+    timer?.cancel()
+    open.add(own)
+    if (++begun < maxAttempts && pauseMs !== undefined)
+      timer = clock.setTimer(Math.min(MAX_PAUSE_MS, pauseMs * GROWTH ** (begun - 1)), begin)
+    attempt(own.signal).then(outcome.resolve, (error: unknown) => {
+      if (own.signal.aborted) return
+      open.delete(own)
+      if (isFinal(error)) outcome.reject(error)
+      else if (begun < eagerAttempts) begin()
+      else if (begun >= maxAttempts || (open.size === 0 && !isPatient)) outcome.reject(error)
+    })
+  }
+  begin()
+  try {
+    await orAborted(outcome.promise, signal)
+  } finally {
+    timer?.cancel()
+    for (const each of open) each.abort()
+  }
+}

@@ -1,0 +1,155 @@
+import type { Connection, ConnectionHandler, Endpoint } from '@conclave/core'
+import { ProtocolError } from '@conclave/protocol'
+import type { HubRefusal } from './handshake.ts'
+
+/** A stream may have this many unread bytes in flight. So a large value delays other streams only by that much. */
+export const WINDOW_BYTES = 256 * 1024
+export const CHUNK_BYTES = 64 * 1024
+
+/** What a stream needs from its tunnel. */
+export interface StreamCarrier {
+  readonly localAddress: string | undefined
+  sendData(bytes: Uint8Array): void
+  sendCredit(bytes: number): void
+  sendClose(refusal: HubRefusal | undefined): void
+}
+
+/** One of the byte streams of a tunnel. It has back-pressure of its own. @internal */
+export class TunnelStream implements Connection {
+  /** The other end of the tunnel. */
+  readonly remote: Endpoint
+  readonly isSecure = true
+  /** The bytes that wait for credit, or for `resume`. */
+  queuedBytes = 0
+  readonly #onGone: (() => void) | undefined
+  #unsent: Uint8Array[] = []
+  #unread: Buffer[] = []
+  #carrier: StreamCarrier | undefined
+  #handler: ConnectionHandler | undefined
+  #credit = 0
+  #peerCredit = WINDOW_BYTES
+  #readBytes = 0
+  #isPaused = false
+  #isEnding = false
+  #closed: { readonly error: Error | undefined } | undefined
+
+  constructor(remote: Endpoint, onGone?: () => void) {
+    this.remote = remote
+    this.#onGone = onGone
+  }
+
+  get localAddress(): string | undefined {
+    return this.#carrier?.localAddress
+  }
+
+  /** The tunnel copies what it sends. */
+  get heldBytes(): number | undefined {
+    return this.#unsent.length === 0 ? 0 : undefined
+  }
+
+  start(handler: ConnectionHandler): void {
+    this.#handler = handler
+    queueMicrotask(() => this.#deliver())
+  }
+
+  write(bytes: Uint8Array): boolean {
+    if (this.#closed !== undefined || this.#isEnding) return true
+    this.#unsent.push(bytes)
+    this.queuedBytes += bytes.length
+    return this.#send()
+  }
+
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  /** Ends a pause. */
+  resume(): void {
+    if (this.#isPaused) queueMicrotask(() => this.#deliver())
+    this.#isPaused = false
+  }
+
+  end(): void {
+    this.#isEnding = true
+    if (this.#unsent.length === 0) this.destroy()
+  }
+
+  /** The other side gets the refusal as the error of its stream. */
+  destroy(refusal?: HubRefusal): void {
+    if (this.#closed === undefined) this.#carrier?.sendClose(refusal)
+    this.abort(undefined)
+  }
+
+  /** For the tunnel: the stream may begin to send. */
+  bind(carrier: StreamCarrier): void {
+    this.#carrier = carrier
+    this.#handler?.onConnect?.()
+    this.onCredit(WINDOW_BYTES)
+  }
+
+  /** For the tunnel. Throws `ProtocolError`. */
+  onData(bytes: Buffer): void {
+    this.#peerCredit -= bytes.length
+    if (this.#peerCredit < 0 || bytes.length === 0) throw new ProtocolError('a stream has ignored its credit')
+    this.#unread.push(bytes)
+    this.queuedBytes += bytes.length
+    this.#deliver()
+  }
+
+  /** For the tunnel: the other side has read so many more bytes. */
+  onCredit(bytes: number): void {
+    this.#credit += bytes
+    if (this.#unsent.length === 0 || !this.#send()) return
+    if (this.#isEnding) this.destroy()
+    else this.#handler?.onDrain?.()
+  }
+
+  /** For the tunnel. The handler still gets what has arrived. */
+  onClose(error: Error | undefined): void {
+    queueMicrotask(() => this.#deliver())
+    if (this.#closed !== undefined) return
+    this.#closed = { error }
+    this.#unsent = []
+    this.#onGone?.()
+  }
+
+  /** Like `onClose`, but it drops what has arrived. */
+  abort(error: Error | undefined): void {
+    this.#unread = []
+    this.onClose(error)
+  }
+
+  /** Returns whether everything is sent. */
+  #send(): boolean {
+    while (this.#credit > 0 && this.#unsent.length > 0) {
+      const first = this.#unsent[0]!
+      const size = Math.min(first.length, this.#credit, CHUNK_BYTES)
+      if (size === first.length) this.#unsent.shift()
+      else this.#unsent[0] = first.subarray(size)
+      this.#credit -= size
+      this.queuedBytes -= size
+      if (size > 0) this.#carrier!.sendData(first.subarray(0, size))
+    }
+    return this.#unsent.length === 0
+  }
+
+  #deliver(): void {
+    const handler = this.#handler
+    if (handler === undefined) return
+    while (this.#unread.length > 0 && !this.#isPaused) {
+      const bytes = this.#unread.shift()!
+      this.queuedBytes -= bytes.length
+      this.#readBytes += bytes.length
+      handler.onData(bytes)
+    }
+    if (this.#closed !== undefined) {
+      if (this.#unread.length > 0) return
+      this.#handler = undefined
+      handler.onClose(this.#closed.error)
+    } else if (this.#readBytes >= CHUNK_BYTES) {
+      this.#carrier!.sendCredit(this.#readBytes)
+      this.#peerCredit += this.#readBytes
+      this.#readBytes = 0
+    }
+  }
+}
