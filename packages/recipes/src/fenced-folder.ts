@@ -1,4 +1,12 @@
-import { checkOptions, codeOf, ConclaveError, nodeDisk, type Disk, type OptionNames } from '@conclave/core'
+import {
+  checkOptions,
+  codeOf,
+  ConclaveError,
+  expandHome,
+  nodeDisk,
+  type Disk,
+  type OptionNames,
+} from '@conclave/core'
 
 /** A later holder has taken the resource over, so the call had no effect. */
 export class FencedOffError extends ConclaveError {
@@ -44,7 +52,7 @@ export class FencedFolder {
   ): Promise<FencedFolder> {
     checkOptions('takeOver', options, OPTIONS)
     const { disk = nodeDisk } = options
-    const folder = new FencedFolder(path, fencingToken, disk)
+    const folder = new FencedFolder(expandHome(path), fencingToken, disk)
     while (!(await folder.#takeOver())) {
       // Another holder won the race. Check again.
     }

@@ -47,5 +47,6 @@ export {
 export * from './schedule/schedule.ts'
 export * from './semaphore.ts'
 export * from './shared-value.ts'
+export * from './ttl-locks/ttl-locks.ts'
 export type { VersionedData } from './versioned-znode.ts'
 export { limited, limitsOf, orGivenUp, type WaitOptions } from './wait.ts'

@@ -1,8 +1,9 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
-import { checkOptions, orAborted, type OptionNames } from '@conclave/core'
+import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { childPath, parentPath } from '@conclave/protocol'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
+import { holderPath, isTtlLock, readHolder, waitersAmong } from './ttl-locks/lock-znodes.ts'
 import { limited, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 /** A holder of a lock, or a waiter. */
@@ -12,9 +13,15 @@ export interface LockContender {
   /** The owner name that the contender chose. Without a name: its session id in hexadecimal. */
   readonly owner: string
   readonly isReader: boolean
+  /** 0 for a holder of `TtlLocks`. */
   readonly sessionId: bigint
   /** When it began to wait, by the clock of the servers, in milliseconds since 1970. */
   readonly sinceMs: number
+  /**
+   * Only for a holder of `TtlLocks`: its end by the clock of the servers, or `null` if it has none. An expired holder is listed
+   * until an acquisition removes it.
+   */
+  readonly expiresAtMs?: number | null
 }
 
 /** A lock or a semaphore that is in use. */
@@ -41,7 +48,7 @@ export interface LockGraph {
   /**
    * Cycles of owners that wait for each other. This is a deadlock, unless one of the owners does several things at once
    * and can release its lock. A semaphore counts only while it has one holder, because its waiters need just one
-   * permit.
+   * permit. A holder that will expire does not count.
    */
   readonly cycles: readonly (readonly LockWait[])[]
   /**
@@ -76,7 +83,7 @@ const OPTIONS: OptionNames<LockGraphOptions> = {
 }
 
 /**
- * Finds all `Lock`s, `ReadWriteLock`s and `Semaphore`s in use at a path and below it, including those of Apache
+ * Finds all `Lock`s, `ReadWriteLock`s, `TtlLocks` and `Semaphore`s in use at a path and below it, including those of Apache
  * Curator, and the locks of kazoo. It reads the list of children of every znode there, so limit the search in a large
  * tree, or name a lower path. This is not a snapshot: locks can change meanwhile. Contenders with the same owner count
  * as one process.
@@ -106,8 +113,13 @@ async function readGraph(zk: ZooKeeper, root: string, options: LockGraphOptions)
   })
   for await (const { path, children } of walk) {
     const names = inOrder(children.filter(name => CONTENDER_NAME.test(name)))
-    if (names.length === 0) continue
+    if (names.length === 0 && !isTtlLock(path)) continue
     try {
+      if (names.length === 0) {
+        const lock = await readTtlLock(zk, { path, children }, maxContenders)
+        if (lock !== undefined) found.set(path, lock)
+        continue
+      }
       const reads = names.slice(0, maxContenders).map(name => readContender(zk, path, name))
       const contenders = (await Promise.all(reads)).filter(each => each !== undefined)
       const moreContenders = Math.max(0, names.length - maxContenders)
@@ -119,6 +131,33 @@ async function readGraph(zk: ZooKeeper, root: string, options: LockGraphOptions)
   }
   const locks = joinSemaphores(found)
   return { locks, cycles: cyclesIn(locks.flatMap(waitsOf)), hidden, isComplete }
+}
+
+async function readTtlLock(
+  zk: ZooKeeper,
+  { path, children }: { readonly path: string; readonly children: readonly string[] },
+  maxContenders: number,
+): Promise<LockState | undefined> {
+  const holder = await readHolder(zk, path).catch((error: unknown) => {
+    // A foreign znode with such a name must not hide the other locks.
+    if (error instanceof UsageError) return undefined
+    throw error
+  })
+  const holders = (holder === undefined ? [] : [holder]).map(({ owner, stat, expiresAtMs }) => ({
+    path: holderPath(path),
+    owner,
+    isReader: false,
+    sessionId: 0n,
+    sinceMs: stat.ctime,
+    expiresAtMs: expiresAtMs === Infinity ? null : expiresAtMs,
+  }))
+  const names = waitersAmong(children)
+  const reads = names
+    .slice(0, Math.max(0, maxContenders - holders.length))
+    .map(name => readContender(zk, path, name))
+  const waiters = (await Promise.all(reads)).filter(each => each !== undefined)
+  if (holders.length + waiters.length === 0) return undefined
+  return { path, holders, waiters, moreContenders: names.length - reads.length }
 }
 
 /** Returns `undefined` if the znode is gone or persistent. Nobody waits for a persistent znode. */
@@ -170,7 +209,7 @@ function waitsOf({ path, holders, waiters }: LockState): readonly LockWait[] {
   if (holders.length > 1 && holders.some(isPermit)) return []
   return waiters.flatMap(({ owner: waiter }) =>
     holders
-      .filter(({ owner }) => owner !== waiter)
+      .filter(({ owner, expiresAtMs }) => owner !== waiter && typeof expiresAtMs !== 'number')
       .map(({ owner: holder }) => ({ waiter, holder, lock: path })),
   )
 }

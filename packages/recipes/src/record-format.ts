@@ -1,7 +1,7 @@
 import { acceptFormat, parseJson } from '@conclave/core'
 
 /**
- * The format version of the JSON that only Conclave's recipes read. docs/guides/upgrading.md lists the versions. Znodes that
+ * The format version of the JSON that only Conclave's recipes read. docs/reference/rules/formats.md lists the versions. Znodes that
  * Apache Curator or kazoo read have their formats, and no version.
  */
 const RECORD_FORMAT = 1

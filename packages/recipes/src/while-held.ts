@@ -21,7 +21,11 @@ interface Holder<T> {
  * Runs a function, and keeps its lease through an orderly stop until it has returned. Otherwise the next holder would begin
  * beside it. If the function is overdue, this releases the lease, and rejects with `LeaseEndedError`.
  */
-export function keepUntilReturned<T>(zk: ZooKeeper, lease: Lease, holder: Holder<T>): Promise<T> {
+export function keepUntilReturned<T>(
+  zk: ZooKeeper,
+  lease: Pick<Lease, 'path' | 'signal' | 'release'>,
+  holder: Holder<T>,
+): Promise<T> {
   const { work, onClose, stopping, drainTimeoutMs, awaitsOverdue = drainTimeoutMs === undefined } = holder
   const shutdown = shutdownOf(zk)
   const { clock, logger } = shutdown.settings

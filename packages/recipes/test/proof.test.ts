@@ -97,6 +97,8 @@ describe('on a follower', () => {
   test('without leases or contenders - the session sends only pings', async () => {
     const { zk, sent } = await connect(follower)
     await (await new Lock(zk, '/right').acquire()).release()
+    // The client verifies its watches once after the last write.
+    await pass(10_000)
     sent.length = 0
     await pass(3 * TIMEOUT_MS)
     expect(new Set(sent)).toEqual(new Set(['ping']))

@@ -11,6 +11,7 @@ import { FLAWS } from './support/flaws.ts'
 import { competition } from './support/grants.ts'
 import { campaignWithPriority, handOverSometimes } from './support/hand-overs.ts'
 import { lockingAll } from './support/locking-all.ts'
+import { lockingWithTtl } from './support/locking-with-ttl.ts'
 import { meeting } from './support/meeting.ts'
 import { membership } from './support/membership.ts'
 import { partitioning } from './support/partitioning.ts'
@@ -52,6 +53,7 @@ const RECIPES: Readonly<Record<string, () => FaultRunBehaviour>> = {
   Schedule: scheduling,
   SharedValue: () => counting(SHARED_VALUE),
   TreeCache: () => caching(TREE),
+  TtlLocks: lockingWithTtl,
 }
 
 test.each(Object.entries(RECIPES))(

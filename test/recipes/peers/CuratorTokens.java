@@ -3,7 +3,7 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
-/** Waits for a lock, and prints its fencing token as docs/guides/backup.md describes. The argument names the servers. */
+/** Waits for a lock, and prints its fencing token as docs/reference/rules/recovery.md describes. The argument names the servers. */
 public class CuratorTokens {
   public static void main(String[] args) throws Exception {
     try (var client = CuratorFrameworkFactory.newClient(args[0], new ExponentialBackoffRetry(100, 5))) {

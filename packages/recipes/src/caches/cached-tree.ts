@@ -38,6 +38,9 @@ export class CachedTree {
   readonly #children = new Map<string, Set<string>>()
   /** The copies of these sets that users have got. They follow each change. */
   readonly #shownChildren = new WeakMap<ReadonlySet<string>, Set<string>>()
+  /** The znodes that this client may not read. No event tells when it may again. */
+  readonly #forbidden = new Set<string>()
+  #isRootMissing = false
   readonly #staleData = new WorkList()
   readonly #staleLists = new WorkList()
   /** Whether one-shot watches follow the tree. Then even an empty list of children must be read, to watch it. */
@@ -77,6 +80,35 @@ export class CachedTree {
     if (list !== undefined) return { what: 'children', path: list }
     const data = this.#staleData.shift()
     return data === undefined ? undefined : { what: 'data', path: data }
+  }
+
+  /** The znodes whose changes can go unnoticed. The client itself verifies one-shot watches. */
+  *unverifiedPaths(): Generator<string> {
+    yield* this.#forbidden
+    if (this.hasOneShotWatches) return
+    if (this.#isRootMissing) yield this.#root
+    yield* this.#znodes.keys()
+  }
+
+  /** Marks a znode as stale if its stat differs from the copy. Returns whether it does. */
+  compare(path: string, found: Stat | null | 'forbidden'): boolean {
+    const known = this.#znodes.get(path)?.stat
+    const stat = found === 'forbidden' || found === null ? undefined : found
+    if (found !== 'forbidden') this.#forbidden.delete(path)
+    // The events of children do not renew the stat of their parent, so `pzxid` alone proves nothing.
+    const hasOtherChildren =
+      stat?.pzxid !== known?.pzxid &&
+      this.#depthOf(path) < this.#maxDepth &&
+      stat?.numChildren !== this.childrenOf(path).size
+    const isStale = stat?.mzxid !== known?.mzxid || hasOtherChildren
+    if (isStale) this.#staleData.add(path)
+    return isStale
+  }
+
+  /** Remembers why a read has found nothing. After other failures, the same read would fail again. */
+  noteAbsence(path: string, reason: 'missing' | 'forbidden' | 'unreadable'): void {
+    if (reason === 'forbidden') this.#forbidden.add(path)
+    if (path === this.#root) this.#isRootMissing = reason === 'missing'
   }
 
   /** A read has failed, and must be done again. */

@@ -4,6 +4,7 @@ import {
   NoAuthError,
   NoNodeError,
   UnimplementedError,
+  verifyWatched,
   type PersistentWatch,
   type WatchedEvent,
   type ZooKeeper,
@@ -46,7 +47,7 @@ const OPTIONS: OptionNames<TreeCacheOptions> = { maxDepth: true }
  *
  * Guarantees: after each change of the tree, the copy becomes equal to it. Each event comes after `current` has changed. A znode
  * that exists only briefly can be missed, and quick changes of one znode become one event. Znodes that
- * cannot be read are left out, for example because of missing permissions.
+ * cannot be read are left out, for example because of missing permissions. They return some seconds after the permission.
  *
  * Suspended: the copy keeps its last state. After the reconnect, the cache reads only the data that has changed.
  *
@@ -66,6 +67,7 @@ export class TreeCache {
   #watch: PersistentWatch | undefined
   #readsInFlight = 0
   #isPausing = false
+  #stopVerifying: (() => void) | undefined
 
   constructor(zk: ZooKeeper, path: string, options: TreeCacheOptions = {}) {
     checkOptions('TreeCache', options, OPTIONS)
@@ -97,6 +99,14 @@ export class TreeCache {
   /** Resolves when the copy is complete. Rejects if the server refuses to show the root, which closes the cache. */
   async start(options: WaitOptions = {}): Promise<void> {
     this.#lifecycle.start()
+    this.#stopVerifying = verifyWatched(this.#zk, {
+      paths: () => this.#tree.unverifiedPaths(),
+      comparison: path => found => {
+        const isStale = this.#tree.compare(path, found)
+        if (isStale) this.#readAhead()
+        return isStale
+      },
+    })
     try {
       await limited(this.#zk.platform.clock, `the start of the cache of ${this.#path}`, options, signal => {
         this.#load().catch(this.#loaded.reject)
@@ -112,6 +122,7 @@ export class TreeCache {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#loaded.reject(new ClosedError(`the cache of ${this.#path}`))
+      this.#stopVerifying?.()
       // Without a connection, the removal of the watch has to wait for the reconnect.
       void this.#watch?.close()
     })
@@ -214,6 +225,7 @@ export class TreeCache {
   async #onAbsence({ what, path }: CacheRead, error: Error): Promise<void> {
     // Only a read of the data decides whether the znode is gone.
     if (what === 'children') return this.#tree.retry({ what: 'data', path })
+    this.#tree.noteAbsence(path, error instanceof NoAuthError ? 'forbidden' : 'missing')
     this.#report(this.#tree.takeAbsence(path))
     if (path !== this.#path) return
     if (error instanceof NoAuthError) return this.#loaded.reject(error)
@@ -223,6 +235,8 @@ export class TreeCache {
       const stat = await this.#zk.exists(path, { watch: this.#onOneShot })
       if (stat !== null) this.#tree.retry({ what, path })
     } catch (failure) {
+      // A hidden znode has appeared between the two reads.
+      if (failure instanceof NoAuthError) return this.#tree.retry({ what, path })
       this.#onFailure({ what, path }, failure as Error)
     }
   }
@@ -239,6 +253,7 @@ export class TreeCache {
 
   /** The same read would fail again. The next change of the znode starts a new read. */
   #leaveOut({ what, path }: CacheRead): void {
+    this.#tree.noteAbsence(path, 'unreadable')
     this.#report(what === 'data' ? this.#tree.takeAbsence(path) : this.#tree.takeChildren(path, []))
   }
 

@@ -4,6 +4,7 @@ import {
   checkOptions,
   ClosedError,
   deferred,
+  expandHome,
   Lifecycle,
   orAborted,
   sleep,
@@ -101,7 +102,8 @@ export class ConfigWatch<T> {
     this.#lifecycle.start()
     const { localCopy, localCopyAfterMs = DEFAULT_LOCAL_COPY_AFTER_MS } = options
     const { clock } = this.#zk.platform
-    if (localCopy !== undefined) this.#localCopy = new LocalCopy(this.#zk.platform, localCopy, this.#path)
+    if (localCopy !== undefined)
+      this.#localCopy = new LocalCopy(this.#zk.platform, expandHome(localCopy), this.#path)
     const timer = clock.setTimer(localCopyAfterMs, () => void this.#useLocalCopy())
     this.#following = this.#follow()
     try {
