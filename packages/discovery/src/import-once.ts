@@ -1,6 +1,7 @@
 import { MultiError, type ZooKeeper } from '@conclave/client'
 import { childPath } from '@conclave/protocol'
 import { encodeInstance, type ServiceInstance } from './service-instance.ts'
+import type { InstanceFormat } from './spring-record.ts'
 
 /**
  * Creates persistent znodes for the instances of one service, unless `markerPath` exists. Concurrent calls from several
@@ -11,8 +12,14 @@ export async function importOnce(
   {
     servicePath,
     markerPath,
+    format,
     signal,
-  }: { readonly servicePath: string; readonly markerPath: string; readonly signal: AbortSignal },
+  }: {
+    readonly servicePath: string
+    readonly markerPath: string
+    readonly format: InstanceFormat
+    readonly signal: AbortSignal
+  },
   instances: readonly ServiceInstance[],
 ): Promise<boolean> {
   if ((await zk.exists(markerPath, { signal })) !== null) return false
@@ -27,7 +34,7 @@ export async function importOnce(
         ...instances.map(instance => ({
           op: 'create' as const,
           path: childPath(servicePath, instance.id),
-          data: encodeInstance(instance, { serviceType: 'STATIC' }),
+          data: encodeInstance(instance, { serviceType: 'STATIC', format }),
         })),
       ],
       { signal },

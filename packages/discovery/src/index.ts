@@ -9,11 +9,20 @@ export type {
   CheckDescription,
   CheckProbe,
   CheckStatus,
+  CheckThresholds,
   DurableDescription,
   Maintenance,
 } from './durable/durable-description.ts'
 export * from './durable/durable-registry.ts'
 export * from './errors.ts'
+export {
+  factsFromConsul,
+  factsIn,
+  metadataForConsul,
+  metadataWith,
+  singlePortOf,
+  speaksOnlyTls,
+} from './facts.ts'
 export * from './health/checks.ts'
 export type { HealthCheck, HealthCheckPlatform, HealthResult } from './health/health-check.ts'
 export type { HealthThresholds } from './health/health-machine.ts'
@@ -42,3 +51,4 @@ export {
   type ServiceStatus,
 } from './service-instance.ts'
 export * from './service-registry.ts'
+export { instanceFormatOf, isSpringPayload, type InstanceFormat } from './spring-record.ts'

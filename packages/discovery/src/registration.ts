@@ -27,6 +27,7 @@ import {
   type InstanceFields,
   type ServiceInstance,
 } from './service-instance.ts'
+import type { InstanceFormat } from './spring-record.ts'
 
 interface Registered<Payload> {
   readonly instance: ServiceInstance<Payload>
@@ -35,6 +36,8 @@ interface Registered<Payload> {
   readonly failingPath?: string | undefined
   /** Default `true`. @internal */
   readonly hasProviders?: boolean | undefined
+  /** Default `curator`. @internal */
+  readonly format?: InstanceFormat | undefined
 }
 
 const OPTIONS: OptionNames<RegisterOptions> = { server: true, noticeMs: true, signal: true, timeoutMs: true }
@@ -50,6 +53,7 @@ export class Registration<Payload = unknown> {
   readonly #monitor: HealthMonitor | undefined
   readonly #events = new TypedEmitter<{ health: Health }>()
   readonly #hasProviders: boolean
+  readonly #format: InstanceFormat | undefined
   #instance: ServiceInstance<Payload>
   /** Somebody else has taken the instance out of service. See `ServiceRegistry.setMaintenance`. */
   #isInMaintenance = false
@@ -72,6 +76,7 @@ export class Registration<Payload = unknown> {
     this.#zk = zk
     this.#path = path
     this.#hasProviders = options.hasProviders ?? true
+    this.#format = options.format
     this.#failingPath = options.failingPath
     this.#instance = options.instance
     this.#lifecycle = new Lifecycle(`the registration of ${path}`)
@@ -177,7 +182,7 @@ export class Registration<Payload = unknown> {
   }
 
   get #data(): string {
-    return encodeInstance(this.#instance, { isInMaintenance: this.#isInMaintenance })
+    return encodeInstance(this.#instance, { isInMaintenance: this.#isInMaintenance, format: this.#format })
   }
 
   async #follow(options: WaitOptions = {}): Promise<void> {

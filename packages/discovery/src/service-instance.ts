@@ -1,4 +1,13 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
+import { factsIn, metadataOf, metadataWith, stringFieldsOf, type Metadata } from './facts.ts'
+import {
+  forSpring,
+  isSpringPayload,
+  isUpForSpring,
+  withSpringStatus,
+  type InstanceFormat,
+  type SpringFields,
+} from './spring-record.ts'
 
 /** Whether clients should use an instance. Apache Curator writes it as `enabled`. */
 export type ServiceStatus = 'up' | 'outOfService'
@@ -25,6 +34,8 @@ export interface ServiceInstance<Payload = unknown> {
   readonly status: ServiceStatus
   /** Present if a durable instance is out of service only because a check fails. */
   readonly isFailing?: true | undefined
+  /** Present if the instance has registered metadata through Consul, Eureka or Spring Cloud ZooKeeper. */
+  readonly meta?: Readonly<Record<string, string>> | undefined
 }
 
 type Defaulted = 'sslPort' | 'tags' | 'zone' | 'weight'
@@ -41,17 +52,12 @@ export function withDefaults<Payload>(instance: InstanceFields<Payload>): Servic
  * The fields that Apache Curator's `JsonInstanceSerializer` writes. Curator ignores unknown fields, so the optional ones do
  * not break Java programs.
  */
-interface InstanceRecord {
+interface InstanceRecord extends SpringFields {
   readonly name: string
   readonly id: string
-  readonly address: string
-  readonly port: number | null
-  readonly sslPort: number | null
-  readonly payload: unknown
   readonly registrationTimeUTC: number
   readonly serviceType: 'DYNAMIC' | 'STATIC' | 'PERMANENT'
-  readonly uriSpec: null
-  readonly enabled: boolean
+  readonly meta?: Metadata | undefined
   readonly tags?: readonly string[]
   readonly zone?: string
   readonly weight?: number
@@ -64,6 +70,8 @@ interface EncodingOptions {
   readonly serviceType?: InstanceRecord['serviceType']
   /** Whether somebody other than the owner has taken the instance out of service. Default `false`. */
   readonly isInMaintenance?: boolean
+  /** Default `curator`. */
+  readonly format?: InstanceFormat | undefined
 }
 
 type UncheckedRecord = Partial<Record<keyof InstanceRecord, unknown>>
@@ -71,7 +79,7 @@ type UncheckedRecord = Partial<Record<keyof InstanceRecord, unknown>>
 /** The data of an instance's znode. */
 export function encodeInstance(
   instance: InstanceFields,
-  { serviceType = 'DYNAMIC', isInMaintenance = false }: EncodingOptions = {},
+  { serviceType = 'DYNAMIC', isInMaintenance = false, format }: EncodingOptions = {},
 ): string {
   const { sslPort, tags, zone, weight } = withDefaults(instance)
   const record: InstanceRecord = {
@@ -90,8 +98,11 @@ export function encodeInstance(
     ...(weight === 1 ? {} : { weight }),
     ...(isInMaintenance ? { maintenance: true } : {}),
     ...(instance.isFailing ? { failing: true } : {}),
+    meta: instance.meta,
   }
-  return JSON.stringify(record)
+  if (format !== 'spring') return JSON.stringify(withSpringStatus(record))
+  const metadata = metadataWith({ zone, weight, tags }, instance.meta ?? metadataOf(instance.payload))
+  return JSON.stringify(forSpring(record, metadata))
 }
 
 /**
@@ -127,21 +138,27 @@ export function withMaintenance(
 ): string | undefined {
   if (decodeInstance(data, id) === undefined) return undefined
   const record = parseJson(data) as InstanceRecord
-  return JSON.stringify({
+  const changed = {
     ...record,
     // A durable instance with a critical check stays out of service.
     enabled: !isInMaintenance && record.failing !== true,
     maintenance: isInMaintenance ? true : undefined,
-  })
+  }
+  return JSON.stringify(withSpringStatus(changed))
 }
 
 /** Returns `undefined` if the parsed value does not describe an instance. */
 export function toInstance(record: unknown): ServiceInstance | undefined {
   if (!isRecord(record)) return undefined
-  const { name, id, address, port = null, sslPort = null, payload = null } = record as UncheckedRecord
+  const { name, id, address, sslPort = null, given } = record as UncheckedRecord
+  const { port = null, payload = null } =
+    isRecord(given) && isSpringPayload(record['payload']) ? given : record
   const { registrationTimeUTC, enabled, tags, zone, weight, failing, maintenance } = record as UncheckedRecord
   if (typeof name !== 'string' || typeof id !== 'string' || typeof address !== 'string') return undefined
   if (!isPort(port) || !isPort(sslPort)) return undefined
+  const ofSpring = isSpringPayload(payload) ? stringFieldsOf(payload['metadata']) : undefined
+  const stated = factsIn(ofSpring ?? {})
+  const meta = ofSpring ?? stringFieldsOf((isRecord(record['durable']) ? record['durable'] : record)['meta'])
   return {
     serviceName: name,
     id,
@@ -149,12 +166,13 @@ export function toInstance(record: unknown): ServiceInstance | undefined {
     port,
     sslPort,
     payload,
-    tags: Array.isArray(tags) ? tags.filter(tag => typeof tag === 'string') : [],
-    zone: typeof zone === 'string' ? zone : null,
-    weight: isWeight(weight) ? weight : 1,
+    tags: Array.isArray(tags) ? tags.filter(tag => typeof tag === 'string') : (stated.tags ?? []),
+    zone: typeof zone === 'string' ? zone : (stated.zone ?? null),
+    weight: isWeight(weight) ? weight : (stated.weight ?? 1),
     registeredAtMs: typeof registrationTimeUTC === 'number' ? registrationTimeUTC : 0,
-    status: enabled === false ? 'outOfService' : 'up',
+    status: enabled === false || !isUpForSpring(payload) ? 'outOfService' : 'up',
     ...(enabled === false && failing === true && maintenance !== true ? { isFailing: true } : {}),
+    ...(Object.keys(meta).length === 0 ? {} : { meta }),
   }
 }
 

@@ -13,6 +13,13 @@ import { Registration } from './registration.ts'
 import { ServiceProvider, type ServiceProviderOptions } from './provider/service-provider.ts'
 import { describeInstance, instancesByService, type ServiceDescription } from './service-description.ts'
 import { decodeInstance, withMaintenance, type ServiceInstance } from './service-instance.ts'
+import { instanceFormatOf, type InstanceFormat } from './spring-record.ts'
+
+/** The options of a `ServiceRegistry`. */
+export interface ServiceRegistryOptions {
+  /** `spring` writes instances for consumers with Spring Cloud ZooKeeper, but plain Curator cannot read them. Default `curator`. */
+  readonly format?: InstanceFormat | undefined
+}
 
 const CACHE_OPTIONS: OptionNames<ServiceCacheOptions> = { onlyLeaderWatches: true }
 
@@ -44,8 +51,11 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
 export class ServiceRegistry {
   readonly #zk: ZooKeeper
   readonly #basePath: string
+  readonly #format: InstanceFormat
 
-  constructor(zk: ZooKeeper, basePath: string) {
+  constructor(zk: ZooKeeper, basePath: string, options: ServiceRegistryOptions = {}) {
+    checkOptions('ServiceRegistry', options, { format: true })
+    this.#format = instanceFormatOf(options.format)
     this.#zk = zk
     this.#basePath = basePath
   }
@@ -63,6 +73,7 @@ export class ServiceRegistry {
     const registration = new Registration<Payload>(this.#zk, path, {
       instance,
       health: description.health,
+      format: this.#format,
       hasProviders: !(this instanceof RegistryWithoutProviders),
       failingPath: this.#failingPath(instance.serviceName, instance.id),
     })
@@ -197,7 +208,7 @@ export class ServiceRegistry {
         const servicePath = this.#servicePath(serviceName)
         // Java programs treat every child of the base path as a service.
         const markerPath = `${this.#basePath}.imported/${serviceName}`
-        if (await importOnce(this.#zk, { servicePath, markerPath, signal }, instances))
+        if (await importOnce(this.#zk, { servicePath, markerPath, format: this.#format, signal }, instances))
           imported.push(serviceName)
       }
       return imported

@@ -1,8 +1,10 @@
-import { isRecord, parseJson } from '@conclave/core'
+import { parseJson } from '@conclave/core'
 import { baseName, type Stat } from '@conclave/protocol'
 import type { CatalogCheck, CheckStatus, Maintenance } from '../durable/durable-description.ts'
 import { healthOf, toDurableRecord, type DurableRecord } from '../durable/durable-record.ts'
+import { metadataOf } from '../facts.ts'
 import { toInstance, type ServiceInstance } from '../service-instance.ts'
+import { isUpForSpring } from '../spring-record.ts'
 
 /** An instance in a `ServiceCatalog`, whoever has registered it. The object is replaced when the instance changes. */
 export interface CatalogInstance extends ServiceInstance {
@@ -27,6 +29,7 @@ export interface CatalogInstance extends ServiceInstance {
 }
 
 const records = new WeakMap<CatalogInstance, DurableRecord>()
+const contradictory = new WeakSet<CatalogInstance>()
 const sizes = new WeakMap<CatalogInstance, number>()
 
 /** Returns `undefined` if the znode describes no instance. */
@@ -47,7 +50,7 @@ export function toCatalogInstance(
     id: record?.id ?? listed.id,
     path,
     isDurable: record !== undefined,
-    meta: record?.meta ?? textFieldsOf(listed.payload),
+    meta: record?.meta ?? metadataOf(listed.payload),
     checks: record?.checks ?? [],
     maintenance: record === undefined ? (isUp ? undefined : { reason: '' }) : record.maintenance,
     health: record === undefined ? (isUp ? 'passing' : 'critical') : healthOf(record),
@@ -57,6 +60,7 @@ export function toCatalogInstance(
     modifyIndex: Number(stat.mzxid),
   }
   if (record !== undefined) records.set(instance, record)
+  if (record !== undefined && contradicts(record, listed, json)) contradictory.add(instance)
   sizes.set(instance, stat.dataLength)
   return instance
 }
@@ -71,13 +75,17 @@ export function bytesOf(instance: CatalogInstance): number {
   return sizes.get(instance) ?? 0
 }
 
-/** Spring Cloud Zookeeper keeps the metadata of an instance in the field `metadata` of its payload. */
-function textFieldsOf(payload: unknown): Record<string, string> {
-  if (!isRecord(payload)) return {}
-  const fields = Object.entries(isRecord(payload['metadata']) ? payload['metadata'] : payload)
-  return Object.fromEntries(
-    fields.filter(
-      (field): field is [string, string] => typeof field[1] === 'string' && field[0] !== '@class',
-    ),
-  )
+/**
+ * Whether ZooKeeper's clients read other facts than the durable record has. Earlier releases leave it so when they change
+ * maintenance, and when Consul's metadata name TLS or a zone.
+ */
+export function isContradictory(instance: CatalogInstance): boolean {
+  return contradictory.has(instance)
+}
+
+function contradicts(record: DurableRecord, listed: ServiceInstance, json: unknown): boolean {
+  const isUp = healthOf(record) !== 'critical'
+  if (record.format === 'spring' && isUpForSpring((json as ServiceInstance).payload) !== isUp) return true
+  if (listed.status === 'up' && !isUp) return true
+  return listed.sslPort !== (record.sslPort ?? null) || listed.zone !== (record.zone ?? null)
 }

@@ -1,4 +1,11 @@
-import { isTransient, NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
+import {
+  isTransient,
+  NoAuthError,
+  NoNodeError,
+  verifyWatched,
+  type Watcher,
+  type ZooKeeper,
+} from '@conclave/client'
 import { Backoff, ClosedError, deferred, sleep, type Deferred, type Timer } from '@conclave/core'
 import { toCatalogInstance } from './catalog-instance.ts'
 import { LEVELS, type CatalogMachine, type InstanceChange, type Level } from './catalog-machine.ts'
@@ -22,6 +29,9 @@ export class CatalogReader {
     service: ({ path }) => this.#onEvent('service', path),
     instance: ({ path }) => this.#onEvent('instance', path),
   }
+  /** A refused read sets no watch, and no event tells when this client may read again. */
+  readonly #forbidden = new Map<string, Level>()
+  #stopVerifying: (() => void) | undefined
   #isRunning = false
   #refusedSinceMs: number | undefined
   #retry: Timer | undefined
@@ -48,6 +58,7 @@ export class CatalogReader {
   }
 
   close(): void {
+    this.#stopVerifying?.()
     this.#retry?.cancel()
     this.#closing.abort(new ClosedError('the catalogue'))
     // Without a server, the reads of a round can take long.
@@ -120,6 +131,7 @@ export class CatalogReader {
           this.#machine.markStale(level, path)
           throw error
         }
+        if (error instanceof NoAuthError && !signal.aborted) this.#awaitPermission(level, path)
         if (!isTransient(error)) return this.#leaveOut(level, path, error instanceof NoNodeError)
         await sleep(clock, (backoff ??= new Backoff(random)).nextDelayMs(), signal)
       }
@@ -143,6 +155,20 @@ export class CatalogReader {
       if ((await this.#zk.exists(path, options)) !== null) return this.#read(level, path)
       this.#machine.takeBase({ children: [], zxid: 0 })
     }
+  }
+
+  #awaitPermission(level: Level, refused: string): void {
+    this.#forbidden.set(refused, level)
+    this.#stopVerifying ??= verifyWatched(this.#zk, {
+      paths: () => this.#forbidden.keys(),
+      comparison: path => found => {
+        const known = this.#forbidden.get(path)
+        if (found === 'forbidden' || known === undefined) return false
+        this.#forbidden.delete(path)
+        if (found !== null) this.#onEvent(known, path)
+        return true
+      },
+    })
   }
 
   /** The znode is gone, or this client may not read it. */

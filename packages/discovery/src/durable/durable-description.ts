@@ -1,8 +1,18 @@
-import { checkOptions, isRecord, MAX_TIMER_MS, UsageError, type OptionNames } from '@conclave/core'
+import { checkOptions, isCount, isRecord, MAX_TIMER_MS, UsageError, type OptionNames } from '@conclave/core'
 import { checkDescription, type ServiceDescription } from '../service-description.ts'
 
 /** The result of a check. Clients still get an instance with a `warning`. */
 export type CheckStatus = 'passing' | 'warning' | 'critical'
+
+/** How many results in a row change the status of a check. The first result of a new check counts at once. */
+export interface CheckThresholds {
+  /** Default 1. */
+  readonly successesBeforePassing?: number | undefined
+  /** Default: failures cause no warning. */
+  readonly failuresBeforeWarning?: number | undefined
+  /** Default 1. */
+  readonly failuresBeforeCritical?: number | undefined
+}
 
 /** How a check gets its status. */
 export type CheckProbe =
@@ -17,6 +27,9 @@ export type CheckProbe =
       readonly headers?: Readonly<Record<string, readonly string[]>> | undefined
       readonly body?: string | undefined
       readonly skipTlsVerify?: boolean | undefined
+      /** The name that the certificate must have. Default: the host. */
+      readonly tlsServerName?: string | undefined
+      readonly thresholds?: CheckThresholds | undefined
       readonly intervalMs: number
       readonly timeoutMs: number
     }
@@ -24,6 +37,14 @@ export type CheckProbe =
       readonly kind: 'tcp'
       readonly host: string
       readonly port: number
+      /** Asks gRPC's health service about this name, or with `''` about the server. Releases before 0.5.0 only connect. */
+      readonly grpcService?: string | undefined
+      /** Default `false`. */
+      readonly useTls?: boolean | undefined
+      readonly skipTlsVerify?: boolean | undefined
+      /** The name that the certificate must have. Default: the host. */
+      readonly tlsServerName?: string | undefined
+      readonly thresholds?: CheckThresholds | undefined
       readonly intervalMs: number
       readonly timeoutMs: number
     }
@@ -141,7 +162,16 @@ function checkCheck(check: CheckDescription): void {
   if (probe.kind === 'ttl') return checkDuration(`the time to live of the check ${id}`, probe.ttlMs)
   checkDuration(`the interval of the check ${id}`, probe.intervalMs)
   checkDuration(`the timeout of the check ${id}`, probe.timeoutMs)
+  const { thresholds = {}, tlsServerName = '' } = probe
+  const areCounts = isRecord(thresholds) && Object.values(thresholds).every(each => isCount(each ?? 0))
+  expect(areCounts, `the thresholds of the check ${id} must be whole numbers`)
+  expect(isText(tlsServerName), `the server name of the check ${id} must be a string`)
   if (probe.kind === 'tcp') {
+    const { grpcService = '' } = probe
+    expect(
+      grpcService === '' || isName(grpcService),
+      `the gRPC service of the check ${id} must be a string of at most ${MAX_NAME_LENGTH} characters`,
+    )
     const isPort = Number.isInteger(probe.port) && probe.port > 0 && probe.port <= 65_535
     return expect(isName(probe.host) && isPort, `the check ${id} needs a host, and a port from 1 to 65535`)
   }

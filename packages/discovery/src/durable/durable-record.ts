@@ -1,6 +1,8 @@
 import { isRecord } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
+import { factsFromConsul } from '../facts.ts'
 import { encodeInstance, isInMaintenanceRecord, toInstance } from '../service-instance.ts'
+import { isSpringPayload, type InstanceFormat } from '../spring-record.ts'
 import {
   checkDurable,
   type CatalogCheck,
@@ -10,7 +12,7 @@ import {
   type Maintenance,
 } from './durable-description.ts'
 
-/** The format version of the field `durable`. docs/guides/upgrading.md lists the versions. */
+/** The format version of the field `durable`. docs/reference/rules/formats.md lists the versions. */
 const FORMAT = 1
 const MAX_OUTPUT_LENGTH = 4_096
 
@@ -31,6 +33,8 @@ export interface DurableRecord extends DurableDescription {
    * before 0.5.0 give it only to instances with a time to live.
    */
   readonly renewal: string | undefined
+  /** Later writes keep it, whichever process makes them. Default `curator`. */
+  readonly format?: InstanceFormat | undefined
 }
 
 /** The name of an instance's znode. It escapes what a name cannot hold, as in `pg%2Fp1`. */
@@ -53,7 +57,13 @@ export function renewalsOf(record: DurableRecord | undefined): readonly string[]
 
 /** A registration with this description changes nothing. */
 export function descriptionOf(record: DurableRecord): DurableDescription {
-  const { registeredAtMs: _at, maintenance: _maintenance, renewal: _renewal, ...description } = record
+  const {
+    registeredAtMs: _at,
+    maintenance: _maintenance,
+    renewal: _renewal,
+    format: _format,
+    ...description
+  } = record
   return description
 }
 
@@ -127,13 +137,14 @@ export function encodeRecord(record: DurableRecord): string {
     {
       ...listed,
       payload: null,
+      meta,
       status: isFailing ? 'outOfService' : 'up',
       isFailing: isFailing || undefined,
     },
-    { serviceType: 'PERMANENT', isInMaintenance: maintenance !== undefined },
+    { serviceType: 'PERMANENT', isInMaintenance: maintenance !== undefined, format: record.format },
   )
   const durable = { format: FORMAT, id, meta, checks, reason: maintenance?.reason, ttlMs, renewal, extras }
-  return JSON.stringify({ ...(JSON.parse(json) as object), durable })
+  return JSON.stringify({ ...(JSON.parse(json) as object), meta: undefined, durable })
 }
 
 /** Returns `undefined` for other instances, for a damaged record, and for a newer format. Nobody then changes the znode. */
@@ -167,6 +178,16 @@ export function toDurableRecord(json: unknown): DurableRecord | undefined {
   const maintenance = isInMaintenanceRecord(json)
     ? { reason: typeof reason === 'string' ? reason : '' }
     : undefined
-  const record = { ...description, registeredAtMs, maintenance, renewal }
+  // Releases before 0.5.0 have left these facts in the metadata.
+  const stated = extras?.['consul'] === undefined ? undefined : factsFromConsul(description)
+  const record: DurableRecord = {
+    ...description,
+    sslPort: sslPort ?? stated?.sslPort,
+    zone: zone ?? stated?.zone,
+    registeredAtMs,
+    maintenance,
+    renewal,
+    format: isRecord(json) && isSpringPayload(json['payload']) ? 'spring' : 'curator',
+  }
   return renewalsOf(record).every(name => /^\w+$/.test(name)) ? record : undefined
 }

@@ -6,6 +6,7 @@ import type { ServiceCatalog } from '../catalog/service-catalog.ts'
 import { withQuorum } from '../catalog/with-quorum.ts'
 import { announceDeparture } from '../departures.ts'
 import { ServiceRegistry } from '../service-registry.ts'
+import { instanceFormatOf, type InstanceFormat } from '../spring-record.ts'
 import {
   checkDurable,
   checkHost,
@@ -31,15 +32,22 @@ import { RegistryRoom, type RegistryLimits } from './registry-room.ts'
 export interface DurableRegistryOptions extends RegistryLimits {
   /** Called for each check before it is stored. Throw to refuse the check. Default: accepts all. */
   readonly admitCheck?: ((check: CheckDescription) => void) | undefined
+  /** `spring` writes instances for consumers with Spring Cloud ZooKeeper, but plain Curator cannot read them. Default `curator`. */
+  readonly format?: InstanceFormat | undefined
 }
 
 interface Revision {
   readonly description: DurableDescription
   /** Counts unless the instance is in maintenance already. */
   readonly maintenance?: Maintenance | undefined
+  /** `maintenance` then counts in any case, and a full registry takes the change. */
+  readonly isStatusChange?: boolean
 }
 
-type Revise = (stored: DurableDescription | undefined) => Revision | undefined
+type Revise = (
+  stored: DurableDescription | undefined,
+  maintenance: Maintenance | undefined,
+) => Revision | undefined
 
 const revisers = new WeakMap<
   DurableRegistry,
@@ -60,7 +68,12 @@ export function reviseInstance(
   return revisers.get(registry)!(proposed, decide)
 }
 
-const OPTIONS: OptionNames<DurableRegistryOptions> = { maxInstances: true, maxBytes: true, admitCheck: true }
+const OPTIONS: OptionNames<DurableRegistryOptions> = {
+  maxInstances: true,
+  maxBytes: true,
+  admitCheck: true,
+  format: true,
+}
 
 /**
  * Registers instances that outlive this process, with a time to live and checks. Any process can renew or change them. Each
@@ -90,7 +103,7 @@ export class DurableRegistry {
     this.#options = options
     this.#room = new RegistryRoom(catalog, options)
     this.#store = new RecordStore(zk, catalog.basePath)
-    this.#expiry = new Expiry(zk, catalog, this.#store)
+    this.#expiry = new Expiry(zk, catalog, this.#store, instanceFormatOf(options.format))
     revisers.set(this, (proposed, decide) => this.#revise(proposed, decide))
   }
 
@@ -124,18 +137,22 @@ export class DurableRegistry {
     return this.#room.during(claim => {
       if (known === undefined) this.#room.claimInstance(claim, serviceName)
       return this.#change(`registering ${id}`, path, earlier => {
-        const revision = decide(earlier && descriptionOf(earlier))
+        const revision = decide(earlier && descriptionOf(earlier), earlier?.maintenance)
         if (revision === undefined) return undefined
-        const { description, maintenance } = revision
+        const { description, maintenance, isStatusChange } = revision
         if (description !== proposed) checkDurable(description)
         // Readers add the brackets of an IPv6 address where they need them.
         const address = description.address.replace(/^\[(.*:.*)\]$/, '$1')
         const made = { nowMs: this.#zk.platform.clock.wallMs(), newName: this.#newName }
         const record = {
           ...registered({ ...description, serviceName, address }, earlier, made),
-          maintenance: earlier?.maintenance ?? maintenance,
+          maintenance: isStatusChange ? maintenance : (earlier?.maintenance ?? maintenance),
+          format: this.#options.format,
         }
-        return { record: this.#room.fit(claim, earlier, record), renew: renewalsOf(record) }
+        return {
+          record: this.#room.fit(claim, earlier, record, isStatusChange ? record : undefined),
+          renew: renewalsOf(record),
+        }
       })
     })
   }

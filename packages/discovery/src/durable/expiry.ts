@@ -1,15 +1,21 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Timer } from '@conclave/core'
-import { recordOf, type CatalogInstance } from '../catalog/catalog-instance.ts'
+import { isContradictory, recordOf, type CatalogInstance } from '../catalog/catalog-instance.ts'
 import { originalsOf, type ServiceCatalog } from '../catalog/service-catalog.ts'
+import type { InstanceFormat } from '../spring-record.ts'
 import { deadlinesOf, type Deadline } from './deadlines.ts'
 import type { Decide, RecordStore } from './record-store.ts'
 
 /** The pause after a refused request. */
 const RETRY_MS = 1_000
 
-/** Rewrites a record whose `enabled` contradicts its checks. Earlier releases leave it so when they end maintenance. */
 const REPAIR: Deadline = { key: 'repair', afterMs: 0, apply: record => record }
+/** No process translates in the other direction, so processes with different settings do not fight over a record. */
+const TRANSLATE: Deadline = {
+  key: 'translate',
+  afterMs: 0,
+  apply: record => ({ ...record, format: 'spring' }),
+}
 
 /**
  * Applies the deadlines of all durable instances. Every process does so, without an election: the first transaction wins.
@@ -19,11 +25,13 @@ export class Expiry {
   readonly #zk: ZooKeeper
   readonly #catalog: ServiceCatalog
   readonly #store: RecordStore
+  readonly #format: InstanceFormat
   /** By the path of the instance, and by the key of the deadline. */
   readonly #countdowns = new Map<string, Map<string, Countdown>>()
   readonly #offs: (() => void)[] = []
 
-  constructor(zk: ZooKeeper, catalog: ServiceCatalog, store: RecordStore) {
+  constructor(zk: ZooKeeper, catalog: ServiceCatalog, store: RecordStore, format: InstanceFormat) {
+    this.#format = format
     this.#zk = zk
     this.#catalog = catalog
     this.#store = store
@@ -58,8 +66,9 @@ export class Expiry {
 
   #follow(path: string, instance: CatalogInstance | undefined): void {
     const record = instance && this.#zk.state === 'connected' ? recordOf(instance) : undefined
-    const isWrong = instance?.status === 'up' && instance.health === 'critical'
-    const deadlines = record === undefined ? [] : [...deadlinesOf(record), ...(isWrong ? [REPAIR] : [])]
+    const deadlines = record === undefined ? [] : [...deadlinesOf(record)]
+    if (record?.format === 'curator' && this.#format === 'spring') deadlines.push(TRANSLATE)
+    else if (record !== undefined && isContradictory(instance!)) deadlines.push(REPAIR)
     const earlier = this.#countdowns.get(path)
     const running = new Map<string, Countdown>()
     for (const deadline of deadlines) {
@@ -122,7 +131,8 @@ class Countdown {
     const { key, renewal, apply } = deadline
     const decide: Decide = record => {
       if (record === undefined) return undefined
-      if (deadline !== REPAIR && !deadlinesOf(record).some(each => each.key === key)) return undefined
+      const isRewrite = deadline === REPAIR || deadline === TRANSLATE
+      if (!isRewrite && !deadlinesOf(record).some(each => each.key === key)) return undefined
       return { record: apply(record), unless: renewal === undefined ? undefined : { renewal, version } }
     }
     this.#writing = new AbortController()

@@ -118,7 +118,10 @@ function instanceOp(path: string, stored: Stored | undefined, { record }: Change
   const expectedVersion = stored?.version
   if (record === undefined) return { op: 'delete', path, expectedVersion }
   const data = encodeRecord(record)
-  const bytes = Buffer.byteLength(data)
+  // Spring's format repeats the metadata, which must not make an accepted instance too large.
+  const bytes = Buffer.byteLength(
+    record.format === 'spring' ? encodeRecord({ ...record, format: 'curator' }) : data,
+  )
   if (bytes > MAX_RECORD_BYTES)
     throw new UsageError(`the instance ${record.id} has ${bytes} bytes, and the limit is ${MAX_RECORD_BYTES}`)
   if (stored === undefined) return { op: 'create', path, data }
