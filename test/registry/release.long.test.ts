@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually, inMemoryServer } from '@conclave/testing'
+import { ServiceRegistry, ZooKeeper } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { builtRelease } from '../releases/built-release.ts'
-import { consulApi, serveConsul } from './consul/support.ts'
+import { consulApi, serveConsul, webServer } from './consul/support.ts'
 import { eurekaInstance, serve } from './support/serve.ts'
 
 test('release 3a6d54c - its provider gets only healthy instances, and its own instances are served', async () => {
@@ -79,4 +80,35 @@ test('release a778c4c - its store and its instances open, and both releases can 
     ])
     expect(await api.passing('api', '&consistent')).toEqual(['api'])
   }
+}, 900_000)
+
+test("release 701fe708 - it reads and changes instances with Spring's format, gRPC and thresholds", async () => {
+  const folder = await builtRelease('701fe708')
+  const built = (name: string) => import(pathToFileURL(join(folder, `packages/${name}/dist/bundle.js`)).href)
+  const server = await inMemoryServer()
+  onTestFinished(() => server.close())
+  await using web = await webServer('web')
+  await using zk = await ZooKeeper.connect(server.connectString)
+  await using current = await serveConsul(server.connectString, { format: 'spring' })
+  const Check = { GRPC: `127.0.0.1:${web.port}`, Interval: '1h', FailuresBeforeCritical: 3 }
+  await current.put('agent/service/register', { Name: 'rpc', Port: 1, Check })
+  await current.put('agent/service/register', { Name: 'db', Port: 2, Meta: { secure: 'true' } })
+  const instance = { serviceName: 'web', address: '127.0.0.1', port: 3, payload: { version: 7 } }
+  await new ServiceRegistry(zk, '/services', { format: 'spring' }).register(instance)
+
+  await using oldZk = await (await built('client')).ZooKeeper.connect(server.connectString)
+  const registry = new (await built('discovery')).ServiceRegistry(oldZk, '/services')
+  expect(await registry.list('web')).toMatchObject([instance])
+  expect(await registry.list('db')).toMatchObject([{ sslPort: 2, status: 'up' }])
+  await registry.setMaintenance('db', 'db', true)
+  await eventually(async () => String((await zk.getData('/services/db/db')).data).includes('OUT_OF_SERVICE'))
+  await using oldServer = await (await built('registry')).serveRegistry(oldZk, { consul: 0 })
+  const old = consulApi(oldServer.endpoints.consul.port)
+  expect((await old.put('agent/check/register', { Name: 'more', ServiceID: 'rpc', TTL: '1h' })).status).toBe(
+    200,
+  )
+  expect((await current.get('health/checks/rpc?consistent')).json).toMatchObject([
+    { Type: 'grpc' },
+    { Type: 'ttl' },
+  ])
 }, 900_000)

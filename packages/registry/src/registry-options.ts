@@ -10,6 +10,7 @@ import {
   type TlsFiles,
   type Tokens,
 } from '@conclave/core'
+import { instanceFormatOf, type InstanceFormat } from '@conclave/discovery'
 import { AllowedAddresses } from './checks/allowed-addresses.ts'
 
 /** The protocols that `serveRegistry` speaks. */
@@ -31,6 +32,8 @@ export interface RegistryOptions {
   readonly host?: string | undefined
   /** The path of the registry. Default `/services`. */
   readonly basePath?: string | undefined
+  /** `spring` writes instances for consumers with Spring Cloud ZooKeeper, but plain Curator cannot read them. Default `curator`. */
+  readonly format?: InstanceFormat | undefined
   /** The name of the data centre in Consul's answers and in DNS. Default `dc1`. */
   readonly datacenter?: string | undefined
   /**
@@ -47,7 +50,7 @@ export interface RegistryOptions {
   /** Refuses all writes of clients, and runs no checks. Default: false. */
   readonly readOnly?: boolean | undefined
   /**
-   * The addresses that HTTP and TCP checks may call: addresses, networks such as `10.1.0.0/16`, `loopback` and `private`.
+   * The addresses that checks may call: addresses, networks such as `10.1.0.0/16`, `loopback` and `private`.
    * Default: `private`, and `loopback` if `host` is a loopback address. Give all processes the same list.
    */
   readonly allowChecks?: readonly string[] | undefined
@@ -84,6 +87,7 @@ const OPTIONS: OptionNames<RegistryOptions> = {
   dns: true,
   host: true,
   basePath: true,
+  format: true,
   datacenter: true,
   tokens: true,
   tokensFile: true,
@@ -130,6 +134,7 @@ export function settingsOf(options: RegistryOptions): Settings {
   return {
     host,
     basePath,
+    format: instanceFormatOf(options.format),
     datacenter,
     readOnly,
     allowed,

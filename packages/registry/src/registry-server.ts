@@ -59,6 +59,7 @@ export class RegistryServer {
     const registry = new DurableRegistry(zk, catalog, {
       maxInstances,
       maxBytes,
+      format: this.#settings.format,
       admitCheck: check => admitCheck(check, allowed),
     })
     this.#context = { zk, basePath, catalog, registry, datacenter, clock, logger }

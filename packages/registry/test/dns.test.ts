@@ -57,6 +57,44 @@ test('dns - it answers the names of Consul with the healthy instances', async ()
   })
 })
 
+test('dns - an alias of another service comes with the addresses of that service', async () => {
+  const { durable, ask } = await start()
+  await durable.register(web('a', { address: '10.0.0.1' }))
+  await durable.register(web('b', { address: 'fd00::1' }))
+  const targets = {
+    shop: 'Web.service.dc1.consul.',
+    mall: 'shop.service.consul',
+    lost: 'gone.service.consul',
+    loop: 'loop.service.consul',
+  }
+  for (const [serviceName, address] of Object.entries(targets))
+    await durable.register(web(serviceName, { serviceName, address }))
+  const target = 'Web.service.dc1.consul'
+  expect(ask('mall.service.consul').answers).toMatchObject([
+    { name: 'mall.service.consul', type: 'CNAME', data: 'shop.service.consul' },
+    { name: 'shop.service.consul', type: 'CNAME', data: target },
+    { name: target, type: 'A', data: '10.0.0.1' },
+  ])
+  expect(ask('shop.service.consul', 'AAAA').data).toEqual([target, 'fd00::1'])
+  expect(ask('shop.service.consul', 'CNAME').data).toEqual([target])
+  expect(ask('shop.service.consul', 'SRV').additionals).toMatchObject([{ name: target, data: '10.0.0.1' }])
+  expect(ask('lost.service.consul').data).toEqual([targets.lost])
+  expect(ask('loop.service.consul').data).toEqual([targets.loop])
+})
+
+test('dns - an answer follows eight aliases, and is truncated if they do not fit', async () => {
+  const { durable, ask } = await start()
+  const service = (link: number) => `${'long'.repeat(15)}${link}`
+  const name = (link: number) => `${service(link)}.service.consul`
+  for (let link = 0; link <= 9; link++)
+    await durable.register(
+      web(`i${link}`, { serviceName: service(link), address: link === 0 ? '10.0.0.1' : name(link - 1) }),
+    )
+  expect(ask(name(8), 'A', {}, 'tcp').data.at(-1)).toBe('10.0.0.1')
+  expect(ask(name(9), 'A', {}, 'tcp').data.at(-1)).toBe(name(1))
+  expect(ask(name(8))).toMatchObject({ flag_tc: true, data: [7, 6, 5, 4].map(name) })
+})
+
 test('dns - the name server of the zone and the nodes have addresses', async () => {
   const { durable, ask } = await start()
   await durable.register(web('a', { address: '10.0.0.1' }))

@@ -60,9 +60,30 @@ test('eureka - an override outlasts registrations, and only an instance that is 
   await eureka('POST', 'apps/ORDERS', spring())
   expect(await seen()).toEqual(['OUT_OF_SERVICE', 'OUT_OF_SERVICE', 'outOfService'])
   await eureka('DELETE', `${PATH}/status`)
-  expect(await seen()).toEqual(['UP', 'UNKNOWN', 'up'])
-  await eureka('DELETE', `${PATH}/status?value=UNKNOWN`)
+  expect(await seen()).toEqual(['UNKNOWN', 'UNKNOWN', 'outOfService'])
   expect((await eureka('PUT', `${PATH}?status=UP`)).status).toBe(404)
+  await eureka('POST', 'apps/ORDERS', spring())
+  expect(await seen()).toEqual(['UP', 'UNKNOWN', 'up'])
+})
+
+test.each([
+  ['POST UP, POST OUT_OF_SERVICE', 'UP'],
+  ['POST OUT_OF_SERVICE, POST UP', 'OUT_OF_SERVICE'],
+  ['POST OUT_OF_SERVICE, POST DOWN, POST UP', 'UP'],
+  ['POST DOWN, PUT DOWN, POST UP', 'UP'],
+  ['POST DOWN, DELETE UP', 'DOWN'],
+  ['POST DOWN, PUT UP, POST DOWN, POST OUT_OF_SERVICE', 'UP'],
+  ['POST DOWN, PUT UP, DELETE DOWN', 'DOWN'],
+  ['POST UP, PUT OUT_OF_SERVICE, POST DOWN', 'DOWN'],
+  ['POST UP, PUT OUT_OF_SERVICE, DELETE UP', 'UP'],
+])("eureka - after %s, the status is %s, as in Netflix's server", async (steps, expected) => {
+  const { eureka, native } = await serving()
+  for (const [method, status] of steps.split(', ').map(step => step.split(' ')))
+    await (method === 'POST'
+      ? eureka(method, 'apps/ORDERS', spring({ status }))
+      : eureka(method!, `${PATH}/status?value=${status}`))
+  expect((await (await eureka('GET', PATH)).json()).instance.status).toBe(expected)
+  expect(await native.list('Orders')).toMatchObject([{ status: expected === 'UP' ? 'up' : 'outOfService' }])
 })
 
 test.each(['overriddenStatus', 'overriddenstatus'])(

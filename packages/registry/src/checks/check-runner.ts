@@ -5,6 +5,7 @@ import { GroupMembership } from '@conclave/recipes'
 import type { ProtocolContext } from '../protocol-context.ts'
 import type { AllowedAddresses } from './allowed-addresses.ts'
 import { isNetworkProbe, runProbe, type NetworkProbe } from './probes.ts'
+import { Streak } from './streak.ts'
 
 /** These bound what one registration can cost, whatever it asks for. */
 const MIN_INTERVAL_MS = 1_000
@@ -15,6 +16,7 @@ const MAX_RUNNING = 512
 interface Check {
   readonly id: string
   readonly probe: NetworkProbe
+  readonly streak: Streak
   instance: CatalogInstance
   isStopped: boolean
   timer?: Timer
@@ -22,7 +24,7 @@ interface Check {
 }
 
 /**
- * Runs the HTTP and TCP checks of the registry. The processes form a group, and rendezvous hashing gives each instance to one
+ * Runs the HTTP, TCP and gRPC checks of the registry. The processes form a group, and rendezvous hashing gives each instance to one
  * member. When a member's session ends, the others take over its instances. A result is written only if it has changed.
  */
 export class CheckRunner {
@@ -70,7 +72,13 @@ export class CheckRunner {
     for (const { id, probe } of instance?.checks ?? []) {
       if (!isNetworkProbe(probe)) continue
       const key = JSON.stringify([instance!.createIndex, id, probe])
-      const check = earlier?.get(key) ?? { id, probe, instance: instance!, isStopped: false }
+      const check = earlier?.get(key) ?? {
+        id,
+        probe,
+        streak: new Streak(probe.thresholds),
+        instance: instance!,
+        isStopped: false,
+      }
       check.instance = instance!
       if (check.timer === undefined) this.#schedule(check, phase)
       checks.set(key, check)
@@ -92,7 +100,10 @@ export class CheckRunner {
     check.timer = this.#context.clock.setTimer(
       phase * Math.max(MIN_INTERVAL_MS, check.probe.intervalMs),
       () => {
-        if (!this.#isMine(check.instance)) return this.#schedule(check)
+        if (!this.#isMine(check.instance)) {
+          check.streak.reset()
+          return this.#schedule(check)
+        }
         this.#due.add(check)
         this.#runDue()
       },
@@ -127,13 +138,14 @@ export class CheckRunner {
     const timer = clock.setTimer(timeoutMs, () =>
       running.abort(new Error(`no answer within ${timeoutMs} ms`)),
     )
-    const { status, output } = await runProbe(check.probe, this.#allowed, running.signal)
+    const { status: result, output } = await runProbe(check.probe, this.#allowed, running.signal)
     timer.cancel()
     check.running = undefined
     const { id, instance } = check
     const known = instance.checks.find(each => each.id === id)
-    if (check.isStopped || (known?.status === status && known.output === output) || !this.#isMine(instance))
-      return
+    if (check.isStopped || known === undefined || !this.#isMine(instance)) return
+    const status = check.streak.add(result, known)
+    if (status === undefined || (known.status === status && known.output === output)) return
     try {
       await registry.setCheck(instance, id, status, output)
     } catch (error) {

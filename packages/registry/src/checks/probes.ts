@@ -7,13 +7,16 @@ import {
   type IncomingMessage,
 } from 'node:http'
 import { request as httpsRequest } from 'node:https'
-import { connect, type LookupFunction } from 'node:net'
+import { connect, isIP, type LookupFunction } from 'node:net'
+import { checkServerIdentity, connect as connectTls, type ConnectionOptions } from 'node:tls'
 import { formatEndpoint, messageOf, UsageError } from '@conclave/core'
 import type { CheckDescription, CheckProbe, CheckStatus } from '@conclave/discovery'
 import { forbidden, type AllowedAddresses } from './allowed-addresses.ts'
+import { assertServing } from './grpc-health.ts'
 
 /** A probe that a serving process runs. */
 export type NetworkProbe = Extract<CheckProbe, { kind: 'http' | 'tcp' }>
+type TcpProbe = Extract<CheckProbe, { kind: 'tcp' }>
 type HttpProbe = Extract<CheckProbe, { kind: 'http' }>
 
 /** The output never contains a response's body, so a check cannot read pages for its owner. */
@@ -55,9 +58,7 @@ export async function runProbe(
   const what = describe(probe)
   try {
     if (probe.kind === 'tcp') {
-      allowed.assertAllowed(probe.host)
-      const socket = connect({ host: probe.host, port: probe.port, lookup: lookupWithin(allowed) })
-      await once(socket, 'connect', { signal }).finally(() => socket.destroy())
+      await callPort(probe, allowed, signal)
       return { status: 'passing', output: `${what}: Success` }
     }
     const code = await statusAfterRedirects(probe, allowed, signal)
@@ -66,6 +67,42 @@ export async function runProbe(
   } catch (error) {
     const cause: unknown = error instanceof AggregateError ? error.errors[0] : error
     return { status: 'critical', output: `${what}: ${messageOf(signal.aborted ? signal.reason : cause)}` }
+  }
+}
+
+async function callPort(probe: TcpProbe, allowed: AllowedAddresses, signal: AbortSignal): Promise<void> {
+  const { host, port, useTls, grpcService: service } = probe
+  allowed.assertAllowed(host)
+  const target = { host, port, lookup: lookupWithin(allowed) }
+  const socket = useTls
+    ? connectTls({
+        ...target,
+        ...trustOf(probe, host),
+        ...(service !== undefined && { ALPNProtocols: ['h2'] }),
+      })
+    : connect(target)
+  try {
+    await once(socket, useTls ? 'secureConnect' : 'connect', { signal })
+    const origin = `${useTls ? 'https' : 'http'}://${formatEndpoint(probe)}`
+    if (service !== undefined) await assertServing(socket, { origin, service }, signal)
+  } finally {
+    // The result is known, so a late error of the socket means nothing.
+    socket.on('error', () => {}).destroy()
+  }
+}
+
+function trustOf(
+  { skipTlsVerify, tlsServerName }: NetworkProbe,
+  defaultName?: string,
+): Pick<ConnectionOptions, 'rejectUnauthorized' | 'servername' | 'checkServerIdentity'> {
+  const name = tlsServerName ?? defaultName
+  const rejectUnauthorized = skipTlsVerify !== true
+  if (name === undefined) return { rejectUnauthorized }
+  if (isIP(name) === 0) return { rejectUnauthorized, servername: name }
+  // A handshake cannot name an address.
+  return {
+    rejectUnauthorized,
+    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
   }
 }
 
@@ -91,7 +128,7 @@ async function statusAfterRedirects(
 }
 
 function send(probe: HttpProbe, allowed: AllowedAddresses, signal: AbortSignal): Promise<IncomingMessage> {
-  const { method = 'GET', headers = {}, body, skipTlsVerify = false } = probe
+  const { method = 'GET', headers = {}, body } = probe
   const url = new URL(probe.url)
   allowed.assertAllowed(hostOf(url))
   return new Promise((resolve, reject) => {
@@ -100,7 +137,7 @@ function send(probe: HttpProbe, allowed: AllowedAddresses, signal: AbortSignal):
       headers: { 'User-Agent': 'Conclave health check' },
       agent: false,
       lookup: lookupWithin(allowed),
-      rejectUnauthorized: !skipTlsVerify,
+      ...trustOf(probe),
       signal,
     })
     request.on('error', reject).on('response', response => {
@@ -132,6 +169,8 @@ function lookupWithin(allowed: AllowedAddresses): LookupFunction {
 
 /** Leaves out the credentials and the query of a URL, because everybody can read the output. */
 function describe(probe: NetworkProbe): string {
+  if (probe.kind === 'tcp' && probe.grpcService !== undefined)
+    return `gRPC check ${formatEndpoint(probe)}${probe.grpcService && `/${probe.grpcService}`}`
   if (probe.kind === 'tcp') return `TCP connect ${formatEndpoint(probe)}`
   const { origin, pathname } = new URL(probe.url)
   return `HTTP ${probe.method ?? 'GET'} ${origin}${pathname}`

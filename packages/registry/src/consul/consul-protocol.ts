@@ -1,5 +1,6 @@
 import type { HttpProtocol } from '../http/http-protocol.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
+import { answerAnonymously } from './anonymous-reads.ts'
 import { Router } from './api/router.ts'
 import { kvRoutes } from './keys/kv-routes.ts'
 import { SessionChecks } from './keys/session-checks.ts'
@@ -20,7 +21,7 @@ const CONSUL_STATUS: ReadonlyMap<number, number> = new Map([
 
 const HEARTBEAT = /^\/v1\/(?:agent\/check\/(?:pass|warn|fail|update)|session\/renew)\//
 
-/** Consul's HTTP API. docs/guides/consul.md lists what it supports. */
+/** Consul's HTTP API. docs/reference/rules/consul.md lists what it supports. */
 export async function consulProtocol(context: ProtocolContext): Promise<HttpProtocol> {
   const { zk, basePath, catalog, datacenter, logger } = context
   const store = new KeyStore(zk, `${basePath}.consul`, logger)
@@ -53,6 +54,7 @@ export async function consulProtocol(context: ProtocolContext): Promise<HttpProt
     },
     isHeartbeat: ({ path }) => HEARTBEAT.test(path),
     handle: request => router.answer(request),
+    handleAnonymous: request => answerAnonymously(request, !catalog.isStale),
     refuse: (status, message) => ({
       status: CONSUL_STATUS.get(status) ?? status,
       headers: { 'Content-Type': 'text/plain; charset=utf-8' },

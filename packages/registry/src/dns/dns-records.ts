@@ -1,12 +1,12 @@
 import { isIP } from 'node:net'
-import type { CatalogInstance } from '@conclave/discovery'
+import { singlePortOf, type CatalogInstance } from '@conclave/discovery'
 import { encode, type Answer } from 'dns-packet'
 import { consulExtrasOf } from '../consul/services/consul-extras.ts'
 import { addressName, isHostName, NAME_SERVER, ZONE } from './dns-names.ts'
 
 export const HEADER_BYTES = 12
 /** The type, class, time to live and length that precede a record's data. */
-const FIXED_BYTES = 10
+export const FIXED_BYTES = 10
 /** The priority, weight and port that precede the target of an SRV record. */
 const SRV_NUMBERS_BYTES = 6
 
@@ -16,6 +16,8 @@ export interface DnsRecord {
   /** For SRV and NS, the address record of the target, and the place of the target's name in `bytes`. */
   readonly glue?: Buffer | undefined
   readonly targetAt?: number
+  /** For CNAME and SRV, a target that is a host name. */
+  readonly host?: string | undefined
 }
 
 /** The records of some instances, by type. All have a time to live of 0, so that no resolver keeps a dead instance. */
@@ -31,9 +33,10 @@ export function recordsOf(instances: readonly CatalogInstance[], datacenter: str
     if (host === undefined) continue
     const { address, type } = host
     const bytes = hosts.get(address) ?? withoutName({ name: '.', type, data: address })
-    if (!hosts.has(address)) set[type].push({ bytes })
+    const hostName = type === 'CNAME' ? address : undefined
+    if (!hosts.has(address)) set[type].push({ bytes, host: hostName })
     hosts.set(address, bytes)
-    const port = instance.port ?? instance.sslPort ?? 0
+    const port = singlePortOf(instance)
     if (endpoints.has(`${address} ${port}`)) continue
     endpoints.add(`${address} ${port}`)
     const glue = type === 'CNAME' ? undefined : bytes
@@ -45,6 +48,7 @@ export function recordsOf(instances: readonly CatalogInstance[], datacenter: str
         data: { priority: 1, weight: weightOf(instance), port, target },
       }),
       glue,
+      host: hostName,
       targetAt: FIXED_BYTES + SRV_NUMBERS_BYTES,
     })
   }
@@ -67,7 +71,12 @@ function hostOf(text: string): { address: string; type: 'A' | 'AAAA' | 'CNAME' }
 export function hostRecords(text: string): RecordSet {
   const host = hostOf(text)
   const own = host && {
-    [host.type]: [{ bytes: withoutName({ name: '.', type: host.type, data: host.address }) }],
+    [host.type]: [
+      {
+        bytes: withoutName({ name: '.', type: host.type, data: host.address }),
+        host: host.type === 'CNAME' ? host.address : undefined,
+      },
+    ],
   }
   return { A: [], AAAA: [], CNAME: [], SRV: [], ...own }
 }

@@ -1,6 +1,6 @@
 import type { CatalogService, ServiceCatalog } from '@conclave/discovery'
 import type { OptAnswer } from 'dns-packet'
-import type { DnsName } from './dns-names.ts'
+import { parseName, type DnsName } from './dns-names.ts'
 import { QueryParser, type DnsQuery } from './dns-query.ts'
 import {
   addressRecords,
@@ -20,6 +20,8 @@ const PLAIN_UDP_BYTES = 512
 /** HAProxy reads only UDP, and accepts up to this size. */
 const MAX_UDP_BYTES = 8_192
 const MAX_TCP_BYTES = 65_535
+/** The longest chain of CNAME records in one answer. */
+const MAX_ALIASES = 8
 
 const OPT = optRecord({})
 const BAD_VERSION = optRecord({ extendedRcode: 1 })
@@ -82,13 +84,44 @@ export class DnsResolver {
     if (name.kind === 'zone' && type === 'NS')
       return { rcode: RCODE.noError, records: [nameServerRecord(local)] }
     if (name.kind === 'zone' || name.kind === 'empty') return NO_DATA
-    const set = name.kind === 'server' ? hostRecords(local) : this.#recordsAt(name)
+    const set = this.#recordsAt(name, local)
     if (set === undefined) return this.#tree.hasNamesBelow(name) ? NO_DATA : NO_SUCH_NAME
     const records = this.#ofType(set, type)
-    return records.length === 0 ? NO_DATA : { rcode: RCODE.noError, records }
+    if (records.length === 0) return NO_DATA
+    if (type === 'SRV')
+      return { rcode: RCODE.noError, records: records.map(record => this.#withGlue(record, local)) }
+    return type === 'CNAME' ? { rcode: RCODE.noError, records } : this.#followAliases(records, type, local)
   }
 
-  #recordsAt(name: DnsName): RecordSet | undefined {
+  /** The resolver of the C library does not ask again for the target of an alias. */
+  #followAliases(first: DnsRecord[], type: string, local: string): DnsResult {
+    const aliases: DnsRecord[] = []
+    let records = first
+    while (records[0]?.host !== undefined) {
+      const [alias, host] = [records[0], records[0].host]
+      if (aliases.length === MAX_ALIASES || aliases.some(earlier => earlier.host === host))
+        return { rcode: RCODE.noError, aliases }
+      aliases.push(alias)
+      const set = this.#recordsOfHost(host, local)
+      records = set === undefined ? [] : this.#ofType(set, type)
+    }
+    return { rcode: RCODE.noError, aliases, records }
+  }
+
+  /** Adds an address to an SRV record whose target is a name of this zone. */
+  #withGlue(record: DnsRecord, local: string): DnsRecord {
+    const set = record.host === undefined ? undefined : this.#recordsOfHost(record.host, local)
+    if (set === undefined) return record
+    const addresses = set.A.length > 0 ? set.A : set.AAAA
+    return { ...record, glue: addresses[Math.floor(this.#random() * addresses.length)]?.bytes }
+  }
+
+  #recordsOfHost(host: string, local: string): RecordSet | undefined {
+    return this.#recordsAt(parseName(host.replace(/\.$/, ''), this.#datacenter), local)
+  }
+
+  #recordsAt(name: DnsName, local: string): RecordSet | undefined {
+    if (name.kind === 'server') return hostRecords(local)
     if (name.kind === 'address') return addressRecords(name.bytes)
     if (name.kind === 'node') return this.#tree.hasNode(name.name) ? hostRecords(name.name) : undefined
     if (name.kind === 'srv') return this.#healthy(name.name, name.tag)

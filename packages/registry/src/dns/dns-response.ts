@@ -1,10 +1,12 @@
-import { HEADER_BYTES, type DnsRecord } from './dns-records.ts'
+import { FIXED_BYTES, HEADER_BYTES, type DnsRecord } from './dns-records.ts'
 
 export const RCODE = { noError: 0, formatError: 1, noSuchName: 3, notImplemented: 4, refused: 5 } as const
 
 /** What a response says. */
 export interface DnsResult {
   readonly rcode: number
+  /** CNAME records that lead from the question's name to the name of `records`. */
+  readonly aliases?: readonly DnsRecord[]
   /** Shuffled in place. */
   readonly records?: DnsRecord[]
   /** A whole record with its name, as the only answer or as the authority of an empty answer. */
@@ -38,7 +40,7 @@ const scratch = Buffer.allocUnsafeSlow(65_535)
  */
 export function writeResponse(frame: DnsFrame, result: DnsResult, random: () => number): Buffer {
   const { query, questionEnd, maxBytes, opt } = frame
-  const { rcode, records = [], answer, authority } = result
+  const { rcode, aliases = [], records = [], answer, authority } = result
   // The question is copied, so that it keeps its case.
   let end = query.copy(scratch, 0, 0, questionEnd)
   const append = (bytes: Buffer, nameAt?: number): void => {
@@ -49,6 +51,14 @@ export function writeResponse(frame: DnsFrame, result: DnsResult, random: () => 
   /** The place of each address record's name. */
   const additional = new Map<Buffer, number>()
   let room = maxBytes - end - (opt?.length ?? 0)
+  let [ownerAt, aliasCount] = [HEADER_BYTES, 0]
+  for (const { bytes } of aliases) {
+    room -= 2 + bytes.length
+    if (room < 0) break
+    append(bytes, ownerAt)
+    ownerAt = end - bytes.length + FIXED_BYTES
+    aliasCount++
+  }
   let count = 0
   for (; count < records.length; count++) {
     const other = count + Math.floor(random() * (records.length - count))
@@ -60,7 +70,7 @@ export function writeResponse(frame: DnsFrame, result: DnsResult, random: () => 
       record.glue && targetAt <= MAX_POINTER && !additional.has(record.glue) ? record.glue : undefined
     room -= 2 + record.bytes.length + (glue === undefined ? 0 : 2 + glue.length)
     if (room < 0) break
-    append(record.bytes, HEADER_BYTES)
+    append(record.bytes, ownerAt)
     if (glue !== undefined) additional.set(glue, targetAt)
   }
   // c-ares, the resolver of Node.js, fails on additional records in a response that pointers cannot cover.
@@ -69,11 +79,15 @@ export function writeResponse(frame: DnsFrame, result: DnsResult, random: () => 
   if (authority !== undefined) append(authority)
   for (const [glue, nameAt] of additional) append(glue, nameAt)
   if (opt !== undefined) append(opt)
-  const isAuthoritative = records.length > 0 || answer !== undefined || authority !== undefined
-  const flags = (isAuthoritative ? AUTHORITATIVE : 0) | (count < records.length ? TRUNCATED : 0) | rcode
+  const isAuthoritative =
+    aliases.length + records.length > 0 || answer !== undefined || authority !== undefined
+  const flags =
+    (isAuthoritative ? AUTHORITATIVE : 0) |
+    (aliasCount + count < aliases.length + records.length ? TRUNCATED : 0) |
+    rcode
   scratch.writeUInt16BE(RESPONSE | (query.readUInt16BE(2) & OPCODE_AND_RECURSION_DESIRED) | flags, 2)
   scratch.writeUInt16BE(questionEnd > HEADER_BYTES ? 1 : 0, 4)
-  scratch.writeUInt16BE(count + (answer === undefined ? 0 : 1), 6)
+  scratch.writeUInt16BE(aliasCount + count + (answer === undefined ? 0 : 1), 6)
   scratch.writeUInt16BE(authority === undefined ? 0 : 1, 8)
   scratch.writeUInt16BE(additional.size + (opt === undefined ? 0 : 1), 10)
   return Buffer.from(scratch.subarray(0, end))

@@ -1,6 +1,6 @@
-import type { CatalogInstance, CatalogService } from '@conclave/discovery'
-import { extrasOf } from './eureka-registration.ts'
-import { overrideOf, statusOf } from './eureka-status.ts'
+import { metadataWith, speaksOnlyTls, type CatalogInstance, type CatalogService } from '@conclave/discovery'
+import { extrasOf } from './eureka-extras.ts'
+import { stateOf, statusOf } from './eureka-status.ts'
 
 // Eureka's documents as JSON. Fields that begin with `@` are attributes in XML, and `$` is an element's text. Java's
 // parser can refuse unknown fields, so these documents have only Eureka's. One value that does not fit Java's type makes
@@ -36,9 +36,10 @@ export function applicationDocument(
 }
 
 export function instanceDocument(instance: CatalogInstance, actionType: Action = 'ADDED'): object {
-  const { serviceName, id, address, port, sslPort, zone, meta, ttlMs, registeredAtMs } = instance
+  const { serviceName, id, address, port, sslPort, meta, ttlMs, registeredAtMs } = instance
   const extras = extrasOf(instance)
   const { dataCenter = 'MyOwn', dataCenterMeta, renewalIntervalInSecs = 30 } = extras ?? {}
+  const hasPlainPort = port !== null && (extras !== undefined || !speaksOnlyTls(instance))
   const timestamp = Math.min(Math.max(0, Math.trunc(registeredAtMs)), Number.MAX_SAFE_INTEGER)
   return {
     instanceId: id,
@@ -47,8 +48,8 @@ export function instanceDocument(instance: CatalogInstance, actionType: Action =
     ...(extras?.texts ?? { hostName: address, vipAddress: serviceName, secureVipAddress: serviceName }),
     ipAddr: address,
     status: statusOf(instance),
-    overriddenStatus: overrideOf(instance) ?? 'UNKNOWN',
-    port: { $: port ?? extras?.port ?? 0, '@enabled': String(port !== null) },
+    overriddenStatus: stateOf(instance, instance.maintenance).override ?? 'UNKNOWN',
+    port: { $: port ?? extras?.port ?? 0, '@enabled': String(hasPlainPort) },
     securePort: { $: sslPort ?? extras?.securePort ?? 0, '@enabled': String(sslPort !== null) },
     countryId: 1,
     dataCenterInfo:
@@ -65,7 +66,7 @@ export function instanceDocument(instance: CatalogInstance, actionType: Action =
       evictionTimestamp: 0,
       serviceUpTimestamp: timestamp,
     },
-    metadata: readable({ ...(zone !== null && { zone }), ...meta }),
+    metadata: readable(extras === undefined ? metadataWith(instance, meta) : meta),
     isCoordinatingDiscoveryServer: 'false',
     lastUpdatedTimestamp: String(timestamp),
     lastDirtyTimestamp: String(extras?.lastDirtyTimestamp ?? timestamp),

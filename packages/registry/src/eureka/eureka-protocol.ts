@@ -6,8 +6,10 @@ import type { ProtocolContext } from '../protocol-context.ts'
 import { EurekaAnswers, formatOf } from './eureka-answers.ts'
 import { RecentChanges } from './eureka-delta.ts'
 import { virtualAddressesOf } from './eureka-documents.ts'
-import { extrasOf, newerOf, parseRegistration, withMetadata } from './eureka-registration.ts'
-import { overriding, parseStatus, statusCheck, statusOf } from './eureka-status.ts'
+import { extrasOf } from './eureka-extras.ts'
+import { parseRegistration, withMetadata } from './eureka-registration.ts'
+import { statusOf } from './eureka-status.ts'
+import { beginOverride, endOverride, register } from './eureka-writes.ts'
 
 /** Spring's prefix is `/eureka/`, and Netflix's `/eureka/v2/`. Spring doubles the slash if its URL ends with one. */
 const PREFIX = /^\/eureka\/+(?:v2\/+)?/
@@ -55,10 +57,10 @@ export class EurekaProtocol implements HttpProtocol {
     },
     { method: 'POST', pattern: /^apps\/([^/]+)$/, handle: (request, app) => this.#register(request, app) },
     this.#change('PUT', '/status', ['value', 'lastDirtyTimestamp'], (instance, query) =>
-      this.#override(instance, query.get('value')),
+      beginOverride(this.#context.registry, instance, query),
     ),
     this.#change('DELETE', '/status', ['value', 'lastDirtyTimestamp'], (instance, query) =>
-      this.#endOverride(instance, query.get('value')),
+      endOverride(this.#context.registry, instance, query),
     ),
     this.#change('PUT', '/metadata', 'any', (instance, query) => this.#addMetadata(instance, query)),
     this.#change('PUT', '', ['status', 'overriddenstatus', 'lastDirtyTimestamp'], (instance, query) =>
@@ -142,12 +144,9 @@ export class EurekaProtocol implements HttpProtocol {
   async #register(request: HttpRequest, app: string): Promise<Answer> {
     if (/xml/i.test(request.headers['content-type'] ?? ''))
       throw new Refusal(415, 'Conclave accepts a registration only as JSON')
-    const { description, maintenance } = parseRegistration(app, await request.json())
-    request.target = description.id
-    await reviseInstance(this.#context.registry, description, stored => {
-      const newer = newerOf(stored, description)
-      return { description: newer, maintenance: newer === description ? maintenance : undefined }
-    })
+    const registration = parseRegistration(app, await request.json())
+    request.target = registration.description.id
+    await register(this.#context.registry, registration)
     return { status: 204 }
   }
 
@@ -171,24 +170,8 @@ export class EurekaProtocol implements HttpProtocol {
     const isOutdated =
       Number(query.get('lastDirtyTimestamp')) > (extrasOf(instance)?.lastDirtyTimestamp ?? Infinity)
     // After an override has ended without a status, only a registration can tell the status.
-    const isUnknown = statusOf(instance) === 'UNKNOWN' && instance.maintenance === undefined
+    const isUnknown = statusOf(instance) === 'UNKNOWN'
     return !isOutdated && !isUnknown && this.#context.registry.renew(instance)
-  }
-
-  async #override(instance: CatalogInstance, value: string | null): Promise<boolean> {
-    const status = parseStatus(value, 'the parameter value')
-    return status === 'UP'
-      ? this.#endOverride(instance, status)
-      : this.#context.registry.setMaintenance(instance, overriding(status))
-  }
-
-  /** `value` counts as the instance's own status until it reports another. */
-  async #endOverride(instance: CatalogInstance, value: string | null): Promise<boolean> {
-    const { registry } = this.#context
-    const check =
-      value === null ? undefined : statusCheck(instance.id, parseStatus(value, 'the parameter value'))
-    if (check !== undefined && extrasOf(instance) !== undefined) await registry.putCheck(instance, check)
-    return registry.setMaintenance(instance, undefined)
   }
 
   #addMetadata({ serviceName, id, address }: CatalogInstance, query: URLSearchParams): Promise<boolean> {

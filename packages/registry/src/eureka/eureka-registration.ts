@@ -1,32 +1,9 @@
 import { isRecord } from '@conclave/core'
-import type { CatalogInstance, DurableDescription, Maintenance } from '@conclave/discovery'
+import { factsIn, type DurableDescription } from '@conclave/discovery'
 import { Refusal } from '../http/refusal.ts'
-import { overriding, parseStatus, statusCheck, toStatus } from './eureka-status.ts'
-
-/** The fields of an instance that only Eureka's clients read. */
-const TEXTS = [
-  'hostName',
-  'vipAddress',
-  'secureVipAddress',
-  'appGroupName',
-  'asgName',
-  'homePageUrl',
-  'statusPageUrl',
-  'healthCheckUrl',
-  'secureHealthCheckUrl',
-] as const
-
-/** The field `extras.eureka` of an instance. */
-export interface EurekaExtras {
-  readonly texts: Partial<Record<(typeof TEXTS)[number], string>>
-  /** Clients name both ports, even one that is not enabled. */
-  readonly port: number
-  readonly securePort: number
-  readonly dataCenter: string
-  readonly dataCenterMeta: Readonly<Record<string, string>>
-  readonly renewalIntervalInSecs: number
-  readonly lastDirtyTimestamp: number | undefined
-}
+import { TEXTS, type EurekaExtras } from './eureka-extras.ts'
+import type { StatusState } from './eureka-rules.ts'
+import { parseStatus, statusCheck, toStatus } from './eureka-status.ts'
 
 const DEFAULT_LEASE_S = 90
 const DEFAULT_RENEWAL_S = 30
@@ -35,8 +12,8 @@ type Fields = Readonly<Record<string, unknown>>
 
 export interface EurekaRegistration {
   readonly description: DurableDescription
-  /** The override that the instance brings along. */
-  readonly maintenance: Maintenance | undefined
+  /** The status and the override that the instance brings along. */
+  readonly reported: StatusState
 }
 
 /** Translates the body of `POST apps/APP`. */
@@ -64,6 +41,7 @@ export function parseRegistration(app: string, body: unknown): EurekaRegistratio
     renewalIntervalInSecs: count(lease, 'renewalIntervalInSecs') || DEFAULT_RENEWAL_S,
     lastDirtyTimestamp: count(fields, 'lastDirtyTimestamp'),
   }
+  const status = parseStatus(fields['status'] ?? 'UP', 'status')
   const description = {
     // Clients send the app in capitals. The virtual address usually has the spelling that its owner has chosen.
     serviceName: vipAddress?.toLowerCase() === app.toLowerCase() ? vipAddress : app.toLowerCase(),
@@ -71,32 +49,16 @@ export function parseRegistration(app: string, body: unknown): EurekaRegistratio
     address: text(fields, 'ipAddr') ?? hostName,
     port: port.isEnabled ? port.number : undefined,
     sslPort: securePort.isEnabled ? securePort.number : undefined,
-    zone: meta['zone'],
+    zone: dataCenterMeta['availability-zone'],
+    ...factsIn(meta),
     meta,
-    checks: [statusCheck(id, parseStatus(fields['status'] ?? 'UP', 'status'))],
+    checks: [statusCheck(id, status)],
     ttlMs: 1_000 * (count(lease, 'durationInSecs') || DEFAULT_LEASE_S),
     extras: { eureka },
   }
   // Python's client and Eureka's older codec use lower case. `UNKNOWN` stands for no override.
   const override = toStatus(fields['overriddenStatus'] ?? fields['overriddenstatus']) ?? 'UNKNOWN'
-  return { description, maintenance: override === 'UNKNOWN' ? undefined : overriding(override) }
-}
-
-/** `undefined` if the instance has registered through another interface. */
-export function extrasOf({
-  extras,
-}: Pick<CatalogInstance | DurableDescription, 'extras'>): EurekaExtras | undefined {
-  const eureka = extras?.['eureka']
-  return isRecord(eureka) && isRecord(eureka['texts']) ? (eureka as unknown as EurekaExtras) : undefined
-}
-
-/** A client retries on other servers, so an old registration can arrive after a newer one. */
-export function newerOf(
-  stored: DurableDescription | undefined,
-  given: DurableDescription,
-): DurableDescription {
-  const storedAt = (stored && extrasOf(stored)?.lastDirtyTimestamp) ?? 0
-  return storedAt > (extrasOf(given)?.lastDirtyTimestamp ?? Infinity) ? stored! : given
+  return { description, reported: { status, override: override === 'UNKNOWN' ? undefined : override } }
 }
 
 /** The same registration with more metadata. */
@@ -104,7 +66,7 @@ export function withMetadata(
   stored: DurableDescription,
   more: Readonly<Record<string, string>>,
 ): DurableDescription {
-  return { ...stored, zone: more['zone'] ?? stored.zone, meta: { ...stored.meta, ...more } }
+  return { ...stored, ...factsIn(more), meta: { ...stored.meta, ...more } }
 }
 
 /** A port is a number, or `{"$": 80, "@enabled": "true"}`. */

@@ -1,10 +1,9 @@
-import type { CatalogInstance, CheckDescription, Maintenance } from '@conclave/discovery'
+import type { CatalogInstance, CheckDescription, DurableDescription, Maintenance } from '@conclave/discovery'
 import { Refusal } from '../http/refusal.ts'
+import { extrasOf } from './eureka-extras.ts'
+import { STATUSES, type EurekaStatus, type StatusState } from './eureka-rules.ts'
 
 // The status that an instance reports is a check. An override is maintenance, so every protocol can see it and end it.
-
-const STATUSES = ['UP', 'DOWN', 'STARTING', 'OUT_OF_SERVICE', 'UNKNOWN'] as const
-export type EurekaStatus = (typeof STATUSES)[number]
 
 const OVERRIDE = 'Eureka status override: '
 
@@ -27,19 +26,30 @@ export function overriding(status: EurekaStatus): Maintenance | undefined {
   return status === 'UP' ? undefined : { reason: `${OVERRIDE}${status}` }
 }
 
-export function overrideOf({ maintenance }: CatalogInstance): EurekaStatus | undefined {
-  return (
-    maintenance &&
-    (STATUSES.find(status => maintenance.reason === `${OVERRIDE}${status}`) ?? 'OUT_OF_SERVICE')
-  )
+/** The override that maintenance stands for. `undefined` if another interface has begun the maintenance. */
+export function overrideIn({ reason }: Maintenance): EurekaStatus | undefined {
+  return STATUSES.find(status => reason === `${OVERRIDE}${status}`)
+}
+
+export function stateOf(
+  instance: Pick<DurableDescription, 'id' | 'checks' | 'extras'>,
+  maintenance: Maintenance | undefined,
+): StatusState {
+  const overridden = extrasOf(instance)?.overridden
+  if (maintenance !== undefined) {
+    const override = overrideIn(maintenance)
+    if (override !== undefined && overridden?.override === override) return overridden
+    return { status: override ?? 'OUT_OF_SERVICE', override: override ?? 'OUT_OF_SERVICE' }
+  }
+  const failing = instance.checks?.filter(({ status }) => status === 'critical') ?? []
+  const reported = failing.find(({ id }) => id === `eureka:${instance.id}`)?.output
+  return {
+    status:
+      failing.length === 0 ? 'UP' : (STATUSES.find(each => each !== 'UP' && each === reported) ?? 'DOWN'),
+    override: overridden?.override === 'UP' ? 'UP' : undefined,
+  }
 }
 
 export function statusOf(instance: CatalogInstance): EurekaStatus {
-  if (instance.health !== 'critical') return 'UP'
-  const reported = instance.checks.find(
-    ({ id, status }) => id === `eureka:${instance.id}` && status === 'critical',
-  )
-  return (
-    overrideOf(instance) ?? STATUSES.find(status => status !== 'UP' && status === reported?.output) ?? 'DOWN'
-  )
+  return instance.health === 'critical' ? stateOf(instance, instance.maintenance).status : 'UP'
 }

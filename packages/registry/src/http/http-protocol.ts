@@ -22,6 +22,8 @@ export interface HttpProtocol {
   isHeartbeat?(request: HttpRequest): boolean
   /** Throws `Refusal`, or another `ConclaveError`. */
   handle(request: HttpRequest): Answer | Promise<Answer>
+  /** Answers a request that needs a token and has none. `undefined` refuses it, which is the default. */
+  handleAnonymous?(request: HttpRequest): Promise<Answer | undefined>
   /** Formats an error. Default: plain text. */
   refuse?(status: number, message: string): Answer
   close?(): Promise<void>

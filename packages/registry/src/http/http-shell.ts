@@ -19,13 +19,16 @@ import type { ProtocolContext } from '../protocol-context.ts'
 import type { Settings } from '../registry-options.ts'
 import { auditRequest } from './audit.ts'
 import type { Answer, HttpProtocol, Need } from './http-protocol.ts'
+import { MissingTokens } from './missing-tokens.ts'
 import { Refusal, statusOf } from './refusal.ts'
 import { HttpRequest } from './request.ts'
-import type { WaitingRoom } from './waiting-room.ts'
+import { WaitingRoom } from './waiting-room.ts'
 
 const HOW_TO_SEND = "set it in your client, or send the header 'Authorization: Bearer <token>'"
 /** The connections beyond those of waiting queries. */
 const SPARE_CONNECTIONS = 4_096
+/** Queries without a token wait apart, so that they cannot take the places of the others. */
+const MAX_ANONYMOUS_WAITING = 1_024
 /** Longer than the 30 s between two renewals of Eureka's clients, and than the 90 s for which Go keeps a connection. */
 const KEEP_ALIVE_MS = 100_000
 /** The time to send a request. It does not limit the wait for the answer. */
@@ -39,6 +42,8 @@ export class HttpShell {
   readonly #context: ProtocolContext
   readonly #settings: Settings
   readonly #waiting: WaitingRoom
+  readonly #anonymousWaiting: WaitingRoom
+  readonly #missingTokens: MissingTokens
   readonly #server: Server
   readonly #probes: Probes = { isReady: () => this.#context.zk.state === 'connected' }
   /** A promise, because clients can connect while the check opens. */
@@ -52,6 +57,11 @@ export class HttpShell {
     this.#context = context
     this.#settings = settings
     this.#waiting = waiting
+    this.#anonymousWaiting = new WaitingRoom(
+      context.clock,
+      Math.min(settings.maxWaiting, MAX_ANONYMOUS_WAITING),
+    )
+    this.#missingTokens = new MissingTokens(context.logger, context.clock)
     const timeouts = { keepAliveTimeout: KEEP_ALIVE_MS, requestTimeout: REQUEST_TIMEOUT_MS }
     const serve = this.#serve.bind(this)
     this.#server =
@@ -78,6 +88,7 @@ export class HttpShell {
 
   async close(): Promise<void> {
     const closed = new Promise(resolve => this.#server.close(resolve))
+    this.#anonymousWaiting.close()
     // Queries that have just been woken send their answers.
     await setImmediate()
     this.#server.closeAllConnections()
@@ -92,7 +103,7 @@ export class HttpShell {
       const need = this.#protocol.needs(request)
       const answer = this.#isOpen(request, need)
         ? this.#protocol.handle(request)
-        : this.#identify(request, response).then(grant => this.#answer(request, need, grant))
+        : this.#admit(request, need, response)
       if (!(answer instanceof Promise)) return this.#send(response, answer)
       answer
         .then(found => this.#send(response, found))
@@ -111,15 +122,22 @@ export class HttpShell {
     return true
   }
 
-  async #identify(request: HttpRequest, response: ServerResponse): Promise<Grant> {
+  async #admit(request: HttpRequest, need: Need, response: ServerResponse): Promise<Answer> {
     const { socket } = response.req
     const { headers } = request
     const token = this.#protocol.tokenOf?.(request) ?? tokenIn(headers.authorization)
     const isOwner = async (): Promise<boolean> => (await this.#ownerCheck)?.isOwner(socket) ?? false
     const asking = { headers, token, isOwner, what: 'this registry', howToSend: HOW_TO_SEND }
     const found = await this.#settings.access.identify(asking, response)
-    if ('status' in found) throw new Refusal(found.status, found.message)
-    return found
+    if (!('status' in found)) return this.#answer(request, need, found)
+    if (token === undefined && found.status === 401) {
+      this.#missingTokens.report(request)
+      const answer = await this.#protocol.handleAnonymous?.(
+        new HttpRequest(response.req, 0, this.#anonymousWaiting),
+      )
+      if (answer !== undefined) return answer
+    }
+    throw new Refusal(found.status, found.message)
   }
 
   async #answer(request: HttpRequest, need: Need, grant: Grant): Promise<Answer> {

@@ -1,5 +1,5 @@
 import { formatEndpoint } from '@conclave/core'
-import type { CatalogInstance, CatalogSnapshot } from '@conclave/discovery'
+import { singlePortOf, speaksOnlyTls, type CatalogInstance, type CatalogSnapshot } from '@conclave/discovery'
 import type { Answer, HttpProtocol } from '../http/http-protocol.ts'
 import { Refusal } from '../http/refusal.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
@@ -47,10 +47,10 @@ function targetGroupOf({
   zone,
   meta,
 }: CatalogInstance): object[] {
-  const usedPort = port || sslPort
+  const usedPort = singlePortOf({ port, sslPort })
   if (!usedPort) return []
   const labels = {
-    ...(!port && { __scheme__: 'https' }),
+    ...(speaksOnlyTls({ port, sslPort }) && { __scheme__: 'https' }),
     __meta_conclave_service: serviceName,
     __meta_conclave_id: id,
     __meta_conclave_health: health,

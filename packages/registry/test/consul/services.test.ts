@@ -102,8 +102,8 @@ test('consul services - what is wrong or not supported is refused, and registers
     [{ Name: 'a', Connect: { SidecarService: {} } }, 'Connect.SidecarService is not supported'],
     [{ Name: 'a', Check: { Args: ['true'], Interval: '1s' } }, 'never runs a command'],
     [
-      { Name: 'a', Checks: [{ GRPC: '127.0.0.1:1', Interval: '1s' }] },
-      'does not support the field Checks[0].GRPC',
+      { Name: 'a', Checks: [{ UDP: '127.0.0.1:1', Interval: '1s' }] },
+      'does not support the field Checks[0].UDP',
     ],
     [{ Name: 'a', Check: { TTL: 'soon' } }, 'Check.TTL must be a duration'],
     [{ Name: 'a', Check: { TCP: '127.0.0.1:1' } }, 'Check.Interval must be above 0'],
@@ -112,7 +112,7 @@ test('consul services - what is wrong or not supported is refused, and registers
     expect(await a.put(REGISTER, body)).toMatchObject({ status: 400, text: expect.stringContaining(text) })
   }
   const reads: [string, number, string][] = [
-    ['health/service/a?filter=Service.Port==80', 400, 'does not support the parameter "filter"'],
+    ['agent/members?filter=Port==80', 400, 'does not support the parameter "filter"'],
     ['catalog/services?node-meta=a:b', 400, 'does not support the parameter "node-meta"'],
     ['health/service/a?dc=other', 500, 'No path to datacenter'],
     ['health/service/a?index=-1', 400, 'index must be a whole number'],
@@ -140,7 +140,7 @@ test('consul - takes a token in each way that its clients use', async () => {
   }
   expect(await statuses(tokens.write)).toEqual([200, 200, 200, 200, 200])
   expect(await statuses(tokens.read)).toEqual([403, 403, 403, 200, 200])
-  expect(await statuses('')).toEqual([403, 403, 403, 403, 403])
+  expect(await statuses('')).toEqual([403, 403, 403, 403, 200])
 })
 
 test('consul - without a given token, other users see services, but neither keys nor sessions', async () => {

@@ -18,6 +18,11 @@ export function indexed(answer: Answer, index: number): Answer {
   return { ...answer, headers: { ...answer.headers, ...headers } }
 }
 
+/** Adds the header of a query that blocks on a hash instead of an index. */
+export function hashed(answer: Answer, hash: string): Answer {
+  return { ...answer, headers: { ...answer.headers, 'X-Consul-ContentHash': hash } }
+}
+
 /** Says that the answer is the last known state, as a Consul server without a leader does. */
 export function stale(answer: Answer, ageMs: number): Answer {
   const headers = { 'X-Consul-KnownLeader': 'false', 'X-Consul-LastContact': String(Math.ceil(ageMs)) }

@@ -1,5 +1,7 @@
 import type { Answer } from '../../http/http-protocol.ts'
 import type { HttpRequest } from '../../http/request.ts'
+import type { Filter } from '../filter/compile-filter.ts'
+import type { Selectors } from '../filter/selectors.ts'
 
 /** A request for a route. */
 export interface Call {
@@ -7,6 +9,8 @@ export interface Call {
   readonly query: URLSearchParams
   /** The decoded rest of the path, which can contain slashes. */
   readonly name: string
+  /** The parameter `filter`. A route with `selectors` must apply it. */
+  readonly filter: Filter
 }
 
 export interface Route {
@@ -16,5 +20,7 @@ export interface Route {
   readonly nameIs?: string
   /** The supported parameters, beside those that every route takes. */
   readonly parameters?: readonly string[]
+  /** What `filter` can name. Without them, the route refuses that parameter. */
+  readonly selectors?: Selectors
   answer(call: Call): Answer | Promise<Answer>
 }

@@ -1,6 +1,7 @@
 import type { Answer } from '../../http/http-protocol.ts'
 import { Refusal } from '../../http/refusal.ts'
 import { decodePart, type HttpRequest } from '../../http/request.ts'
+import { compileFilter } from '../filter/compile-filter.ts'
 import type { Route } from './route.ts'
 
 const PREFIX = '/v1/'
@@ -35,7 +36,11 @@ export class Router {
       route,
       start: PREFIX + route.path.replace(/\*$/, ''),
       takesName: route.path.endsWith('*'),
-      parameters: new Set([...COMMON_PARAMETERS, ...(route.parameters ?? [])]),
+      parameters: new Set([
+        ...COMMON_PARAMETERS,
+        ...(route.parameters ?? []),
+        ...(route.selectors ? ['filter'] : []),
+      ]),
     }))
   }
 
@@ -52,7 +57,9 @@ export class Router {
     })
     const name = decodePart(request.path.slice(start.length))
     if (name === '' && route.nameIs !== undefined) throw new Refusal(400, `Missing ${route.nameIs}`)
-    return route.answer({ request, query, name })
+    const [text = '', second] = query.getAll('filter').filter(each => each !== '')
+    if (second !== undefined) throw new Refusal(400, 'A query can have only one filter: join them with "and"')
+    return route.answer({ request, query, name, filter: compileFilter(text, route.selectors ?? {}) })
   }
 
   #find({ method, path }: HttpRequest): Entry {

@@ -9,11 +9,12 @@ import { json } from '../api/answers.ts'
 import { callerOf } from '../api/caller.ts'
 import { NS_PER_MS } from '../api/fields.ts'
 import type { Call, Route } from '../api/route.ts'
+import { CHECK, SERVICE } from '../filter/selectors.ts'
 import { MIN_TTL_MS } from '../keys/session-settings.ts'
+import { agentServiceRoute, instanceWithId } from './agent-service-route.ts'
 import type { CatalogReader } from './catalog-reader.ts'
 import { registeredBy } from './consul-extras.ts'
 import { instancesOf, nodeIdOf } from './nodes.ts'
-import { theOne } from './registration-routes.ts'
 import { agentServiceJson, checksJson } from './shapes.ts'
 
 /** Clients choose their features by this version. Nomad places no service on a host with an older one. */
@@ -34,11 +35,6 @@ export function agentRoutes({ catalog, datacenter }: ProtocolContext, reader: Ca
   })
   const own = ({ request }: Call): CatalogInstance[] =>
     registeredBy(callerOf(request), instancesOf(catalog.current))
-  const withId = (id: string): CatalogInstance => {
-    const instance = theOne(catalog.withId(id), id)
-    if (instance === undefined) throw new Refusal(404, `unknown service ID: ${id}`)
-    return instance
-  }
   return [
     get('self', ({ request }) => {
       const agent = { NodeName: AGENT_NAME, NodeID: nodeIdOf(AGENT_NAME), Server: true, Version: API_VERSION }
@@ -49,27 +45,27 @@ export function agentRoutes({ catalog, datacenter }: ProtocolContext, reader: Ca
       })
     }),
     get('members', ({ request }) => json([memberJson(request, datacenter)]), { parameters: ['segment'] }),
-    get('services', call =>
-      json(Object.fromEntries(own(call).map(each => [each.id, agentServiceJson(each)]))),
-    ),
-    get('checks', call => {
-      const checks = own(call).flatMap(checksJson)
-      return json(Object.fromEntries(checks.map(check => [check.CheckID, check])))
-    }),
     get(
-      'service/*',
-      ({ name }) => {
-        // Some old clients write with GET. They would take a 404 for success.
-        if (/^(register$|deregister\/|maintenance\/)/.test(name))
-          throw new Refusal(405, 'method GET not allowed')
-        return json(agentServiceJson(withId(name)))
+      'services',
+      call => {
+        const services = own(call).map(agentServiceJson).filter(call.filter)
+        return json(Object.fromEntries(services.map(service => [service.ID, service])))
       },
-      { nameIs: 'service ID' },
+      { selectors: SERVICE },
     ),
+    get(
+      'checks',
+      call => {
+        const checks = own(call).flatMap(checksJson).filter(call.filter)
+        return json(Object.fromEntries(checks.map(check => [check.CheckID, check])))
+      },
+      { selectors: CHECK },
+    ),
+    agentServiceRoute(catalog, reader),
     get(
       'health/service/id/*',
       ({ name, query }) => {
-        const instance = withId(name)
+        const instance = instanceWithId(catalog, name)
         return healthAnswer(query, [instance], healthJson(instance))
       },
       { nameIs: 'service ID', parameters: ['format'] },

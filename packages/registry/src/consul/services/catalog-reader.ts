@@ -53,7 +53,10 @@ export class CatalogReader {
     return this.#catalog.isStale ? stale(answer, this.#catalog.staleForMs) : answer
   }
 
-  #answer<S extends Source>(call: Call, query: CatalogQuery<S>): Answer | Promise<Answer> {
+  #answer<S extends Source>(call: Call, given: CatalogQuery<S>): Answer | Promise<Answer> {
+    const filters = call.query.getAll('filter')
+    const query =
+      filters.length === 0 ? given : { ...given, variant: JSON.stringify({ filters, of: given.variant }) }
     const options = readOptionsOf(call.query)
     const mustWait = options.index > 0 || options.consistency === 'consistent'
     return mustWait ? this.#answerLater(call, query, options) : this.#encoded(query)

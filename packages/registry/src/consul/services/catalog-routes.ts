@@ -5,6 +5,8 @@ import { json } from '../api/answers.ts'
 import { callerOf } from '../api/caller.ts'
 import { booleanOf } from '../api/parameters.ts'
 import type { Call, Route } from '../api/route.ts'
+import { EVERYTHING } from '../filter/compile-filter.ts'
+import { CATALOG_ENTRY, CHECK, HEALTH_ENTRY, NODE, SERVICE } from '../filter/selectors.ts'
 import type { CatalogReader } from './catalog-reader.ts'
 import { allNodes, findNode, instancesOf, nodesOf, type NodeWithInstances } from './nodes.ts'
 import {
@@ -24,6 +26,7 @@ export function healthRoutes(reader: CatalogReader, datacenter: string): Route[]
     {
       method: 'GET',
       path: 'health/service/*',
+      selectors: HEALTH_ENTRY,
       nameIs: 'service name',
       parameters: ['passing', 'tag'],
       answer: call => {
@@ -32,30 +35,37 @@ export function healthRoutes(reader: CatalogReader, datacenter: string): Route[]
         return reader.service(call, variantOf(mustPass ? 'passing' : 'health', tags), ({ instances }) =>
           withTags(instances, tags)
             .filter(({ health }) => !mustPass || health === 'passing')
-            .map(instance => healthJson(instance, datacenter)),
+            .map(instance => healthJson(instance, datacenter))
+            .filter(call.filter),
         )
       },
     },
     {
       method: 'GET',
       path: 'health/checks/*',
+      selectors: CHECK,
       nameIs: 'service name',
-      answer: call => reader.service(call, 'checks', ({ instances }) => instances.flatMap(checksJson)),
+      answer: call =>
+        reader.service(call, 'checks', ({ instances }) => instances.flatMap(checksJson).filter(call.filter)),
     },
     {
       method: 'GET',
       path: 'health/state/*',
+      selectors: CHECK,
       answer: call => {
         const state = call.name
         if (!STATES.includes(state)) throw new Refusal(400, `The state must be one of ${STATES.join(', ')}`)
         return reader.all(call, `state ${state}`, all =>
-          allChecks(instancesOf(all)).filter(({ Status }) => state === 'any' || Status === state),
+          allChecks(instancesOf(all))
+            .filter(({ Status }) => state === 'any' || Status === state)
+            .filter(call.filter),
         )
       },
     },
     {
       method: 'GET',
       path: 'health/node/*',
+      selectors: CHECK,
       nameIs: 'node name',
       answer: call =>
         aboutNode(reader, call, 'checks', node =>
@@ -64,7 +74,7 @@ export function healthRoutes(reader: CatalogReader, datacenter: string): Route[]
             : [
                 nodeCheckJson(node.name),
                 ...node.instances.flatMap(checksJson).map(check => ({ ...check, Node: node.name })),
-              ],
+              ].filter(call.filter),
         ),
     },
   ]
@@ -75,46 +85,59 @@ export function catalogRoutes(reader: CatalogReader, datacenter: string): Route[
     {
       method: 'GET',
       path: 'catalog/service/*',
+      selectors: CATALOG_ENTRY,
       nameIs: 'service name',
       parameters: ['tag'],
       answer: call => {
         const tags = call.query.getAll('tag')
         return reader.service(call, variantOf('catalog', tags), ({ instances }) =>
-          withTags(instances, tags).map(instance => catalogServiceJson(instance, datacenter)),
+          withTags(instances, tags)
+            .map(instance => catalogServiceJson(instance, datacenter))
+            .filter(call.filter),
         )
       },
     },
     {
       method: 'GET',
       path: 'catalog/services',
+      selectors: CATALOG_ENTRY,
       answer: call =>
         reader.all(call, 'services', ({ services }) =>
           Object.fromEntries(
-            services.map(({ name, instances }) => [
-              name,
-              [...new Set(instances.flatMap(({ tags }) => tags))],
-            ]),
+            services.flatMap(({ name, instances }) => {
+              const found =
+                call.filter === EVERYTHING
+                  ? instances
+                  : instances.filter(each => call.filter(catalogServiceJson(each, datacenter)))
+              return found.length === 0 ? [] : [[name, [...new Set(found.flatMap(({ tags }) => tags))]]]
+            }),
           ),
         ),
     },
     {
       method: 'GET',
       path: 'catalog/nodes',
+      selectors: NODE,
       answer: call => {
         const caller = callerOf(call.request)
         return reader.all(call, `nodes ${caller.address}`, all =>
-          allNodes(all, caller).map(node => nodeJson(node, datacenter)),
+          allNodes(all, caller)
+            .map(node => nodeJson(node, datacenter))
+            .filter(call.filter),
         )
       },
     },
     {
       method: 'GET',
       path: 'catalog/node/*',
+      selectors: SERVICE,
       nameIs: 'node name',
       answer: call =>
         aboutNode(reader, call, 'node', node => {
           if (node === undefined) return null
-          const services = node.instances.map(instance => [instance.id, serviceJson(instance)] as const)
+          const services = node.instances
+            .map(instance => [instance.id, serviceJson(instance)] as const)
+            .filter(([, service]) => call.filter(service))
           return { Node: nodeJson(node, datacenter), Services: Object.fromEntries(services) }
         }),
     },

@@ -6,6 +6,7 @@ import type { Caller } from '../api/caller.ts'
 export interface ConsulExtras {
   /** `Caller.host` of the client that has registered the instance. Release 0.3.0 did not store it. */
   readonly host?: string | undefined
+  /** Absent if the registration had no `Weights`. */
   readonly warningWeight?: number | undefined
   readonly enableTagOverride?: boolean | undefined
   readonly taggedAddresses?: unknown

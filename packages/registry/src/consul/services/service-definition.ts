@@ -1,4 +1,4 @@
-import type { CheckDescription, DurableRegistry } from '@conclave/discovery'
+import { factsFromConsul, type CheckDescription, type DurableRegistry } from '@conclave/discovery'
 import { Refusal } from '../../http/refusal.ts'
 import type { Caller } from '../api/caller.ts'
 import { Fields, isEmpty } from '../api/fields.ts'
@@ -32,7 +32,6 @@ export function serviceOf(body: unknown, caller: Caller): ServiceDefinition {
     port: fields.count('Port', MAX_UINT16),
     tags: fields.texts('Tags'),
     meta: fields.textsByName('Meta'),
-    weight,
     checks: checksOf(fields, id, serviceName),
     extras: { consul },
   }
@@ -43,7 +42,8 @@ export function serviceOf(body: unknown, caller: Caller): ServiceDefinition {
   connect.refuseRest()
   weights.refuseRest()
   fields.refuseRest()
-  return definition
+  const stated = factsFromConsul(definition)
+  return { ...definition, ...stated, weight: weight ?? stated.weight }
 }
 
 function checksOf(fields: Fields, serviceId: string, serviceName: string): CheckDescription[] {

@@ -1,4 +1,4 @@
-import type { CatalogCheck, CatalogInstance } from '@conclave/discovery'
+import { metadataForConsul, singlePortOf, type CatalogCheck, type CatalogInstance } from '@conclave/discovery'
 import { AGENT_CHECK } from '../api/agent-name.ts'
 import { consulExtrasOf } from './consul-extras.ts'
 import { nodeAt, nodeIdOf, type Node } from './nodes.ts'
@@ -31,16 +31,18 @@ function nodeFields({ name, address }: Node, datacenter: string): object {
 /** An instance as the endpoints below `agent` show it. */
 export function agentServiceJson(instance: CatalogInstance) {
   const extras = consulExtrasOf(instance)
+  // An instance of this API reads as it was registered. Nomad would otherwise register it again and again.
+  const weight = extras !== undefined && extras.warningWeight === undefined ? 1 : instance.weight
   return {
     ID: instance.id,
     Service: instance.serviceName,
     Tags: instance.tags,
     Address: instance.address,
     TaggedAddresses: extras?.taggedAddresses,
-    Meta: instance.meta,
-    Port: instance.port ?? instance.sslPort ?? 0,
+    Meta: extras === undefined ? metadataForConsul(instance, instance.meta) : instance.meta,
+    Port: singlePortOf(instance),
     // Clients read the weights as integers.
-    Weights: { Passing: Math.ceil(instance.weight), Warning: extras?.warningWeight ?? 1 },
+    Weights: { Passing: Math.ceil(weight), Warning: extras?.warningWeight ?? 1 },
     EnableTagOverride: extras?.enableTagOverride ?? false,
   }
 }
@@ -107,6 +109,7 @@ export function checksJson(instance: CatalogInstance): CheckJson[] {
 }
 
 function typeOf({ probe }: CatalogCheck): string {
+  if (probe.kind === 'tcp' && probe.grpcService !== undefined) return 'grpc'
   return probe.kind === 'reported' ? '' : probe.kind
 }
 

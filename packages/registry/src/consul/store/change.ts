@@ -1,6 +1,6 @@
 import { acceptFormat, ConclaveError, isRecord, parseJson } from '@conclave/core'
 
-/** docs/guides/upgrading.md lists the versions. */
+/** docs/reference/rules/formats.md lists the versions. */
 const FORMAT = 1
 const LINE_FEED = 0x0a
 

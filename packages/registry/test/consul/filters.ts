@@ -1,0 +1,41 @@
+export const FILTERED_SERVICES = [
+  {
+    Name: 'shop',
+    ID: 'a',
+    Port: 80,
+    Tags: ['v1', 'main'],
+    Meta: { env: 'prod', 'x-y': 'a "b"' },
+    Check: { TTL: '1h', Status: 'passing' },
+  },
+  { Name: 'shop', ID: 'b', Port: 81, Tags: ['v2'], Meta: { env: '' }, Check: { TTL: '1h' } },
+  { Name: 'shop', ID: 'c', Port: 82, EnableTagOverride: true },
+]
+
+/** Filters of `health/service/shop`, and the ids that they select. A long test asks Consul the same. */
+export const FILTERS: readonly (readonly [filter: string, ids: string])[] = [
+  ['Service.Service == "shop"', 'abc'],
+  ['Service.Service == SHOP', ''],
+  ['Service.ID!=`a`', 'bc'],
+  ['Service.Port == 81', 'b'],
+  ['Service.EnableTagOverride == true', 'c'],
+  ['Service.Kind == "" and Service.Connect.Native == false', 'abc'],
+  ['v1 in Service.Tags', 'a'],
+  ['v in Service.Tags', ''],
+  ['"v1" not in Service.Tags', 'bc'],
+  ['Service.Tags contains "v2"', 'b'],
+  ['Service.Tags not contains "v2"', 'ac'],
+  ['Service.Tags is empty', 'c'],
+  ['Service.Meta is not empty', 'ab'],
+  ['env in Service.Meta', 'ab'],
+  ['toString in Service.Meta', ''],
+  ['Service.Meta.env contains "ro"', 'a'],
+  ['Service.Meta.env == ""', 'b'],
+  ['Service.Meta.env != prod', 'bc'],
+  ['Service.Meta["x-y"] == `a "b"`', 'a'],
+  ['Checks.Status == passing', 'abc'],
+  ['Checks.Status != passing', 'b'],
+  ['not Checks.Status == critical', 'ac'],
+  ['Service.ID == a or Service.ID == b and Service.Port == 81', 'ab'],
+  ['(Service.ID == a or Service.ID == b) and Service.Port == 81', 'b'],
+  ['not Service.ID == a and not (Service.ID == b)', 'c'],
+]
