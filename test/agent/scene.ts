@@ -3,7 +3,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isStillRunning } from '@conclave/core'
 import { EmbeddedServerProcess, eventually, temporaryFolder, TestProcess } from '@conclave/testing'
-import { connectCluster, startAgent, type Agent, type AgentEvents, type CommandAgentOptions } from 'conclave'
+import { connectCluster, startAgent, type Agent } from 'conclave'
+import type { AgentEvents, CommandAgentOptions } from 'conclave/cluster'
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url))

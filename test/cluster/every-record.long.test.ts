@@ -1,4 +1,4 @@
-// Damages and deletes each kind of record that a cluster stores. docs/guides/repair.md states what the table expects.
+// Damages and deletes each kind of record that a cluster stores. docs/reference/rules/recovery.md states what the table expects.
 
 import { randomBytes } from 'node:crypto'
 import { cpSync } from 'node:fs'

@@ -50,6 +50,37 @@ test('handlers - a process that stays blocked loses its task, and works again af
   expect(await (await queue.add('who')).result()).toBe(first.id)
 })
 
+test('handlers - the death of a worker with one slot costs the 100 tasks behind its task nothing', async () => {
+  await using scene = await TaskCluster.start({})
+  const queue = scene.cluster.queue('work', { defaults: { attempts: 2 } })
+  const { app } = await startApp(scene)
+  const add = (inputs: boolean[]) => queue.addMany(inputs.map(input => ({ task: 'trap', input })))
+  const harmless = Array.from({ length: 100 }, () => false)
+  // After these short tasks, the worker fetches ahead.
+  for (const task of await add(harmless)) await task.result()
+  const tasks = await add([true, ...harmless])
+  await app.ended
+  await startApp(scene)
+  expect(await Promise.all(tasks.map(task => task.result()))).toEqual([2, ...harmless.map(() => 1)])
+})
+
+test('handlers - maxLosses lets a task with one attempt outlive that many processes', async () => {
+  await using scene = await TaskCluster.start()
+  const task = await scene.cluster.queue('work').add('block', 'never', { attempts: 1, maxLosses: 1 })
+  for (const runs of [1, 2]) {
+    const app = new TestProcess(process.execPath, [APP, scene.connect, scene.path(''), '{}'])
+    onTestFinished(async () => void (await app.kill()))
+    await eventually(() => scene.lines('runs').length === runs)
+    await app.kill()
+  }
+  await startApp(scene)
+  await expect(task.result()).rejects.toMatchObject({
+    outcome: 'unknown',
+    error: { name: 'WorkerLostError' },
+  })
+  expect(scene.lines('runs')).toEqual(['block 1', 'block 1'])
+})
+
 test('handlers - a worker without a port keeps its running task when the leader is killed', async () => {
   await using scene = await TaskCluster.start()
   const queue = scene.cluster.queue('work')

@@ -298,7 +298,7 @@ describe('handlers', () => {
   test.each([
     [{}, {}, 'work takes a function, or an object whose own properties are functions'],
     [{ send: 1 }, {}, "the handler 'send' is not a function"],
-    [{ 'a/b': String }, {}, "'a/b' cannot be the name of a task"],
+    [{ './a.js#b': String }, {}, "'./a.js#b' cannot be the name of a task"],
     [String, { concurrency: '2' }, 'concurrency is "2"; it must be a whole number from 1'],
     [String, { concurency: 2 }, "work has no option 'concurency'; use 'concurrency'"],
     [String, { limiter: {} }, 'pass rateLimit to queue.configure'],

@@ -108,6 +108,9 @@ describeEachEngine('cluster', engine => {
     const [result] = await collect(job.results())
     const leader = (await cluster.status()).leader!
     expect(result!.value).toEqual({
+      task: 'contextOf',
+      restarts: 0,
+      leaderToken: String(leader.fencingToken),
       jobId: job.id,
       index: 0,
       attempt: 1,

@@ -86,3 +86,16 @@ test('schedules into a queue - options that do not go together are refused', asy
   )
   expect(await cluster.schedules.list()).toEqual([])
 })
+
+test('schedules into a queue - each task gets the periods of its schedule', async () => {
+  await using scene = await TaskCluster.start(NODE)
+  const { cluster } = scene.nodes[0]!
+  const periods = { retentionMs: 0, deadLetterMs: 5_000 }
+  await cluster.schedule('brief', 'often', 'echo', 1, { queue: 'q', ...periods })
+  await eventually(async () => (await cluster.queue('q').stats()).succeeded >= 2)
+  expect(await cluster.queue('q').count({ state: 'succeeded' })).toBe(0)
+  expect(await cluster.schedules.list()).toMatchObject([{ keys: periods }])
+  await expect(cluster.schedule('job', 'often', 'echo', 1, periods)).rejects.toThrow(
+    'deadLetterMs needs a queue',
+  )
+})

@@ -30,7 +30,7 @@ test('large values in queues - outlive a host, and go when nothing can reach the
   const queue = scene.cluster.queue('large')
   await expect(queue.add('echo', LARGE)).rejects.toThrow('no node can keep it: start one first')
   const [first] = [await joinOn(scene, a), await joinOn(scene, b)]
-  const done = await queue.add('echo', LARGE)
+  const done = await queue.add('echo', LARGE, { retentionMs: 3_600_000 })
   expect((await done.result()) === LARGE).toBe(true)
   const dead = await queue.add('needsFile', LARGE, { attempts: 1 })
   await expect(dead.result()).rejects.toThrow('no file')

@@ -18,7 +18,7 @@ test('large values on a single host - survive the replacement of its container, 
   await using scene = await TaskCluster.start()
   const first = await joinWith(scene, 'old')
   const queue = scene.cluster.queue('q')
-  const ended = await queue.add('echo', LARGE)
+  const ended = await queue.add('echo', LARGE, { retentionMs: 3_600_000 })
   await ended.result()
   await queue.pause()
   const waiting = await queue.add('echo', LARGE)

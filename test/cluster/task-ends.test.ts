@@ -27,7 +27,7 @@ describe('the end of a task', () => {
 
   test('a node that leaves before its task can finish - costs the task no attempt', async () => {
     await using living = await LivingCluster.start(nodeIds)
-    const gated = await living.submit(1, { attempts: 1 })
+    const gated = await living.submit(1, { attempts: 2 })
     await living.until(() => gated.runs().length === 1, 'a running task')
     const { workerId } = gated.runs()[0]!
     const at = living.nodes.findIndex(({ node }) => node.id === workerId)

@@ -16,6 +16,12 @@ const handlers = {
     while (!existsSync(join(folder, file))) Atomics.wait(sleeper, 0, 0, 20)
     return workerId
   },
+  /** The first attempt with the input `true` kills the process, long before the leader would recall other tasks. */
+  async trap(kills, { attempt }) {
+    if (!kills || attempt > 1) return attempt
+    await cluster.queue('work').stats()
+    return process.kill(process.pid, 'SIGKILL')
+  },
   crash(_, { attempt }) {
     note(`crash ${attempt}`)
     process.kill(process.pid, 'SIGKILL')

@@ -48,6 +48,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   execArgv: true,
   connect: true,
   cluster: true,
+  outageMs: true,
   sessionTimeoutMs: true,
   auth: true,
   cron: true,

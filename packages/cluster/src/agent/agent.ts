@@ -2,7 +2,7 @@
 // `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
 
 import { availableParallelism, hostname } from 'node:os'
-import { ZooKeeper } from '@conclave/client'
+import { hubOf, ZooKeeper } from '@conclave/client'
 import {
   adaptLogger,
   checkOptions,
@@ -117,6 +117,7 @@ export class Agent {
     this.scale(this.#options.nodes)
     const zk = await ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
+      establishTimeoutMs: this.#options.outageMs,
       logger: this.#logger,
       signal,
     })
@@ -140,11 +141,14 @@ export class Agent {
   /** An agent of nodes keeps working if the registration fails. Only the cluster status is incomplete. */
   async #register(zk: ZooKeeper): Promise<void> {
     const warn = this.#warn('the agent could not register itself')
+    // A hub creates its cluster itself.
+    const ensureParent = async (): Promise<void> =>
+      void (hubOf(zk) ?? (await ensureCluster(zk, this.#layout)))
     // No node would report wrong credentials.
-    if (isCommand(this.#options)) await ensureCluster(zk, this.#layout)
+    if (isCommand(this.#options)) await ensureParent()
     this.#registration = new PersistentNode(zk, `${this.#layout.agents}/${this.id}`, {
       data: this.#record(),
-      ensureParent: async () => void (await ensureCluster(zk, this.#layout)),
+      ensureParent,
     })
     this.#registration.on('refused', warn)
     await this.#registration.start().catch(isCommand(this.#options) ? undefined : warn)

@@ -1,28 +1,40 @@
 /**
  * A backup reads a cluster while it works. An ephemeral znode keeps the nodes from removing large values, objects of the store
  * and the jobs of flows meanwhile. The queues fix the moment of the backup, and schedules and jobs are saved as of that moment. The
- * file contains no secret, no access list, and nothing about nodes or hosts.
+ * file contains no access list, nothing about nodes or hosts, and no secret but the key of a hub.
  */
 import { setMaxListeners } from 'node:events'
 import { OPEN_ACL } from '@conclave/client'
-import { checkOptions, codeOf, ConclaveError, UsageError, uuid } from '@conclave/core'
+import {
+  checkOptions,
+  codeOf,
+  ConclaveError,
+  UsageError,
+  uuid,
+  type Disk,
+  type Platform,
+} from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
 import { checkInbox } from '../queues/leader/records/missing-frames.ts'
 import { RecordReader } from '../queues/leader/records/record-reader.ts'
+import { CommandObjects } from '../store/command-objects.ts'
+import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import { checkAccess } from '../znodes/access.ts'
 import { readCounter } from '../znodes/counter.ts'
 import { readClusterId } from '../znodes/cluster-id.ts'
 import { decodeDamage, isZnodeOf, type Damage } from '../znodes/damage.ts'
 import { ignoring } from '../znodes/ignoring.ts'
+import { HUB_ACCESS_PATH } from '../znodes/layout.ts'
 import { decodeLastRestore, restoringError } from '../znodes/restoring.ts'
 import { isLost, lossOf, readRoster } from '../znodes/roster.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { ValueFiles } from '../values/value-files.ts'
 import { BackupReader } from './backup-reader.ts'
-import { backupFailed, type BackupInfo } from './backup-records.ts'
+import { backupFailed, type BackupInfo, type Gaps } from './backup-records.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { backupIncomplete, gapsOf } from './gaps.ts'
-import { localFolderOf, saveValues } from './large-values.ts'
+import { saveValues } from './large-values.ts'
+import { recordBackup } from './last-backup.ts'
 import { readOldIds } from './old-ids.ts'
 import { saveJobs } from './save-jobs.ts'
 import { ObjectSaver } from './save-objects.ts'
@@ -42,6 +54,8 @@ export interface BackupOptions {
   readonly allowMissingValues?: boolean | undefined
   /** Whether the backup saves what is left of a damaged cluster. It then replaces no whole backup. Default: `false`. */
   readonly allowIncomplete?: boolean | undefined
+  /** The file is not in its final place, so the caller must call `recordBackup`. @internal */
+  readonly isDraft?: boolean | undefined
   /** Aborts the backup. An earlier file of this name stays. */
   readonly signal?: AbortSignal | undefined
 }
@@ -51,6 +65,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     valuesFolder: true,
     allowMissingValues: true,
     allowIncomplete: true,
+    isDraft: true,
     signal: true,
   })
   const { zk, layout } = source
@@ -80,7 +95,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   })
   await saveJobs(copier, cut)
   const setting = [await source.store.read(signal), earlierSetting].find(each => each?.place !== undefined)
-  const objects = setting && new ObjectSaver(source, setting, { ...options, signal })
+  const objects =
+    setting && new ObjectSaver(new CommandObjects(source.store, setting, signal), options.allowIncomplete)
   await writer.flush()
   const saved = new SavedCluster(writer, layout, cut.atMs, signal)
   await saved.readZnodes()
@@ -88,7 +104,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   await writer.flush()
   const lostObjects = await saved.readObjects(problems)
   const clusterId = await copier.ask(() => readClusterId(source))
-  const folder = clusterId && (await localFolderOf(source, clusterId, options.valuesFolder))
+  const folder =
+    clusterId && clusterFolderOf(await usableFolder(zk.platform.disk, options.valuesFolder), clusterId)
   const local = folder === undefined ? undefined : new ValueFiles(zk.platform.disk, folder)
   const { missingHosts, ...values } = await saveValues({ ...source, local, signal }, writer, saved, objects)
   const damage = [...saved.damage, ...(await findLosses(copier, signal))]
@@ -111,17 +128,15 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     gapsOf({ damage, ...values, ...(allowMissingValues === true && { lostValues: [] }) }).lacks !== undefined
   ) {
     if (allowIncomplete !== true) throw backupIncomplete(gaps)
-    if (await isWholeBackup(source, file, signal))
-      throw new UsageError(
-        `${file} is a whole backup, and the new one would lack ${gaps.lacks}: choose another name`,
-      )
+    await refuseWorse(zk.platform.disk, file, gaps, signal)
   }
-  return await writer.finish({
+  const info = await writer.finish({
     cluster: layout.cluster,
     takenAtMs: cut.atMs,
     // Nodes up to release 0.3.0 use zxids as tokens.
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
     ...oldIds,
+    hubAccess: (await copier.read(HUB_ACCESS_PATH).catch(ignoring('NO_AUTH')))?.data?.toString(),
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),
     missingHosts,
@@ -129,6 +144,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     lostObjects,
     gaps,
   })
+  if (options.isDraft !== true) await recordBackup(zk, info)
+  return info
 }
 
 /** Finds the losses that leave no trace in the saved records, and that no repair has accepted. */
@@ -143,9 +160,35 @@ async function findLosses(copier: ZnodeCopier, signal: AbortSignal): Promise<Dam
   return losses
 }
 
-async function isWholeBackup({ zk }: StoreSource, file: string, signal: AbortSignal): Promise<boolean> {
+/** Stores a backup that a hub takes, by the same rules. */
+export async function receiveBackup(
+  platform: Platform,
+  file: string,
+  signal: AbortSignal | undefined,
+  download: (write: (bytes: Uint8Array) => Promise<void>) => Promise<BackupInfo>,
+): Promise<BackupInfo> {
+  await using writer = await BackupWriter.create(platform, file)
+  const info = await download(bytes => writer.copy(bytes))
+  if (info.lacks !== undefined) await refuseWorse(platform.disk, file, info, signal)
+  await writer.publish()
+  return info
+}
+
+async function refuseWorse(
+  disk: Disk,
+  file: string,
+  gaps: Gaps,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if (await isWholeBackup(disk, file, signal))
+    throw new UsageError(
+      `${file} is a whole backup, and the new one would lack ${gaps.lacks}: choose another name`,
+    )
+}
+
+async function isWholeBackup(disk: Disk, file: string, signal: AbortSignal | undefined): Promise<boolean> {
   try {
-    await using earlier = await BackupReader.open(zk.platform.disk, file, signal)
+    await using earlier = await BackupReader.open(disk, file, signal)
     return earlier.info.lacks === undefined
   } catch (error) {
     if (codeOf(error) === 'CORRUPT_BACKUP' || codeOf((error as Error).cause) === 'ENOENT') return false

@@ -6,7 +6,6 @@ import {
   isCount,
   isRecord,
   messageOf,
-  nodeDisk,
   parseJson,
   UsageError,
   type Disk,
@@ -35,15 +34,6 @@ const MAX_RECORD_BYTES = 64 * 1024 * 1024
 const ZNODE_PATH = /^(?:queues|jobs|schedules)\//
 const OBJECT_NAME = /^pages\/\w[\w.-]*$/
 const VALUE_NAME = /^(?:queues\/)?[^/]+\.[0-9a-f]{64}$/
-
-/** Reads a whole backup, and returns what it contains and `lacks`. Throws `CORRUPT_BACKUP` if the file is cut or damaged. */
-export async function checkBackup(
-  file: string,
-  options: { readonly signal?: AbortSignal | undefined } = {},
-): Promise<BackupInfo> {
-  await using backup = await BackupReader.open(nodeDisk, file, options.signal)
-  return backup.info
-}
 
 /** A backup whose checksum is right. It keeps only an index in memory. */
 export class BackupReader implements BackupFile, AsyncDisposable {
@@ -92,12 +82,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   }
 
   get info(): BackupInfo {
-    return backupInfoOf(this.#moment, {
-      paths: [...this.znodes.keys()],
-      largeValues: this.values.size,
-      objects: this.objects.size,
-      bytes: this.#bytes,
-    })
+    return backupInfoOf(this.#moment, this, this.#bytes)
   }
 
   async read({ position, bytes }: Extent): Promise<Buffer> {

@@ -7,7 +7,7 @@ import type { Damage } from '../znodes/damage.ts'
  */
 export const MAGIC: Buffer = Buffer.from('CONCLAVE BACKUP\n')
 export const LENGTHS_BYTES = 8
-/** docs/guides/upgrading.md lists the versions. Every version keeps the frame above. */
+/** docs/reference/rules/formats.md lists the versions. Every version keeps the frame above. */
 export const BACKUP_FORMAT = 1
 
 /** A znode. Its path is relative to the root of the cluster. */
@@ -52,6 +52,8 @@ export interface Moment {
   readonly hasOldNodes?: boolean | undefined
   /** The highest fencing token of the locks and elections outside of clusters until then, in decimal. */
   readonly lockToken?: string | undefined
+  /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
+  readonly hubAccess?: string | undefined
   /** Whether `auth` or `sasl` protected the cluster. */
   readonly isProtected: boolean
   /** The hosts whose large values are missing. */
@@ -104,26 +106,20 @@ export interface BackupInfo {
 
 export function backupInfoOf(
   { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0, gaps }: Moment,
-  {
-    paths,
-    largeValues,
-    objects,
-    bytes,
-  }: { readonly paths: readonly string[] } & Pick<BackupInfo, 'largeValues' | 'objects' | 'bytes'>,
+  file: BackupFile & { readonly values: { readonly size: number } },
+  bytes: number,
 ): BackupInfo {
+  const paths = [...file.znodes.keys()]
   const count = (pattern: RegExp): number => paths.filter(path => pattern.test(path)).length
-  const counts = {
-    jobs: count(/^jobs\/[^/]+$/),
-    schedules: count(/^schedules\/[^/]+$/),
-    largeValues,
-    objects,
-  }
   return {
     cluster,
     takenAtMs,
     bytes,
     hasQueues: paths.includes('queues/head'),
-    ...counts,
+    jobs: count(/^jobs\/[^/]+$/),
+    schedules: count(/^schedules\/[^/]+$/),
+    largeValues: file.values.size,
+    objects: file.objects.size,
     isProtected,
     missingHosts,
     damagedValues,

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { dirname } from 'node:path'
 import { codeOf, messageOf, UsageError, uuid, type Disk, type DiskFile, type Platform } from '@conclave/core'
 import type { Stat } from '@conclave/protocol'
+import type { Chunks } from '../values/stored-values.ts'
 import { ignoring } from '../znodes/ignoring.ts'
 import {
   BACKUP_FORMAT,
@@ -90,7 +91,7 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
   }
 
   /** Returns `false`, and adds no value, unless the chunks have this SHA-256. */
-  async addValue(name: string, sha256: string, chunks: AsyncIterable<Uint8Array>): Promise<boolean> {
+  async addValue(name: string, sha256: string, chunks: ReturnType<Chunks>): Promise<boolean> {
     const hash = createHash('sha256')
     let isFirst = true
     for await (const chunk of chunks) {
@@ -108,6 +109,18 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
   async finish(moment: Moment): Promise<BackupInfo> {
     this.#appendHead({ type: 'end', format: BACKUP_FORMAT, ...moment }, DIGEST_BYTES)
     this.#pending.push(this.#hash.digest())
+    await this.publish()
+    return backupInfoOf(moment, this, this.#position)
+  }
+
+  /** Appends the next bytes of a whole backup, which begins with its own `MAGIC`. */
+  copy(bytes: Uint8Array): Promise<void> {
+    this.#pending = [bytes]
+    this.#pendingBytes = bytes.length
+    return this.flush()
+  }
+
+  async publish(): Promise<void> {
     await this.flush()
     await this.#explained(async () => {
       await this.#file.sync()
@@ -115,12 +128,6 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
       if (!(await isReplaceable(this.#disk, this.#path))) throw new Error('another file has got that name')
       await this.#disk.rename(this.#unfinished, this.#path)
       await this.#disk.syncFolder(dirname(this.#path))
-    })
-    return backupInfoOf(moment, {
-      paths: [...this.znodes.keys()],
-      objects: this.objects.size,
-      largeValues: this.values.size,
-      bytes: this.#position,
     })
   }
 

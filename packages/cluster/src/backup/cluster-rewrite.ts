@@ -6,10 +6,10 @@ import { applyOnce } from '../znodes/apply-once.ts'
 import { isMark, newMark } from '../znodes/deletion.ts'
 import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
+import { listPaths } from '../znodes/requests.ts'
 import { decodeLastRestore, encodeLastRestore } from '../znodes/restoring.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { prepareProducers } from './old-ids.ts'
-import { listPaths } from './znode-copier.ts'
 
 const DELETES_PER_WRITE = 250
 /** The data of a restore's mark, until the restore knows that it may replace what the cluster has. */
@@ -97,13 +97,7 @@ export class ClusterRewrite {
         const ops = some.flatMap((path, i): TransactionOp[] =>
           stats[i] === null ? [] : [{ op: 'delete', path }],
         )
-        isDone = await this.write(ops).then(
-          () => true,
-          (error: unknown) => {
-            if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'NOT_EMPTY') throw error
-            return false
-          },
-        )
+        isDone = (await this.write(ops).then(() => true, ignoring('NO_NODE', 'NOT_EMPTY'))) ?? false
       }
     }
   }

@@ -1,20 +1,14 @@
 import { hostname } from 'node:os'
 import { isLoopback, sleep } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
+import type { Chunks } from '../values/stored-values.ts'
+import { chunksOf, splitName, storeKeyOf, ValueStorageError, type ValueFiles } from '../values/value-files.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { isQueuedOwner } from '../values/queued-owner.ts'
 import { ServerCopies } from '../values/server-copies.ts'
 import { ValueClient, type ValueSource } from '../values/value-client.ts'
-import {
-  CHUNK_BYTES,
-  splitName,
-  storeKeyOf,
-  ValueStorageError,
-  type ValueFiles,
-} from '../values/value-files.ts'
 import { listValues, ValueLink } from '../values/value-link.ts'
 import { listNodes, type ValueNode } from '../values/value-nodes.ts'
-import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import type { BackupReader } from './backup-reader.ts'
 import type { BackupWriter } from './backup-writer.ts'
 import type { Findings } from './gaps.ts'
@@ -25,15 +19,6 @@ export interface ValueTransfer extends ValueSource {
   /** The values of this host, which need no running node. */
   readonly local: ValueFiles | undefined
   readonly signal: AbortSignal | undefined
-}
-
-/** Returns the folder in which nodes of this host keep the cluster's values. `given` is their `valuesFolder`. */
-export async function localFolderOf(
-  { zk }: ValueSource,
-  clusterId: Uint8Array,
-  given: string | undefined,
-): Promise<string> {
-  return clusterFolderOf(await usableFolder(zk.platform.disk, given), clusterId)
 }
 
 /** A node that has just died stays in the list for some time, and a busy one may answer too late. */
@@ -77,7 +62,7 @@ export async function saveValues(
   const isWanted = (name: string): boolean => !saved.has(name) && (!isUnderstood || references.has(name))
   if (objects !== undefined && hasUsedStore && !isWhole())
     for await (const [name, value] of objects.values(isWanted))
-      await save([name], { chunks: () => piecesOf(value) })
+      await save([name], { chunks: () => chunksOf(value) })
   for (const name of absent()) {
     const { jobId, hash } = splitName(name)
     // A value without places is in the cluster's store, or in a `valueStore`.
@@ -104,7 +89,7 @@ export async function saveValues(
   for (const { owner, hash } of await copies.list()) {
     const name = `${owner}.${hash}`
     const value = saved.has(name) ? undefined : await copies.read(owner, { hash }, signal)
-    if (value !== undefined) await save([name], { chunks: () => piecesOf(value) })
+    if (value !== undefined) await save([name], { chunks: () => chunksOf(value) })
   }
   return {
     missingHosts: missingHosts(),
@@ -113,7 +98,10 @@ export async function saveValues(
   }
 }
 
-type Save = (names: readonly string[], files: Pick<ValueFiles, 'chunks'>) => Promise<void>
+type Save = (
+  names: readonly string[],
+  files: { chunks(owner: string, hash: string): ReturnType<Chunks> },
+) => Promise<void>
 
 /** A node also gives values that it does not list: those of its `valueStore`, and all in release 0.3.0. */
 async function saveFromNode(
@@ -134,10 +122,6 @@ async function saveFromNode(
     if (error instanceof LinkError) return 'silent'
     throw error
   }
-}
-
-async function* piecesOf(value: Uint8Array): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < value.length; at += CHUNK_BYTES) yield value.subarray(at, at + CHUNK_BYTES)
 }
 
 function isOnThisHost({ place, names }: ValueNode): boolean {

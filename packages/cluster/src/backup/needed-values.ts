@@ -1,3 +1,4 @@
+import { Amendments } from '../queues/ledger/amendments.ts'
 import type { Row } from '../queues/ledger/columns.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
 import type { Outcome } from '../queues/ledger/outcome.ts'
@@ -11,6 +12,7 @@ export class NeededValues {
   /** By the name that a value has in a backup. */
   readonly references = new Map<string, ValueReference>()
   #atMs: number
+  #amendments = new Amendments()
 
   constructor(takenAtMs: number) {
     this.#atMs = takenAtMs
@@ -27,12 +29,14 @@ export class NeededValues {
 
   /** A page outlasts some of its outcomes, and their values. */
   addOutcomes(outcomes: Iterable<Outcome>): void {
-    for (const { value, expiresAtMs } of outcomes)
-      if (expiresAtMs > this.#atMs + EXPIRY_SLACK_MS) this.addLine(value)
+    for (const outcome of outcomes)
+      if (this.#amendments.apply(outcome).expiresAtMs > this.#atMs + EXPIRY_SLACK_MS)
+        this.addLine(outcome.value)
   }
 
   /** Call this before `addOutcomes`. No task with a large value is on a shelf. */
-  addLedger({ tasks, outcomes, atMs }: Ledger): void {
+  addLedger({ tasks, outcomes, archive, atMs }: Ledger): void {
+    this.#amendments = archive.amendments
     this.#atMs = Math.max(this.#atMs, atMs)
     for (const [row, details] of tasks.details.entries()) {
       if (details?.inputOwner !== undefined) this.addLine(tasks.inputOf(row as Row))

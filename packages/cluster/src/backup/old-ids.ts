@@ -10,7 +10,7 @@ import { decodeLeaderAddress } from '../queues/model/leader-address.ts'
 import { CAPACITY } from '../queues/model/limits.ts'
 import { numberAt } from '../znodes/counter.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
 import type { Ticket } from '../tasks/task-id.ts'
 import type { Moment } from './backup-records.ts'
 
@@ -54,7 +54,7 @@ export function producersAfter(moment: Moment, present: number): number {
  * version is reached: either one transaction does it all, or the znode takes no children meanwhile.
  */
 export async function prepareProducers(
-  { zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
+  { zk, layout }: ClusterZnodes,
   version: number,
   fence: TransactionOp,
 ): Promise<TransactionOp[]> {

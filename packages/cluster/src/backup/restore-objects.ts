@@ -1,10 +1,5 @@
 import { abortAfter, ConclaveError, forShell, messageOf } from '@conclave/core'
-import {
-  DELETES_PER_REQUEST,
-  REQUEST_MS,
-  type ClusterStore,
-  type SettingChange,
-} from '../store/cluster-store.ts'
+import { DELETES_PER_REQUEST, REQUEST_MS, type SettingChange } from '../store/cluster-store.ts'
 import { CommandObjects } from '../store/command-objects.ts'
 import { MARKER, PAGES, valueObjectOf, VALUES } from '../store/object-names.ts'
 import { retire } from '../store/retired-places.ts'
@@ -13,10 +8,9 @@ import type { StorePlace } from '../store/store-setting.ts'
 import { DeposedError } from '../znodes/deposed-error.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { splitName } from '../values/value-files.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
 import type { BackupReader } from './backup-reader.ts'
 import type { ClusterRewrite } from './cluster-rewrite.ts'
-
-const PAGES_IN_FLIGHT = 8
 
 /** Returns the URL of the store that gets the objects and large values of a backup, if any. It changes nothing. */
 export async function storeForRestore(
@@ -52,7 +46,6 @@ export async function storeForRestore(
  */
 export class RestoredObjects implements AsyncDisposable {
   readonly #source: StoreSource
-  readonly #store: ClusterStore
   readonly #place: StorePlace
   readonly #signal: AbortSignal | undefined
   #replaced: StorePlace | undefined
@@ -60,7 +53,6 @@ export class RestoredObjects implements AsyncDisposable {
 
   private constructor(source: StoreSource, place: StorePlace, signal: AbortSignal | undefined) {
     this.#source = source
-    this.#store = source.store
     this.#place = place
     this.#signal = signal
   }
@@ -81,15 +73,10 @@ export class RestoredObjects implements AsyncDisposable {
   /** Throws `STORE_UNUSABLE`. The cluster goes on meanwhile. */
   async write(backup: BackupReader): Promise<void> {
     const objects = this.#objectsAt(this.#place, this.#signal)
-    const pages = backup.objects.entries()
-    let hasFailed = false
-    const writePages = async (): Promise<void> => {
-      for (const [name, extent] of pages) if (!hasFailed) await objects.put(name, await backup.read(extent))
-    }
     // No write may follow the cleanup after a failure.
-    const writers = Array.from({ length: PAGES_IN_FLIGHT }, writePages)
-    await Promise.allSettled(writers.map(writer => writer.catch(() => (hasFailed = true))))
-    await Promise.all(writers)
+    await inParallel([...backup.objects], async ([name, extent]) =>
+      objects.put(name, await backup.read(extent)),
+    )
     for (const [name, extents] of backup.values) {
       const { jobId, hash } = splitName(name)
       const chunks = await Promise.all(extents.map(extent => backup.read(extent)))
@@ -105,19 +92,19 @@ export class RestoredObjects implements AsyncDisposable {
       const setting = { place: this.#place, earlier: [] }
       if (present?.place === undefined || present.place.id === this.#place.id) return setting
       // After a failure, the place only stays for ever.
-      const old = await retire(this.#source, this.#store, present, this.#signal).catch(() => undefined)
+      const old = await retire(this.#source, this.#source.store, present, this.#signal).catch(() => undefined)
       if (old === undefined) return { ...setting, copiedFrom: [present.place] }
       this.#replaced = old.bytes > 0 ? old.place : undefined
       return { ...setting, retired: [...(present.retired ?? []), old] }
     }
-    await this.#store.change(next, this.#signal, { fence: rewrite.fence }).catch((error: unknown) => {
+    await this.#source.store.change(next, this.#signal, { fence: rewrite.fence }).catch((error: unknown) => {
       throw error instanceof DeposedError ? rewrite.takenOver() : error
     })
   }
 
   /** The location of the objects that the cluster had before. The leader deletes them like other unused objects. */
   get replaced(): string | undefined {
-    return this.#replaced && this.#store.locationOf(this.#replaced)
+    return this.#replaced && this.#source.store.locationOf(this.#replaced)
   }
 
   /** Removes the objects of a restore that has failed, if the store answers. */
@@ -134,6 +121,6 @@ export class RestoredObjects implements AsyncDisposable {
   }
 
   #objectsAt(place: StorePlace, signal: AbortSignal | undefined): CommandObjects {
-    return new CommandObjects(this.#store, { place, earlier: [] }, signal)
+    return new CommandObjects(this.#source.store, { place, earlier: [] }, signal)
   }
 }

@@ -1,9 +1,12 @@
 import { NoAuthError, OPEN_ACL, type TransactionOp } from '@conclave/client'
-import { checkOptions, ConclaveError } from '@conclave/core'
+import { checkOptions, ConclaveError, isLoopback } from '@conclave/core'
 import { fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
 import { ensureCluster } from '../znodes/access.ts'
 import { numberAt, reserveNumbers } from '../znodes/counter.ts'
 import { settleIdentity } from '../znodes/cluster-id.ts'
+import { ignoring } from '../znodes/ignoring.ts'
+import { HUB_ACCESS_PATH } from '../znodes/layout.ts'
+import { listPaths } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { ValueFiles } from '../values/value-files.ts'
@@ -15,7 +18,6 @@ import { restoreValues } from './large-values.ts'
 import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
-import { listPaths } from './znode-copier.ts'
 
 /** The options of `cluster.restore`. */
 export interface RestoreOptions {
@@ -94,6 +96,10 @@ export async function restore(
   const transfer = { ...source, local: new ValueFiles(disk, localFolder), signal }
   const localValues = objects === undefined ? await restoreValues(transfer, backup) : 0
   await rewrite.end()
+  const { hubAccess } = backup.moment
+  // A hub that has a key keeps it. Other servers must not show it to all who reach them.
+  if (hubAccess !== undefined && isLoopback(zk.endpoint?.host ?? ''))
+    await ask(() => zk.create(HUB_ACCESS_PATH, hubAccess).catch(ignoring('NODE_EXISTS')))
   return {
     ...backup.info,
     localFolder: localValues === 0 ? undefined : localFolder,

@@ -1,8 +1,9 @@
 import { parentPath, baseName } from '@conclave/protocol'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
 import { isMark } from '../znodes/deletion.ts'
+import type { Znode } from '../znodes/requests.ts'
 import type { Cut } from './save-queues.ts'
-import type { Znode, ZnodeCopier } from './znode-copier.ts'
+import type { ZnodeCopier } from './znode-copier.ts'
 
 /**
  * Saves the jobs with the results that they had at the cut. So a task whose add to a queue is not in the backup has no result

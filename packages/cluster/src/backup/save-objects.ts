@@ -1,30 +1,20 @@
 import { codeOf, messageOf } from '@conclave/core'
-import { CommandObjects } from '../store/command-objects.ts'
+import type { CommandObjects } from '../store/command-objects.ts'
 import { PAGES, termOfObject, valueOfObject, VALUES } from '../store/object-names.ts'
-import type { StoreSetting } from '../store/store-setting.ts'
 import { namedObjects } from '../queues/leader/repair/named-objects.ts'
 import { UNREADABLE } from '../znodes/damage.ts'
-import type { StoreSource } from '../values/store-source.ts'
+import { READS_IN_FLIGHT } from '../znodes/in-parallel.ts'
 import type { BackupWriter } from './backup-writer.ts'
 import type { SavedCluster } from './saved-cluster.ts'
-
-const PAGES_IN_FLIGHT = 8
 
 /** Saves what a cluster has in its store. The pin of the backup must exist, so that no leader deletes anything. */
 export class ObjectSaver {
   readonly #objects: CommandObjects
   readonly #allowsIncomplete: boolean
 
-  constructor(
-    { store }: StoreSource,
-    setting: StoreSetting,
-    {
-      signal,
-      allowIncomplete,
-    }: { readonly signal: AbortSignal; readonly allowIncomplete?: boolean | undefined },
-  ) {
-    this.#objects = new CommandObjects(store, setting, signal)
-    this.#allowsIncomplete = allowIncomplete === true
+  constructor(objects: CommandObjects, allowsIncomplete = false) {
+    this.#objects = objects
+    this.#allowsIncomplete = allowsIncomplete
   }
 
   /** Saves the objects that the queues in the backup name. Resolves to the problems, by the names of their objects. */
@@ -33,7 +23,7 @@ export class ObjectSaver {
     let names: readonly string[] = []
     try {
       names = await this.#neededPages(saved)
-      for await (const { name, bytes, found } of this.#objects.readAll(names, PAGES_IN_FLIGHT)) {
+      for await (const { name, bytes, found } of this.#objects.readAll(names, READS_IN_FLIGHT)) {
         if ('problem' in found) problems.set(name, found.problem)
         // A damaged object may still tell its tasks to a person.
         if (bytes !== undefined) await writer.addObject(name, bytes)

@@ -1,6 +1,7 @@
 import type { Stat } from '@conclave/protocol'
 import { ignoring } from '../znodes/ignoring.ts'
-import { listPaths, type Znode, type ZnodeCopier } from './znode-copier.ts'
+import { type Znode, listPaths } from '../znodes/requests.ts'
+import type { ZnodeCopier } from './znode-copier.ts'
 
 /** A point in the order of all writes. */
 export interface Cut {

@@ -1,5 +1,6 @@
+import type { Znode } from '../znodes/requests.ts'
 import type { Cut } from './save-queues.ts'
-import type { Znode, ZnodeCopier } from './znode-copier.ts'
+import type { ZnodeCopier } from './znode-copier.ts'
 
 /** By path. */
 export type ScheduleZnodes = ReadonlyMap<string, Znode>

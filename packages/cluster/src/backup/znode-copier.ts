@@ -1,17 +1,13 @@
 import type { ZooKeeper } from '@conclave/client'
-import type { Stat } from '@conclave/protocol'
 import { ignoring } from '../znodes/ignoring.ts'
+import { readAhead } from '../znodes/in-parallel.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
+import { type Znode, listPaths } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { BackupWriter } from './backup-writer.ts'
 
 /** Each reply can have 1 MB. */
 const READS_IN_FLIGHT = 32
-
-export interface Znode {
-  readonly data: Buffer | null
-  readonly stat: Stat
-}
 
 /** Reads the znodes of a cluster that keeps changing, and writes them to a backup. A znode that is gone is `undefined`. */
 export class ZnodeCopier {
@@ -43,15 +39,8 @@ export class ZnodeCopier {
 
   /** Yields in the order of the paths. */
   async *readAll(paths: readonly string[]): AsyncGenerator<[path: string, znode: Znode | undefined]> {
-    const reads: Promise<Znode | undefined>[] = []
-    for (const [at, path] of paths.entries()) {
-      for (const next of paths.slice(at + reads.length, at + READS_IN_FLIGHT)) {
-        reads.push(this.read(next))
-        // Only the first failure is reported.
-        reads.at(-1)!.catch(() => {})
-      }
-      yield [path, await reads.shift()]
-    }
+    for (const [path, read] of readAhead(paths, READS_IN_FLIGHT, each => this.read(each)))
+      yield [path, await read]
   }
 
   /** Yields these znodes and their descendants, except the ephemeral ones. */
@@ -74,10 +63,4 @@ export class ZnodeCopier {
   #relative(path: string): string {
     return path.slice(this.layout.root.length + 1)
   }
-}
-
-/** Returns the paths of the children, or none if the znode is gone. */
-export async function listPaths(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const listing = await zk.getChildren(path).catch(ignoring('NO_NODE'))
-  return listing?.children.map(name => `${path}/${name}`) ?? []
 }

@@ -1,12 +1,12 @@
 import { MAX_TIMER_MS, messageOf, UsageError } from '@conclave/core'
-import { checkTaskName } from '../jobs/job-submission.ts'
+import { checkTaskName } from '../tasks/task-names.ts'
 import { checkByRules, TASK_RULES, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { encodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
 import { MAX_CALL_CHARS } from '../tasks/task.ts'
 import type { CallRequest } from './caller.ts'
 
 export interface CallOptions {
-  /** How long to wait for the answer, in milliseconds. Default 30,000. */
+  /** How long to wait for the answer, in milliseconds. Default 30,000, and with a hub `outageMs`. */
   readonly timeoutMs?: number | undefined
   /**
    * The maximum number of nodes that may start the call. If a node dies, another node runs the task again. With 1, the
@@ -41,10 +41,11 @@ export function resolveCall(
   task: string,
   input: unknown,
   options: CallOptions,
+  defaultMs = 30_000,
 ): CallRequest & { readonly durable: boolean } {
   checkByRules('call', options, CALL_RULES)
   checkTaskName(task)
-  const { timeoutMs = 30_000, attempts = 3, durable = false, encoding = 'json', signal } = options
+  const { timeoutMs = defaultMs, attempts = 3, durable = false, encoding = 'json', signal } = options
   return { task, input: encodeInput(task, input, encoding), timeoutMs, attempts, durable, signal }
 }
 

@@ -1,4 +1,4 @@
-import type { CallableNode } from '../members/cluster-nodes.ts'
+import type { CallableNode, CallablePool } from '../members/cluster-nodes.ts'
 
 /** A call that waits for its answer. */
 export interface PendingCall {
@@ -11,6 +11,8 @@ export interface PendingCall {
 export type CallerEvent =
   /** The present nodes of the cluster. */
   | { readonly type: 'nodes'; readonly nodes: readonly CallableNode[] }
+  /** These pools exist, although `nodes` may not have listed them yet. */
+  | { readonly type: 'poolsRead'; readonly pools: readonly CallablePool[] }
   | { readonly type: 'linked'; readonly nodeId: string; readonly tasks: readonly string[] }
   /** The link has ended, or could not be made. */
   | { readonly type: 'unlinked'; readonly nodeId: string }

@@ -1,7 +1,8 @@
 import { assert, Backoff, shuffle, type Machine, type Random } from '@conclave/core'
-import { ambiguityOf, isTaskNamed } from '../tasks/task.ts'
-import type { CallableNode } from '../members/cluster-nodes.ts'
+import { ambiguityOf } from '../tasks/task.ts'
+import type { CallableNode, CallablePool } from '../members/cluster-nodes.ts'
 import type { CallerEffect, CallerEvent, PendingCall } from './caller-events.ts'
+import { KnownTasks, namesOn } from './known-tasks.ts'
 
 /** The maximum number of nodes that a caller connects to per task. More links would barely improve load balancing. */
 export const MAX_LINKS = 8
@@ -18,18 +19,22 @@ export const NODE_WAIT_MS = 60_000
  */
 export const UNLISTED_MS = 2_000
 
+/** How long a pool gets no call after it has returned one. The registry may never show a short pause. */
+const REST_MS = 250
+
 const RECONNECT_BACKOFF = { baseMs: 50, maxMs: 2_000 }
 
 interface KnownNode {
   readonly nodeId: string
   tasks: readonly string[] | undefined
+  pool: CallablePool | undefined
   isLeader: boolean
   isFailing: boolean
   link: 'none' | 'connecting' | 'open'
   /** The calls that the node is running. */
   readonly calls: Set<string>
   readonly backoff: Backoff
-  /** Before this time, the machine does not connect again. */
+  /** Before this time, the machine does not connect again, and sends no call to a pool. */
   retryAtMs: number
   /** When the calls of a node that is not in the registry are repeated elsewhere. */
   goneAtMs: number
@@ -43,6 +48,8 @@ interface CallState extends PendingCall {
   /** These nodes have too many calls. */
   readonly full: Set<KnownNode>
   giveUpAtMs: number
+  /** The cluster had no node when the call began. */
+  readonly isEarly: boolean
 }
 
 /** What the name of a task means. */
@@ -60,8 +67,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   readonly #waiting = new Set<CallState>()
   /** By the name that callers use. */
   readonly #byTask = new Map<string, Meaning>()
-  /** The full names of all tasks that nodes have, or had before they died. */
-  readonly #tasks = new Set<string>()
+  readonly #tasks = new KnownTasks()
   #nowMs = 0
   #effects: CallerEffect[] = []
 
@@ -84,7 +90,11 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
 
   /** The full names of all known tasks. */
   get tasks(): readonly string[] {
-    return [...this.#tasks].sort()
+    return this.#tasks.fullNames
+  }
+
+  knows(task: string): boolean {
+    return this.#tasks.has(task)
   }
 
   step(event: CallerEvent & { readonly nowMs: number }): readonly CallerEffect[] {
@@ -96,6 +106,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         this.#list(event.nodes, nowMs)
         this.#placeWaiting(nowMs)
         break
+      case 'poolsRead':
+        for (const pool of event.pools) this.#tasks.addHandlers(pool)
+        break
       case 'linked':
         this.#onLinked(event.nodeId, event.tasks)
         this.#placeWaiting(nowMs)
@@ -106,7 +119,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         break
       case 'called': {
         const call = { ...event.call, node: undefined, usedAttempts: 0, full: new Set<KnownNode>() }
-        this.#add({ ...call, giveUpAtMs: nowMs + NODE_WAIT_MS }, nowMs)
+        this.#add({ ...call, isEarly: this.#nodes.size === 0, giveUpAtMs: nowMs + NODE_WAIT_MS }, nowMs)
         break
       }
       case 'answered':
@@ -157,13 +170,15 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
       if (node.calls.size === 0) this.#forget(node)
       else node.goneAtMs = nowMs + UNLISTED_MS
     }
-    for (const { nodeId, tasks, isLeader, isFailing = false } of nodes) {
-      this.#learn(tasks)
+    for (const { nodeId, tasks, pool, isLeader, isFailing = false } of nodes) {
+      this.#tasks.add(tasks)
+      if (pool !== undefined) this.#tasks.addHandlers(pool)
       const known = this.#nodes.get(nodeId)
       if (known === undefined) {
         this.#nodes.set(nodeId, {
           nodeId,
           tasks,
+          pool,
           isLeader,
           isFailing,
           link: 'none',
@@ -176,14 +191,11 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         continue
       }
       known.tasks = tasks ?? known.tasks
+      known.pool = pool
       known.isLeader = isLeader
       known.isFailing = isFailing
       known.goneAtMs = Infinity
     }
-  }
-
-  #learn(tasks: readonly string[] = []): void {
-    for (const task of tasks) this.#tasks.add(task)
   }
 
   #forget(node: KnownNode): void {
@@ -196,7 +208,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const node = this.#nodes.get(nodeId)
     if (node === undefined) return
     this.#byTask.clear()
-    this.#learn(tasks)
+    this.#tasks.add(tasks)
     node.link = 'open'
     node.tasks = tasks
     node.isLeaving = false
@@ -206,6 +218,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   #onUnlinked(nodeId: string, nowMs: number): void {
     const node = this.#nodes.get(nodeId)
     if (node === undefined) return
+    this.#byTask.clear()
     node.link = 'none'
     node.retryAtMs = nowMs + node.backoff.nextDelayMs()
     this.#repeatCallsOf(node, nowMs)
@@ -227,7 +240,8 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     this.#takeFrom(node, call)
     call.usedAttempts--
     if (reason === 'full') call.full.add(node)
-    else node.isLeaving = true
+    else if (node.pool === undefined) node.isLeaving = true
+    else node.retryAtMs = nowMs + REST_MS
     call.giveUpAtMs = nowMs + NODE_WAIT_MS
     this.#place(call, nowMs)
   }
@@ -265,7 +279,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
       this.#end(call.callId)
       return void this.#effects.push({ type: 'ambiguous', callId: call.callId, message: ambiguity })
     }
-    const staying = nodes.filter(({ isLeaving }) => !isLeaving)
+    const staying = nodes.filter(({ isLeaving, pool, retryAtMs }) =>
+      pool === undefined ? !isLeaving : !pool.isResting && retryAtMs <= nowMs,
+    )
     const healthy = staying.filter(({ isFailing }) => !isFailing)
     // Failing nodes refuse the call, and so the caller learns the reason at once.
     const able = healthy.length > 0 ? healthy : staying
@@ -280,7 +296,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     if (free.length === 0 && chosen.length > 0) return this.#fail(call, 'full')
     const open = free.filter(({ link }) => link === 'open')
     if (open.length === 0) {
-      const isUnknown = able.length === 0 && !this.tasks.some(full => isTaskNamed(full, call.task))
+      // An application joins first, and then starts its workers one by one.
+      const mayCome = call.isEarly && !this.#tasks.hasModules
+      const isUnknown = able.length === 0 && !mayCome && !this.knows(call.task)
       return isUnknown && this.#nodes.size > 0 ? this.#fail(call, 'noNode') : void this.#waiting.add(call)
     }
     const node = this.#lessBusyOfTwo(open)
@@ -294,11 +312,15 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   #meaningOf(task: string): Meaning {
     const known = this.#byTask.get(task)
     if (known !== undefined) return known
-    const namesOn = ({ tasks = [] }: KnownNode): string[] => tasks.filter(full => isTaskNamed(full, task))
-    const nodes = [...this.#nodes.values()].filter(
-      node => node.goneAtMs === Infinity && (node.tasks === undefined || namesOn(node).length > 0),
+    const all = [...this.#nodes.values()].filter(
+      node => node.goneAtMs === Infinity && (node.tasks === undefined || namesOn(node, task).length > 0),
     )
-    const names = nodes.map(namesOn).filter(({ length }) => length > 0)
+    // Task modules come first, as in `ModulePrecedence`. A leader that cannot be asked for its tasks holds no call back.
+    const isForModules = all.some(
+      ({ pool, tasks, backoff }) => pool === undefined && (tasks !== undefined || backoff.attempts === 0),
+    )
+    const nodes = isForModules ? all.filter(({ pool }) => pool === undefined) : all
+    const names = nodes.map(node => namesOn(node, task)).filter(({ length }) => length > 0)
     const meaning = { nodes, ambiguity: ambiguityOf(task, names) }
     this.#byTask.set(task, meaning)
     return meaning

@@ -9,27 +9,25 @@ import {
   uuid,
   type Deferred,
   type Network,
-  type Platform,
 } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
+import type { LinkSource } from '../secret/cluster-network.ts'
 import type { TaskError } from '../tasks/task-error.ts'
-import { isTaskNamed } from '../tasks/task.ts'
 import { decodeValue } from '../tasks/value-encoding.ts'
 import { cannotReach, ServiceLink } from '../link/service-link.ts'
-import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import type { CallAnswer, CallerMessage } from './call-messages.ts'
 import { CallFailedError, CallLostError, NoTaskNodeError, OverloadedError } from './call-errors.ts'
 import type { CallerEffect, CallerEvent } from './caller-events.ts'
 import { CallerMachine } from './caller-machine.ts'
-import { ClusterNodes, type ClusterSource } from '../members/cluster-nodes.ts'
+import { ClusterNodes } from '../members/cluster-nodes.ts'
+import { nodeIdOf } from '../link/messages.ts'
+import { within } from '../znodes/within.ts'
+import { namesOn } from './known-tasks.ts'
 
 /** The limit of calls in flight, because each call holds its input in memory. Further calls fail at once. */
 const MAX_CALLS = 10_000
-
-export interface CallerOptions extends ClusterSource {
-  readonly platform: Platform
-  readonly network: ClusterNetwork
-}
+/** How long the call of an unknown task waits for the servers, before it fails. */
+const READ_POOLS_MS = 2_000
 
 export interface CallRequest {
   readonly task: string
@@ -43,6 +41,7 @@ export interface CallRequest {
 interface OpenCall {
   readonly task: string
   readonly input: string
+  readonly attempts: number
   readonly answer: Deferred<unknown>
   /** The number of nodes that have started the call. */
   usedAttempts: number
@@ -52,7 +51,7 @@ interface OpenCall {
 
 /** Calls tasks on the nodes of a cluster, and gets the answers directly from them. Connects at the first call. */
 export class Caller {
-  readonly #options: CallerOptions
+  readonly #options: LinkSource
   readonly #machine: CallerMachine
   readonly #runner: MachineRunner<CallerEvent, CallerEffect>
   readonly #links = new Map<string, ServiceLink>()
@@ -61,10 +60,11 @@ export class Caller {
   readonly #calls = new Map<string, OpenCall>()
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   #starting: Promise<void> | undefined
+  #reading: Promise<void> | undefined
   #network: Network | undefined
   #nodes: ClusterNodes | undefined
 
-  constructor(options: CallerOptions) {
+  constructor(options: LinkSource) {
     const { clock, random } = options.platform
     this.#options = options
     this.#machine = new CallerMachine(random)
@@ -83,7 +83,7 @@ export class Caller {
       signal.throwIfAborted()
       if (this.#network === undefined) await orAborted(this.#start(), signal)
       const callId = uuid(random)
-      const call: OpenCall = { task, input, answer: deferred<unknown>(), usedAttempts: 0 }
+      const call: OpenCall = { task, input, attempts, answer: deferred<unknown>(), usedAttempts: 0 }
       this.#calls.set(callId, call)
       try {
         this.#runner.step({ type: 'called', call: { callId, task, attempts } })
@@ -134,7 +134,7 @@ export class Caller {
 
   #list(): void {
     if (this.#nodes === undefined) return
-    const nodes = this.#nodes.current
+    const nodes = this.#nodes.callable
     for (const id of this.#failures.keys())
       if (!nodes.some(({ nodeId }) => nodeId === id)) this.#failures.delete(id)
     this.#runner.step({ type: 'nodes', nodes })
@@ -151,15 +151,39 @@ export class Caller {
         const { nodeId, callId, attempt } = effect
         const call = this.#calls.get(callId)!
         call.usedAttempts = attempt
-        return this.#send(nodeId, { type: 'call', callId, task: call.task, attempt }, [call.input])
+        const pool = nodeId.slice(nodeIdOf(nodeId).length + 1) || undefined
+        return this.#send(nodeId, { type: 'call', pool, callId, task: call.task, attempt }, [call.input])
       }
       case 'cancel':
         return this.#send(effect.nodeId, { type: 'cancel', callId: effect.callId })
       case 'ambiguous':
         return this.#calls.get(effect.callId)?.answer.reject(new UsageError(effect.message))
       case 'fail':
-        return this.#calls.get(effect.callId)?.answer.reject(this.#errorOf(effect))
+        return void this.#fail(effect)
     }
+  }
+
+  /** A call right after `queue.work` can overtake the news of its handler. */
+  async #fail(effect: CallerEffect & { readonly type: 'fail' }): Promise<void> {
+    const { callId, reason } = effect
+    const call = this.#calls.get(callId)
+    if (call === undefined) return
+    const { task, attempts } = call
+    if (reason === 'noNode' && !this.#machine.knows(task)) {
+      // A reading that is under way may have begun too early.
+      await this.#reading
+      await (this.#reading ??= this.#readPools().finally(() => (this.#reading = undefined)))
+      if (!this.#calls.has(callId)) return
+      if (this.#machine.knows(task))
+        return this.#runner.step({ type: 'called', call: { callId, task, attempts } })
+    }
+    call.answer.reject(this.#errorOf(effect))
+  }
+
+  async #readPools(): Promise<void> {
+    const { clock } = this.#options.platform
+    const reading = within(clock, 'the workers', { timeoutMs: READ_POOLS_MS }, () => this.#nodes!.readPools())
+    this.#runner.step({ type: 'poolsRead', pools: await reading.catch(() => []) })
   }
 
   #errorOf({ callId, reason, attempts }: CallerEffect & { readonly type: 'fail' }): Error {
@@ -176,11 +200,16 @@ export class Caller {
     }
   }
 
-  /** Names a node with this task, if this process has a link to none of them. */
+  /** Says why no node with this task gets the call. */
   #whyUnreached(task: string): string | undefined {
-    const nodes = (this.#nodes?.current ?? []).filter(
-      ({ tasks }) => tasks?.some(full => isTaskNamed(full, task)) !== false,
+    const nodes = (this.#nodes?.callable ?? []).filter(
+      node => node.tasks === undefined || namesOn(node, task).length > 0,
     )
+    if (
+      nodes.some(({ pool }) => pool?.isResting) &&
+      nodes.every(({ pool, tasks }) => pool?.isResting ?? tasks === undefined)
+    )
+      return `the workers with the task '${task}' are paused, blocked or closing`
     const failed = nodes.filter(({ nodeId }) => this.#failures.has(nodeId))
     if (failed.length === 0 || nodes.some(node => this.#links.has(node.nodeId) && !failed.includes(node)))
       return undefined
@@ -193,13 +222,13 @@ export class Caller {
   }
 
   #link(nodeId: string): void {
-    const node = this.#nodes!.current.find(each => each.nodeId === nodeId)
+    const node = this.#nodes!.callable.find(each => each.nodeId === nodeId)
     if (node === undefined) return this.#runner.step({ type: 'unlinked', nodeId })
     const { clock } = this.#options.platform
     const { endpoint } = node
     if (!this.#failures.has(nodeId)) this.#failures.set(nodeId, 'it does not answer')
     const link: ServiceLink = new ServiceLink(
-      { network: this.#network!, clock, endpoint, nodeId, service: 'calls' },
+      { network: this.#network!, clock, endpoint, nodeId: nodeIdOf(nodeId), service: 'calls' },
       {
         onOpen: tasks => {
           this.#failures.delete(nodeId)

@@ -1,16 +1,18 @@
-import { MAX_TIMER_MS, orAborted, TimeoutError } from '@conclave/core'
+import { MAX_TIMER_MS, orAborted } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
 import { Candidates } from '../members/candidates.ts'
+import { newEntry } from '../queues/client/outbox.ts'
 import { CALLS_QUEUE, type CallError } from '../queues/model/calls-queue.ts'
 import { TaskCancelledError, TaskFailedError } from '../queues/model/errors.ts'
-import { DEFAULT_WAIT_MS, sendCommand } from '../queues/client/commands.ts'
+import { sendCommand } from '../queues/client/commands.ts'
 import type { QueueConnection } from '../queues/client/queue-connection.ts'
 import { TaskHandle } from '../queues/client/queued-task.ts'
 import { JobCancelledError } from '../tasks/job-outcomes.ts'
 import { diagnoseAdd } from '../tasks/queue-diagnostics.ts'
 import { kindOf, MAX_NAME_CHARS } from '../tasks/queue-options.ts'
 import { formatTaskId, type TaskId } from '../tasks/task-id.ts'
+import { within } from '../znodes/within.ts'
 import { CallFailedError } from './call-errors.ts'
 import type { CallRequest } from './caller.ts'
 
@@ -38,15 +40,12 @@ export class DurableCalls {
     return limited(clock, `the call of '${task}'`, { signal: request.signal, timeoutMs }, async signal => {
       const canQueue = task.length <= MAX_NAME_CHARS && (await orAborted(this.#allNodesRunQueues(), signal))
       return canQueue ? this.#callInQueue<Output>(request, signal) : callAsJob(request, submit, signal)
-    }).catch(async (error: unknown) => {
-      const reason = error instanceof TimeoutError ? await this.#connection.whyUnserved() : undefined
-      if (reason !== undefined) (error as Error).message += `; ${reason}`
-      throw error
-    })
+    }).catch(this.#connection.explain)
   }
 
   /** Without any node, a node of 0.2.0 may be the next to start. */
   #allNodesRunQueues(): Promise<boolean> {
+    if (this.#connection.source.route.hub !== undefined) return Promise.resolve(true)
     this.#looking ??= this.#line
       .read()
       .then(
@@ -85,19 +84,9 @@ export class DurableCalls {
       kind: kindOf(CALLS_QUEUE, task, { attempts }),
       placing: trace === undefined ? undefined : { trace },
     }
-    const waitMs = Math.min(timeoutMs + DEFAULT_WAIT_MS, MAX_TIMER_MS)
-    const atMs = this.#connection.source.platform.clock.nowMs()
+    const waitMs = Math.min(timeoutMs + this.#connection.waitMs, MAX_TIMER_MS)
     return new Promise((resolve, reject) =>
-      this.#connection.push({
-        what,
-        line: input,
-        waitMs,
-        atMs,
-        isOver: false,
-        isSent: false,
-        resolve,
-        reject,
-      }),
+      this.#connection.push(newEntry({ what, line: input, waitMs }, this.#connection.clock, resolve, reject)),
     )
   }
 
@@ -107,9 +96,7 @@ export class DurableCalls {
     const cancelling = adding
       .then(id => sendCommand(this.#connection, { type: 'cancel', id }, '', undefined))
       .catch(() => {})
-    await limited(clock, 'the cancellation', { timeoutMs: CANCEL_MS }, signal =>
-      orAborted(cancelling, signal),
-    ).catch(() => {})
+    await within(clock, 'the cancellation', { timeoutMs: CANCEL_MS }, () => cancelling).catch(() => {})
   }
 }
 

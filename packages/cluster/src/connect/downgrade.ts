@@ -1,7 +1,8 @@
-import { NodeExistsError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
+import { isWritten } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 
 /**
@@ -18,10 +19,7 @@ export async function announceDowngrade(
   const layout = new ClusterLayout(cluster)
   const data = JSON.stringify({ isAnnounced })
   const write = async (): Promise<void> => {
-    await zk.create(layout.oldNodes, data).catch((error: unknown) => {
-      if (!(error instanceof NodeExistsError)) throw error
-      return zk.setData(layout.oldNodes, data)
-    })
+    if (!(await isWritten(zk.create(layout.oldNodes, data)))) await zk.setData(layout.oldNodes, data)
   }
   await untilAnswered(zk, write, signal)
   await new AuditTrail(zk, layout, silentLogger).record('cluster.downgrade', cluster, { isAnnounced })

@@ -1,13 +1,16 @@
 import {
   CREATOR_ALL_ACL,
+  isHubUrl,
   OPEN_ACL,
+  parseHubUrl,
   type AuthInfo,
   type ConnectOptions,
   type ConnectTarget,
 } from '@conclave/client'
 import {
-  agentVariable,
   adaptLogger,
+  agentVariable,
+  MAX_TIMER_MS,
   nodePlatform,
   UsageError,
   type Logger,
@@ -27,10 +30,15 @@ export const CLOSE_TIMEOUT_MS = 1_000
 
 /** The options for a connection to a cluster's servers. `sasl`, `tls` and `maxStallMs` are options of the client. */
 export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'maxStallMs'> {
-  /** The ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
+  /** The `conclave://` URL of a hub, or the ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
   /** The cluster's name. Several clusters can use the same servers. Default: that of this process's agent, or `default`. */
   readonly cluster?: string | undefined
+  /**
+   * With a hub: how many milliseconds adds, calls and requests wait while it is away. Default: `outage=` of the URL, or 150,000.
+   * The first connection waits this long only if one of the two is set.
+   */
+  readonly outageMs?: number | undefined
   /** How long a process may be silent before the servers consider it dead. Default 10,000 ms. */
   readonly sessionTimeoutMs?: number | undefined
   /**
@@ -68,6 +76,7 @@ export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'm
 
 export interface ResolvedConnection {
   readonly connect: ConnectTarget
+  readonly outageMs: number | undefined
   readonly layout: ClusterLayout
   /** For `ZooKeeper.connect`. */
   readonly session: ConnectOptions
@@ -95,6 +104,7 @@ const SESSION_OPTIONS = [
 const CONNECTION_OPTIONS = [
   'connect',
   'cluster',
+  'outageMs',
   'cron',
   'store',
   'openS3',
@@ -118,10 +128,16 @@ export function resolveConnection(
     valueStore,
     signal,
   } = options
+  const { outageMs = isHubUrl(connect) ? parseHubUrl(connect).outageMs : undefined } = options
+  if (outageMs !== undefined && !(typeof outageMs === 'number' && outageMs >= 1 && outageMs <= MAX_TIMER_MS))
+    throw new UsageError(
+      `outageMs is ${outageMs}; it must be a number of milliseconds from 1 to ${MAX_TIMER_MS}`,
+    )
   if (valueStore !== undefined) checkValueStore(valueStore)
   const storeUrl = options.store === undefined ? undefined : checkedStoreUrl(options.store, openS3)
   return {
     connect,
+    outageMs,
     layout: new ClusterLayout(cluster),
     session: sessionOptions(options),
     cron,

@@ -66,6 +66,14 @@ export class DeathWatch {
     })
   }
 
+  /** For a process without a port, which nobody can probe. If it is dead, its session ends soon after this resolves. */
+  async examineByWitnesses(process: MemberProcess): Promise<Verdict> {
+    const { askWitnesses, endSession } = this.#options
+    if ((await askWitnesses(process)) !== 'gone') return 'unknown'
+    if (process.session !== undefined) void endSession(credentialsOf(process.session), this.#closing.signal)
+    return 'dead'
+  }
+
   close(): void {
     this.#closing.abort()
   }

@@ -1,5 +1,6 @@
 import {
   closeSession,
+  isHubUrl,
   type ConnectOptions,
   type ConnectTarget,
   type SessionCredentials,
@@ -29,7 +30,7 @@ export async function endSession(dead: SessionCredentials, context: EndSessionCo
   const backoff = new Backoff(platform.random)
   const endMs = platform.clock.nowMs() + (session.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS)
   // Try this client's server first: its address is known, and it was alive a moment ago.
-  const nearest = zk?.endpoint
+  const nearest = isHubUrl(connect) ? undefined : zk?.endpoint
   let target: ConnectTarget = nearest === undefined ? connect : { resolve: () => Promise.resolve([nearest]) }
   while (platform.clock.nowMs() < endMs) {
     try {

@@ -35,6 +35,7 @@ interface Listed extends Entry {
  */
 export class Agenda {
   readonly #entries = new Map<string, Listed>()
+  readonly #byQueue = new Map<string, Set<Listed>>()
   readonly #ready: Listed[] = []
   readonly #touched = new Set<Listed>()
   #times = new TimeQueue<string>()
@@ -62,7 +63,7 @@ export class Agenda {
 
   add(entry: Omit<Entry, 'priority' | 'turn' | 'cautiousStarts'>): Entry {
     const { spec, priority } = entry.backlog
-    const { id } = spec
+    const { id, queue } = spec
     assert(!this.#entries.has(id), `backlog ${id} is added once`)
     this.#entries.set(id, {
       foreseen: undefined,
@@ -73,7 +74,14 @@ export class Agenda {
       isReady: false,
       wakeAtMs: Infinity,
     })
+    if (queue !== undefined)
+      this.#byQueue.set(queue, (this.#byQueue.get(queue) ?? new Set<Listed>()).add(this.#entries.get(id)!))
     return this.touch(id)!
+  }
+
+  /** Returns all backlogs of a queue that has some. */
+  ofQueue(queue: string): ReadonlySet<Entry> {
+    return this.#byQueue.get(queue)!
   }
 
   /** Returns a backlog only for reading. */
@@ -94,6 +102,9 @@ export class Agenda {
     this.#setReady(entry, false)
     this.#entries.delete(id)
     this.#touched.delete(entry)
+    const { queue = '' } = entry.backlog.spec
+    if (this.#byQueue.get(queue)?.delete(entry) === true && this.ofQueue(queue).size === 0)
+      this.#byQueue.delete(queue)
     // A deadline can be days away, so the times of removed backlogs would accumulate.
     if (this.#times.size <= 4 * this.#entries.size + 64) return
     this.#times = new TimeQueue()

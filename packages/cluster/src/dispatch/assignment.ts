@@ -1,4 +1,3 @@
-import { isTaskNamed } from '../tasks/task.ts'
 import type { Entry } from './agenda.ts'
 import type { BacklogSpec } from './backlog.ts'
 import type { WorkerLoad } from './worker-load.ts'
@@ -10,23 +9,21 @@ import type { WorkerLoad } from './worker-load.ts'
 export const SELF_AFTER_MS = 1_000
 
 /** Returns why none of the workers can run the tasks, or `undefined` if one can. */
-export function stallOf(
-  { task, needs, queue }: BacklogSpec,
-  workers: readonly WorkerLoad[],
-): string | undefined {
-  if (workers.some(worker => worker.canRun({ task, needs, queue }))) return undefined
+export function stallOf(spec: BacklogSpec, workers: readonly WorkerLoad[]): string | undefined {
+  const { task, needs, queue, handlerQueue } = spec
+  if (workers.some(worker => worker.canRun(spec))) return undefined
   const serving = workers.filter(worker => worker.serves(queue))
-  const knowing = serving.filter(worker => worker.linked && worker.knows(task))
+  const knowing = serving.filter(worker => worker.linked && worker.knows(spec))
   const labelled = knowing.filter(worker => worker.hasLabels(needs))
   if (labelled.some(({ isPaused }) => isPaused))
     return `the workers with the task '${task}' are paused or blocked`
   if (labelled.length > 0) return `the nodes with the task '${task}' are too old for queues`
-  const isWithheld = ({ withheldTasks, labels }: WorkerLoad): boolean =>
-    withheldTasks.some(full => isTaskNamed(full, task)) && needs.every(need => labels.includes(need))
-  if (serving.some(isWithheld)) return `the nodes that could run '${task}' fail their health checks`
+  if (serving.some(worker => worker.withholds(spec) && worker.hasLabels(needs)))
+    return `the nodes that could run '${task}' fail their health checks`
   if (knowing.length > 0) return `no node with the task '${task}' has the labels ${needs.join(', ')}`
   if (serving.length === 0 && queue !== undefined) return `no node or worker serves the queue '${queue}'`
-  const known = [...new Set(serving.flatMap(({ tasks }) => tasks))].sort()
+  if (handlerQueue !== undefined) return `no worker of the queue '${handlerQueue}' has the task '${task}'`
+  const known = [...new Set(serving.flatMap(worker => worker.tasksFor(queue)))].sort()
   const some = `${known.slice(0, 20).join(', ')}${known.length > 20 ? ', ...' : ''}`
   return `no node has the task '${task}'${known.length === 0 ? '' : `; the nodes have ${some}`}`
 }

@@ -22,6 +22,10 @@ export interface BacklogSpec {
   /** The queue that the tasks see in their context. Old workers cannot run such tasks. */
   readonly queue?: string | undefined
   readonly task: string
+  /** See `JobRecord.handlerQueue`. */
+  readonly handlerQueue?: string | undefined
+  /** The option of a job. Each task of a queue has its own. */
+  readonly attempts?: number | undefined
   /** The labels that a worker needs. */
   readonly needs: readonly string[]
   /** No task may begin twice. Each gets an idle slot, and only when a record of that is durable. */
@@ -78,6 +82,34 @@ export interface Placement {
   readonly isMovable: boolean
   /** `takers` can run the tasks. The worker with the least load comes first. */
   place(supply: Supply, takers: readonly Taker[], nowMs: number): void
+  /** The first part of `place`. Returns the workers that can take other tasks, with the room that they have left. */
+  placeSuspects?(supply: Supply, takers: readonly Taker[], nowMs: number): Taker[]
+}
+
+/** Where a task stands in its queue. A higher `priority` comes first, and then the lower of each further number. */
+export interface Rank {
+  readonly index: number
+  readonly priority: number
+  /** That of its key. */
+  readonly turn: number
+  readonly position: number
+  /** A counter of 32 bits, which wraps around. */
+  readonly arrival: number
+}
+
+/** A worker, as a `Sibling` sees it. */
+export interface Runner {
+  canRun(spec: Pick<BacklogSpec, 'task' | 'needs' | 'queue'>): boolean
+}
+
+/** A backlog whose tasks have a common order with those of the other backlogs of its queue. */
+export interface Sibling {
+  /** That of the next task, except for suspects. */
+  nextRank(): Rank | undefined
+  /** Whether the queue has tasks that no backlog offers yet, because they are in the store. */
+  readonly hasStored: boolean
+  /** Whether the worker could run such a task that precedes the next task. If so, the queue fetches it. */
+  awaitsStored(runner: Runner): boolean
 }
 
 /**
@@ -91,11 +123,16 @@ export interface Backlog extends Supply {
   readonly priority: number
   /** Orders the backlogs of one priority that have no `order`. The lowest has waited for longest. */
   readonly turn: number
+  readonly sibling?: Sibling | undefined
   /** Whether other backlogs need the same limits. Then each task waits for its `turn`. */
   readonly sharesLimits: boolean
   /** No task may start before the next `backlogsAdvanced`, which names the backlogs that compete with this one. */
   readonly awaitsRivals: boolean
   optionsOf(index: number): AttemptOptions
+  /** Whether the tasks of a queue count towards a limit of concurrency. */
+  readonly isLimited?: boolean
+  /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
+  isExclusive(item: Item): boolean
   /** Whether something may wait for the end of this task. Absent: always. */
   isAwaited?(index: number): boolean
   /** Higher than the token of each attempt that has failed. Absent: the leader's token is high enough. */

@@ -5,8 +5,8 @@ import type { Assignment } from './dispatch-events.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
 /**
- * A worker runs its tasks by priority, and then in the order of the messages. Tasks that take less than this together may share a
- * priority, or a place in that order, because a message for each would cost more.
+ * Tasks that take less than this together may share a priority, because a message for each would cost more. They may also
+ * share a message out of order, if the worker cannot interleave its messages.
  */
 const SMALL_BATCH_MS = 10
 
@@ -16,10 +16,20 @@ interface Batch {
   readonly priority: number
   readonly timeoutMs: number | undefined
   readonly items: Item[]
+  /** For each item of a queue, how many queued tasks the worker has got before it. */
+  readonly sequence: number[]
   /** The place among all batches. */
   readonly index: number
   /** Whether the worker has no earlier batch of this backlog. */
   readonly isFirst: boolean
+}
+
+/** The queued tasks that one worker gets. */
+interface Delivery {
+  count: number
+  last: Batch
+  /** Whether a task has joined an earlier batch than the last. */
+  isInterleaved: boolean
 }
 
 /** Starts tasks on workers, and gathers them into few assignments. */
@@ -27,6 +37,7 @@ export class Batches {
   readonly #batches: Batch[] = []
   /** The last batch of each backlog on each worker. */
   readonly #open = new Map<Entry, Map<WorkerLoad, Batch>>()
+  readonly #deliveries = new Map<WorkerLoad, Delivery>()
   readonly #nowMs: number
   /** The backlog of the last start, and the first batch that it has made since another backlog had a start. */
   #current: { readonly entry: Entry; readonly fromIndex: number } | undefined
@@ -40,15 +51,24 @@ export class Batches {
     const { priority = 0, timeoutMs } = backlog.optionsOf(index)
     // After one large assignment, V8 would put each further literal straight into the old generation of the heap.
     const item = Array.of(index, backlog.start(index, this.#nowMs)) as unknown as Item
+    if (worker.inFlightCount < worker.slots) worker.progressAtMs = this.#nowMs
     worker.put(backlog.spec, item, priority, worker.inFlightCount < worker.slots || worker.isLending)
     if (entry.cautiousStarts > 0) entry.cautiousStarts--
     worker.assignedAtMs = this.#nowMs
-    this.#batchFor(entry, worker, priority, timeoutMs).items.push(item)
+    const batch = this.#batchFor(entry, worker, priority, timeoutMs)
+    batch.items.push(item)
+    if (!canInterleave(entry, worker)) return
+    let delivery = this.#deliveries.get(worker)
+    if (delivery === undefined)
+      this.#deliveries.set(worker, (delivery = { count: 0, last: batch, isInterleaved: false }))
+    if (batch.index < delivery.last.index) delivery.isInterleaved = true
+    else delivery.last = batch
+    batch.sequence.push(delivery.count++)
   }
 
   /** Call this once, after the last `start`. */
   toAssignments(): Assignment[] {
-    return this.#batches.map(({ entry, worker, priority, timeoutMs, items, isFirst }) => {
+    return this.#batches.map(({ entry, worker, priority, timeoutMs, items, sequence, isFirst }) => {
       const { spec, fencingToken } = entry.backlog
       const { workerId } = worker
       // A worker gets its messages in order, so its later batches wait for the same record.
@@ -57,6 +77,8 @@ export class Batches {
       worker.isLazy = mayReportLazily(entry.backlog, worker, items)
       const isLazy = worker.isLazy || undefined
       const isPaced = (entry.backlog.isPaced && spec.queue !== undefined) || undefined
+      const delivery = this.#deliveries.get(worker)
+      const isInterleaved = delivery?.isInterleaved === true && sequence.length > 0
       return {
         type: 'assign',
         workerId,
@@ -68,6 +90,8 @@ export class Batches {
         begun,
         isLazy,
         isPaced,
+        isLimited: entry.backlog.isLimited === true || undefined,
+        interleaving: isInterleaved ? { sequence, total: delivery.count } : undefined,
       }
     })
   }
@@ -91,15 +115,29 @@ export class Batches {
     if (last !== undefined && last.timeoutMs === timeoutMs) {
       const isNewest = last.index >= this.#current.fromIndex
       const isSame = last.priority === priority
-      if (isSame && isNewest) return last
+      if (isSame && (isNewest || canInterleave(entry, worker))) return last
       if ((isSame || isNewest) && (last.items.length + 1) * entry.backlog.averageRunMs < SMALL_BATCH_MS)
         return last
     }
-    const batch: Batch = { entry, worker, priority, timeoutMs, items: [], index, isFirst: last === undefined }
+    const batch: Batch = {
+      entry,
+      worker,
+      priority,
+      timeoutMs,
+      items: [],
+      sequence: [],
+      index,
+      isFirst: last === undefined,
+    }
     this.#batches.push(batch)
     this.#open.set(entry, (this.#open.get(entry) ?? new Map<WorkerLoad, Batch>()).set(worker, batch))
     return batch
   }
+}
+
+/** The nodes that report starts also know `Interleaving`. */
+function canInterleave({ backlog }: Entry, { reportsStarts }: WorkerLoad): boolean {
+  return reportsStarts && backlog.spec.queue !== undefined
 }
 
 /** A task keeps its slot until it is reported, so the worker must have slots to spare. Longer tasks would gain nothing. */

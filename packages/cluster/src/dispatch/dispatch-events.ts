@@ -1,4 +1,5 @@
-import type { WaitItem } from '../link/messages.ts'
+import type { WaitItem, Interleaving } from '../link/messages.ts'
+import type { WorkerPayload } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import type { Backlog, BacklogSpec, Confirmed, Item } from './backlog.ts'
@@ -24,6 +25,7 @@ export interface LinkedWorker {
   readonly queues?: readonly string[] | undefined
   /** See `PoolIntroduction`. */
   readonly hasHandlers?: boolean | undefined
+  readonly helpsWith?: readonly string[] | undefined
   readonly isPaused?: boolean | undefined
   /** The worker belongs to the leader's own node. */
   readonly isSelf: boolean
@@ -56,8 +58,8 @@ export type DispatchEvent<Write> =
   /** The parent of these tasks knows their function under this name. */
   | { readonly type: 'backlogRenamed'; readonly backlogId: string; readonly task: string }
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
-  /** The worker is in the registry, and the leader connects to it. */
-  | { readonly type: 'workerFound'; readonly workerId: string }
+  /** The worker is in the registry, and the leader connects to it. With `payload`, it may have unrecorded tasks. */
+  | { readonly type: 'workerFound'; readonly workerId: string; readonly payload?: WorkerPayload | undefined }
   /** An attempt to connect to the worker has failed. */
   | { readonly type: 'connectFailed'; readonly workerId: string }
   | ({ readonly type: 'workerLinked' } & LinkedWorker)
@@ -73,6 +75,8 @@ export type DispatchEvent<Write> =
   | { readonly type: 'workersDrained'; readonly workerIds: ReadonlySet<string> }
   /** The link to a node broke. The worker may come back with all of its tasks. */
   | { readonly type: 'workerUnlinked'; readonly workerId: string }
+  /** The node stays unreachable, but may still run its tasks. `isSuspected`: it is probably dead. */
+  | { readonly type: 'workerAbsent'; readonly workerId: string; readonly isSuspected: boolean }
   /** The worker will not come back. The pools of a node go with it. */
   | { readonly type: 'workerGone'; readonly workerId: string }
   | {
@@ -80,6 +84,8 @@ export type DispatchEvent<Write> =
       readonly workerId: string
       readonly backlogId: string
       readonly results: readonly AttemptResult[]
+      /** See the message `results`. */
+      readonly hasMore?: true | undefined
     }
   /** The worker has returned all tasks of a strict recall. */
   | { readonly type: 'recalled'; readonly workerId: string }
@@ -110,6 +116,8 @@ export interface Assignment {
   /** See the message `assign`. */
   readonly isLazy?: true | undefined
   readonly isPaced?: true | undefined
+  readonly isLimited?: true | undefined
+  readonly interleaving?: Interleaving | undefined
 }
 
 export type DispatchEffect<Write> =
@@ -122,8 +130,14 @@ export type DispatchEffect<Write> =
       readonly workerId: string
       readonly backlogId: string
       readonly indexes: readonly number[]
+      readonly isLost?: true | undefined
     }
-  | { readonly type: 'drop'; readonly workerId: string; readonly backlogId: string }
+  | {
+      readonly type: 'drop'
+      readonly workerId: string
+      readonly backlogId: string
+      readonly isLost?: true | undefined
+    }
   /** The worker must return the tasks of these backlogs that wait for a slot. It confirms a strict recall. */
   | {
       readonly type: 'recall'

@@ -2,13 +2,14 @@ import { assert, type Machine } from '@conclave/core'
 import type { BegunItem } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
+import { Absences, type AbsencePorts } from './absences.ts'
 import { Agenda, type Entry } from './agenda.ts'
 import { SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Holder, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { ownWorkerFor } from './foresight.ts'
 import { GroupCommit, type Confirmation } from './group-commit.ts'
-import { guessStarts, holdsQueued, lossesOf } from './held-tasks.ts'
+import { guessStarts, holdsQueued } from './held-tasks.ts'
 import { Recalls, recallStrictly } from './recalls.ts'
 import { asksForName, followRename } from './renames.ts'
 import { WorkerTable } from './worker-table.ts'
@@ -17,10 +18,8 @@ import { WaitKeeper } from './wait-keeper.ts'
 import type { NeedsOfTask } from './waits.ts'
 import { WorkerLoad } from './worker-load.ts'
 
-/** How often the leader checks timeouts such as `SELF_AFTER_MS` and `MISSING_MS`. */
+/** How often the leader checks timeouts such as `SELF_AFTER_MS`. */
 const WAKE_MS = SELF_AFTER_MS / 2
-/** How long a worker with recorded tasks has to link to a new leader. After that, these tasks count as lost. */
-const MISSING_MS = 2_000
 
 /** Plain data for reports and tests. */
 export interface DispatchState {
@@ -42,6 +41,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #table = new WorkerTable()
   readonly #recalls = new Recalls(this.#agenda, this.#table)
   readonly #waits: WaitKeeper
+  readonly #absences: Absences
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
   /** No timeout is running, so the leader can sleep. */
@@ -49,7 +49,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #nowMs = 0
   #effects: DispatchEffect<Write>[] = []
 
-  constructor(needsOfTask: NeedsOfTask = () => []) {
+  constructor(needsOfTask: NeedsOfTask = () => [], reserveFor: AbsencePorts['reserveFor'] = () => {}) {
+    this.#absences = new Absences(this.#agenda, this.#table, {
+      reserveFor,
+      onSpared: (worker, backlog) => this.#shortenBegun(worker, backlog),
+    })
     this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
   }
 
@@ -70,7 +74,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#agenda.update(nowMs)
     this.#record()
     const usable = this.#table.usable(nowMs)
-    const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
+    const hasMore = event.type === 'results' && event.hasMore === true
+    const canAssign = !hasMore && !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
+    if (canAssign) this.#absences.reserve(nowMs)
     if (canAssign && this.#agenda.ready.length > 0) {
       this.#effects = this.#effects.concat(assignTasks(this.#agenda, usable, nowMs))
       this.#agenda.update(nowMs)
@@ -82,7 +88,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         for (const { spec, item } of guessStarts(worker)) this.begin(worker.workerId, [spec.id, item[0], 0])
     this.#effects.push(...this.#recalls.step(canAssign ? usable : [], nowMs))
     this.#checkForeseen()
-    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#table.hasMissing
+    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#absences.needsCheck
     return this.#effects
   }
 
@@ -90,6 +96,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   begin(workerId: string, [backlogId, index, agoMs]: BegunItem): void {
     if (this.#table.workers.get(workerId)?.begin(backlogId, index) === true)
       this.#agenda.peek(backlogId)?.backlog.begin?.(index, agoMs)
+  }
+
+  get hasAbsentees(): boolean {
+    return this.#absences.hasAbsentees
   }
 
   /** The workers that may have begun queued tasks since their last report. */
@@ -151,6 +161,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         this.#forget(event.backlogId)
         return this.#dropEverywhere(event.backlogId)
       case 'workerFound':
+        this.#absences.onFound(event.workerId, event.payload)
         return this.#table.found(event.workerId, this.#nowMs)
       case 'connectFailed':
         return this.#table.stopAwaiting(event.workerId)
@@ -170,8 +181,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'workerUnlinked':
         for (const worker of this.#table.neighboursOf(event.workerId)) worker.linked = false
         return
+      case 'workerAbsent':
+        return this.#absences.onAbsent(event.workerId, event.isSuspected, this.#nowMs)
       case 'workerGone':
-        return this.#workerGone(event.workerId)
+        return this.#absences.onGone(event.workerId)
       case 'results':
         return this.#results(event)
       case 'recalled': {
@@ -211,7 +224,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const worker = known?.incarnation === begun.incarnation ? known : WorkerLoad.missing(begun, this.#nowMs)
     for (const item of items) if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
     if (known === undefined) workers.set(begun.workerId, worker)
-    else if (known !== worker) this.#loseTasks([worker])
+    else if (known !== worker) this.#absences.lose([worker])
   }
 
   #changed(backlogId: string): void {
@@ -238,14 +251,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
   }
 
-  /** Gives up recorded workers that have not linked, and reports backlogs that no node can run. */
+  /** Moves the tasks of absent workers, and reports backlogs that no node can run. */
   #check(): void {
     if (this.#nowMs < this.#checkedAtMs + WAKE_MS) return
     this.#checkedAtMs = this.#nowMs
-    const workers = [...this.#table.workers.values()]
-    for (const { workerId, missingSinceMs = Infinity } of workers)
-      if (this.#nowMs - Math.max(missingSinceMs, this.#table.foundAtMs) >= MISSING_MS)
-        this.#workerGone(workerId)
+    this.#absences.check(this.#nowMs)
+    const workers = [...this.#table.workers.values()].filter(({ isAbsent }) => !isAbsent)
     if (this.#table.isBeginning(this.#nowMs) || workers.length === 0) return
     for (const entry of this.#agenda.ready) {
       followRename(entry, workers)
@@ -271,7 +282,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const { workers } = this.#table
     this.#table.stopAwaiting(workerId)
     if (workers.has(workerId) && workers.get(workerId)!.incarnation !== incarnation)
-      this.#workerGone(workerId)
+      this.#absences.onGone(workerId)
+    this.#absences.onKnown(workerId)
     const heldIndexes = new Map(
       held.map(({ backlogId, items }) => [backlogId, new Set(items.map(([index]) => index))]),
     )
@@ -283,8 +295,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const worker = new WorkerLoad(
       linked,
       this.#table.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
+      demand => this.#table.precedence.applies(demand),
     )
     workers.set(workerId, worker)
+    worker.linkedAtMs = this.#nowMs
     for (const { backlogId, items } of held) {
       const backlog = this.#wanted(backlogId, workerId)
       if (backlog === undefined) continue
@@ -296,14 +310,16 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
         else unwanted.push(item[0])
       }
-      this.#release(workerId, backlogId, unwanted)
+      this.#release(workerId, backlogId, unwanted, true)
       this.#recallIfPaused(backlog, [worker])
+      // The next leader relies on the record of this node's tasks.
+      if (worker.isSelf && backlog.spec.queue !== undefined) this.#shortenBegun(worker, backlog)
     }
     for (const backlog of new Set(unsent.map(([each]) => each))) this.#shortenBegun(worker, backlog)
     if (pools !== undefined) {
       for (const pool of pools) this.#workerLinked(pool)
       for (const other of this.#table.neighboursOf(workerId))
-        if (!other.linked) this.#workerGone(other.workerId)
+        if (!other.linked) this.#absences.onGone(other.workerId)
     }
     this.#forgetStalls()
   }
@@ -312,7 +328,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #wanted(backlogId: string, workerId: string): Backlog | undefined {
     const backlog = this.#agenda.touch(backlogId)?.backlog
     if (backlog !== undefined && backlog.state !== 'cancelled') return backlog
-    return void this.#effects.push({ type: 'drop', workerId, backlogId })
+    return void this.#effects.push({
+      type: 'drop',
+      workerId,
+      backlogId,
+      isLost: backlog === undefined || undefined,
+    })
   }
 
   /** Removes and returns the tasks that only this worker had. */
@@ -324,34 +345,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       )
       return own.map((item): [Backlog, Item] => [backlog!, item])
     })
-  }
-
-  #workerGone(workerId: string): void {
-    const gone = this.#table
-      .neighboursOf(workerId)
-      .filter(each => each.workerId === workerId || each.nodeId === workerId)
-    this.#table.stopAwaiting(workerId)
-    for (const worker of gone) this.#table.remove(worker.workerId)
-    this.#loseTasks(gone)
-  }
-
-  /** The workers belong to one node, and are not in the table. */
-  #loseTasks(gone: readonly WorkerLoad[]): void {
-    const hasSuspect = gone.some(({ suspects }) => suspects.size > 0)
-    for (const [worker, losses] of gone.map(each => [each, lossesOf(each, hasSuspect)] as const)) {
-      const spared = new Set<Backlog>()
-      worker.takeAll()
-      for (const [{ spec, item }, loss] of losses.toReversed()) {
-        const entry = this.#agenda.touch(spec.id)
-        if (entry?.backlog.isAssigned(item[0]) !== true || this.#table.isInFlight(spec.id, item[0])) continue
-        entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion)
-        // The lost tasks come first, but other tasks may start while the loss is being recorded.
-        entry.cautiousStarts += 2
-        if (loss !== 'lostAlone' && !spec.isAtMostOnce) spared.add(entry.backlog)
-      }
-      // An attempt that has not counted would be lost again under the next leader.
-      for (const backlog of spared) this.#shortenBegun(worker, backlog)
-    }
   }
 
   #results({ workerId, backlogId, results }: DispatchEvent<Write> & { readonly type: 'results' }): void {
@@ -376,6 +369,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
     if (worker !== undefined) {
       worker.stalledChecks = 0
+      if (!hasReturned) worker.progressAtMs = this.#nowMs
       if (!hasReturned) worker.isCongested = false
       else this.#shortenBegun(worker, backlog)
       if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
@@ -389,8 +383,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#effects.push({ type: 'keepBegun', backlogId: spec.id, begun: worker.begunOf(spec.id) })
   }
 
-  #release(workerId: string, backlogId: string, indexes: readonly number[]): void {
-    if (indexes.length > 0) this.#effects.push({ type: 'release', workerId, backlogId, indexes })
+  #release(workerId: string, backlogId: string, indexes: readonly number[], isLost?: true): void {
+    if (indexes.length > 0) this.#effects.push({ type: 'release', workerId, backlogId, indexes, isLost })
   }
 
   #record(): void {
@@ -421,7 +415,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (!worker.hasTasksOf(backlogId)) continue
       for (const { index, workerId } of results) {
         if (!worker.remove(backlogId, index) || worker.workerId === workerId) continue
-        tell(worker.workerId, index)
+        if (workerId === '') tell(worker.workerId, index)
+        else if (worker.linked) this.#release(worker.workerId, backlogId, [index], true)
         if (workerId === '' && worker.linked && cancelling.at(-1) !== worker.workerId)
           cancelling.push(worker.workerId)
       }

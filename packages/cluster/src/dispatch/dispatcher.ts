@@ -3,14 +3,17 @@ import { batchesOf, LinkError } from '../link/link.ts'
 import {
   nodeIdOf,
   poolIdOf,
+  type HeldBacklogs,
   type JobName,
   type LeaderMessage,
   type WorkerIntroduction,
 } from '../link/messages.ts'
+import type { RegisteredWorker } from '../members/presence.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { TermTokens } from '../znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
+import type { AbsencePorts } from './absences.ts'
 import type { Holder } from './backlog.ts'
 import { DispatchMachine, type DispatchState } from './dispatch-machine.ts'
 import { linkedNodeOf, linkedPoolOf } from './introductions.ts'
@@ -42,9 +45,12 @@ export interface DispatcherOptions<Write> extends WorkerLinksOptions {
   readonly tokens: TermTokens
   /** A running attempt has begun steps. `requests` is the JSON of its `StepRequests`. */
   readonly onSteps: (workerId: string, index: number, requests: string) => void
+  /** `progress` is the JSON of an `AttemptLog.progress`. */
+  readonly onProgress: (index: number, progress: string) => void
   /** Resolves when `tellAttempt` has got the answers to all steps so far. */
   readonly stepsAnswered: () => Promise<void>
   readonly needsOfTask: NeedsOfTask
+  readonly reserveFor: AbsencePorts['reserveFor']
   /** No node has the file of this backlog's task, but another file has such a function. */
   readonly askForName?: (backlogId: string) => void
   /** See `JoinOptions.workWhileLeading`. Default `false`. */
@@ -66,10 +72,13 @@ export class Dispatcher<Write> {
     this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
   )
 
+  /** The workers that are found now may have served an earlier leader. */
+  #isFindingWorkers = false
+
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
     this.#recalls = new OpenRecalls(options.platform.clock)
-    this.#machine = new DispatchMachine(options.needsOfTask)
+    this.#machine = new DispatchMachine(options.needsOfTask, options.reserveFor)
     this.#runner = new MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>(
       this.#machine,
       options.platform.clock,
@@ -83,6 +92,7 @@ export class Dispatcher<Write> {
       onConnectFailed: workerId => this.step({ type: 'connectFailed', workerId }),
       onLinked: (workerId, introduction) => this.#onLinked(workerId, introduction),
       onUnlinked: workerId => this.#lose('workerUnlinked', workerId),
+      onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
       onGone: workerId => this.#lose('workerGone', workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
       onUnreachable: options.onUnreachable,
@@ -94,15 +104,20 @@ export class Dispatcher<Write> {
   }
 
   /** Add workers only after all stored backlogs, because a worker drops the tasks of unknown backlogs. */
-  addWorker(workerId: string, endpoint: Endpoint): void {
-    this.step({ type: 'workerFound', workerId })
-    this.#links.add(workerId, endpoint)
+  addWorker(workerId: string, endpoint: Endpoint, registered?: RegisteredWorker): void {
+    const mayHaveTasks = this.#isFindingWorkers && registered?.presence.isLeader !== true
+    this.step({ type: 'workerFound', workerId, payload: mayHaveTasks ? registered : undefined })
+    this.#links.add(workerId, endpoint, registered?.presence)
   }
 
   /** Holds back all tasks until the returned function is called. Workers that are not found yet may have some of them. */
   awaitWorkers(): () => void {
     this.step({ type: 'workerFound', workerId: UNKNOWN_WORKERS })
-    return () => this.step({ type: 'connectFailed', workerId: UNKNOWN_WORKERS })
+    this.#isFindingWorkers = true
+    return () => {
+      this.#isFindingWorkers = false
+      this.step({ type: 'connectFailed', workerId: UNKNOWN_WORKERS })
+    }
   }
 
   removeWorker(workerId: string): void {
@@ -133,6 +148,11 @@ export class Dispatcher<Write> {
 
   isLinked(workerId: string): boolean {
     return this.#links.isLinked(workerId)
+  }
+
+  /** Whether this worker may run tasks without a link. Without an id, whether any `Absentee` may. */
+  isAway(workerId: string | undefined): boolean {
+    return workerId === undefined ? this.#machine.hasAbsentees : this.#links.isAway(nodeIdOf(workerId))
   }
 
   /** See `DispatchMachine.foresee`. */
@@ -168,12 +188,18 @@ export class Dispatcher<Write> {
   }
 
   #onLinked(nodeId: string, introduction: WorkerIntroduction): void {
-    const held = introduction.held.filter(backlog => {
-      if (!this.#isNamesake(backlog)) return true
-      this.#send(nodeId, { type: 'drop', jobId: backlog.jobId })
-      return false
-    })
-    const node = linkedNodeOf(nodeId, { ...introduction, held }, this.#standingOf(nodeId))
+    const present = (workerId: string, backlogs: HeldBacklogs): HeldBacklogs =>
+      backlogs.filter(backlog => {
+        if (!this.#isNamesake(backlog)) return true
+        this.#send(workerId, { type: 'drop', jobId: backlog.jobId })
+        return false
+      })
+    const held = present(nodeId, introduction.held)
+    const pools = introduction.pools?.map(pool => ({
+      ...pool,
+      held: present(poolIdOf(nodeId, pool.name), pool.held),
+    }))
+    const node = linkedNodeOf(nodeId, { ...introduction, held, pools }, this.#standingOf(nodeId))
     this.#link(node, node.pools!)
   }
 
@@ -210,11 +236,12 @@ export class Dispatcher<Write> {
     if (message.type === 'stepPing') return this.#answerPing(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
-    if (message.type === 'steps') {
+    if (message.type === 'steps' || message.type === 'progress') {
       for (const [i, index] of message.items.entries()) {
         if (!this.#machine.holds(workerId, message.jobId, index)) continue
         this.#machine.begin(workerId, [message.jobId, index, 0])
-        this.#options.onSteps(workerId, index, lines[i]!)
+        if (message.type === 'progress') this.#options.onProgress(index, lines[i]!)
+        else this.#options.onSteps(workerId, index, lines[i]!)
       }
       return
     }
@@ -227,7 +254,7 @@ export class Dispatcher<Write> {
       json: lines[i]!,
       log,
     }))
-    this.step({ type: 'results', workerId, backlogId: message.jobId, results })
+    this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore: message.hasMore })
   }
 
   /** A worker repeats its pings on each new link, so the answer must not go to a later link. */
@@ -252,13 +279,13 @@ export class Dispatcher<Write> {
           () => {},
         )
       case 'release': {
-        const { workerId, backlogId: jobId, indexes } = effect
+        const { workerId, backlogId: jobId, indexes, isLost } = effect
         return this.#outbox.post(workerId, () =>
-          this.#links.sendLazily(workerId, { type: 'release', jobId, indexes }),
+          this.#links.sendLazily(workerId, { type: 'release', jobId, indexes, isLost }),
         )
       }
       case 'drop':
-        return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId })
+        return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId, isLost: effect.isLost })
       case 'recall':
         if (effect.isStrict) this.#recalls.add(effect.workerId, effect.backlogIds.length > 0)
         return this.#send(effect.workerId, {
@@ -311,10 +338,9 @@ export class Dispatcher<Write> {
     this.#outbox.postWhen(workerId, ready, ([lines]) => send(lines))
   }
 
-  #sendAssignment(
-    { workerId, spec, timeoutMs, priority, fencingToken = 0n, items, isLent, isLazy, isPaced }: Assignment,
-    inputs: readonly string[],
-  ): void {
+  #sendAssignment(assignment: Assignment, inputs: readonly string[]): void {
+    const { workerId, spec, timeoutMs, priority, fencingToken = 0n, items } = assignment
+    const { isLent, isLazy, isPaced, interleaving } = assignment
     const { id: jobId, queue, task } = spec
     const { tokens, store } = this.#options
     const token = tokens.after(fencingToken)
@@ -328,6 +354,7 @@ export class Dispatcher<Write> {
           jobId,
           queue,
           task,
+          attempts: spec.attempts,
           timeoutMs,
           priority,
           submittedAtMs: store.submittedAtMsOf(jobId),
@@ -335,6 +362,12 @@ export class Dispatcher<Write> {
           isLent,
           isLazy,
           isPaced,
+          isAtMostOnce: spec.isAtMostOnce || undefined,
+          isLimited: assignment.isLimited,
+          interleaving: interleaving && {
+            ...interleaving,
+            sequence: interleaving.sequence.slice(start - lines.length, start),
+          },
           items: batch,
         },
         lines,

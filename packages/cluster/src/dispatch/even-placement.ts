@@ -8,6 +8,18 @@ const TRIAL_MS = 10_000
 /** Each further loss divides the number of suspects that share a worker by this. */
 const NARROWING = 8
 
+/** About the time of a round trip to a worker. */
+export const MIN_QUEUE_SHARE_MS = 1
+
+/** How many of the ready tasks one worker gets in a row. */
+export function shareOf(ready: number, workers: number, minShareMs: number, averageRunMs: number): number {
+  return Math.max(
+    1,
+    Math.ceil(ready / Math.max(1, workers)),
+    Math.floor(minShareMs / Math.max(averageRunMs, 0.001)),
+  )
+}
+
 /** Shares the ready tasks of one backlog evenly. No worker gets more than fits into its window. */
 export class EvenPlacement implements Placement {
   readonly isMovable = true
@@ -21,15 +33,9 @@ export class EvenPlacement implements Placement {
   }
 
   place(supply: Supply, takers: readonly Taker[], nowMs: number): void {
-    let able = takers.filter(({ room }) => room > 0)
-    if (supply.suspect === undefined) this.#crowdedSinceMs = undefined
-    else able = this.#placeSuspects(supply, able, nowMs)
+    const able = this.placeSuspects(supply, takers, nowMs)
     let ready = supply.readyCount(nowMs)
-    const share = Math.max(
-      1,
-      Math.ceil(ready / Math.max(1, able.length)),
-      Math.floor(this.#minShareMs / Math.max(supply.averageRunMs, 0.001)),
-    )
+    const share = shareOf(ready, able.length, this.#minShareMs, supply.averageRunMs)
     for (const taker of able) {
       for (let room = Math.min(share, ready, taker.room); room > 0; room--, ready--) {
         const index = supply.next()
@@ -38,10 +44,14 @@ export class EvenPlacement implements Placement {
     }
   }
 
-  /** Returns the workers that can take other tasks, with the room that they have left. */
-  #placeSuspects(supply: Supply, takers: readonly Taker[], nowMs: number): Taker[] {
+  placeSuspects(supply: Supply, takers: readonly Taker[], nowMs: number): Taker[] {
+    const able = takers.filter(({ room }) => room > 0)
+    if (supply.suspect === undefined) {
+      this.#crowdedSinceMs = undefined
+      return able
+    }
     let isDraining = false
-    return takers.flatMap(taker => {
+    return able.flatMap(taker => {
       let taken = 0
       for (let suspect; !isDraining && (suspect = supply.suspect) && supply.readyCount(nowMs) > 0; taken++) {
         const isLate = nowMs - (this.#crowdedSinceMs ??= nowMs) >= TRIAL_MS

@@ -23,9 +23,9 @@ export function linkedPoolOf(
   introduction: PoolIntroduction,
   standing: Standing,
 ): LinkedWorker {
-  const { name, queue, hasHandlers, isPaused } = introduction
+  const { name, queue, hasHandlers, helpsWith, isPaused } = introduction
   const worker = linkedWorkerOf(poolIdOf(nodeId, name), introduction, standing)
-  return { ...worker, runsQueues: true, queues: [queue], hasHandlers, isPaused }
+  return { ...worker, runsQueues: true, queues: [queue], hasHandlers, helpsWith, isPaused }
 }
 
 function linkedWorkerOf(

@@ -1,8 +1,16 @@
 import type { RateLimit } from '../tasks/task-options.ts'
 import { Fifo } from './fifo.ts'
 
-/** A new leader does not wait for a longer period than this. It can then exceed the limit once. */
+/** A new leader waits out a period of up to this length. That is cheaper than a record of each start. */
 const MAX_INHERITED_PERIOD_MS = 60_000
+
+/** This many tasks have started at this time, or earlier. */
+export type PastStarts = readonly [atMs: number, count: number]
+
+/** Whether a new leader needs the past starts for this limit. */
+export function isLongLimit(limit: RateLimit | undefined): limit is RateLimit {
+  return limit !== undefined && limit.durationMs > MAX_INHERITED_PERIOD_MS
+}
 
 /** Allows at most `max` starts in any period of `durationMs`. Its memory grows only with the starts of one period. */
 export class RateLimiter {
@@ -11,8 +19,15 @@ export class RateLimiter {
   readonly #starts = new Fifo<number>()
   #exhaustedUntilMs = -Infinity
 
-  constructor(limit: RateLimit) {
+  /** `past` is in the order of time. */
+  constructor(limit: RateLimit, past: readonly PastStarts[] = []) {
     this.limit = limit
+    if (!isLongLimit(limit)) return
+    let surplus = past.reduce((sum, [, count]) => sum + count, -limit.max)
+    for (const [atMs, count] of past) {
+      for (let left = count - Math.max(0, surplus); left > 0; left--) this.#starts.push(atMs)
+      surplus -= count
+    }
   }
 
   /** How many more tasks may start now. `held` tasks are with workers, and may start at any moment. */
@@ -27,8 +42,9 @@ export class RateLimiter {
     return Math.max(this.#exhaustedUntilMs, (this.#starts.first ?? Infinity) + this.limit.durationMs)
   }
 
-  start(nowMs: number): void {
-    this.#starts.push(nowMs)
+  /** `isPast`: the start is among those that the constructor has got. */
+  start(nowMs: number, isPast = false): void {
+    if (!isPast || !isLongLimit(this.limit)) this.#starts.push(nowMs)
   }
 
   /** An earlier leader may have started tasks until this time. Nobody knows how many, so a short period counts as used up. */

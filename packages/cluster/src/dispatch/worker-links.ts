@@ -17,10 +17,15 @@ import {
   type WorkerMessage,
 } from '../link/messages.ts'
 import type { OfferedLinks } from '../link/offered-links.ts'
+import { CUT_OFF_TIMEOUTS, type Presence } from '../members/presence.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
 
-/** A worker that is registered but has no link for this long counts as unreachable: its tasks go to others. */
+/** A worker that is registered but has no link for this long counts as unreachable. */
 export const LINK_GRACE_MS = 1_000
+/** A worker notices a silent link at most this much later than the leader. */
+const NOTICE_MS = 20_000
+/** For nodes that publish no `Presence`. */
+const DEFAULT_SESSION_TIMEOUT_MS = 10_000
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
 
@@ -43,7 +48,9 @@ export interface WorkerLinksHandler {
   onConnectFailed(workerId: string): void
   onLinked(workerId: string, introduction: WorkerIntroduction): void
   onUnlinked(workerId: string): void
-  /** The worker is probably dead, has been unreachable for too long, or has left the registry. */
+  /** The worker is unreachable, but may still run its tasks. `isSuspected`: its port refuses connections. */
+  onAbsent(workerId: string, isSuspected: boolean): void
+  /** The worker is dead, has left the registry, or has been cut off for so long that it has given up its tasks. */
   onGone(workerId: string): void
   onMessage(workerId: string, message: WorkMessage, lines: readonly string[]): void
   /** The list of unreachable workers has changed. */
@@ -53,14 +60,18 @@ export interface WorkerLinksHandler {
 interface WorkerPeer {
   readonly endpoint: Endpoint
   readonly backoff: Backoff
-  /** The process at the other end of the last link. */
+  /** After this time without a link, the worker is gone. See `CutOffWatch`. */
+  readonly patienceMs: number
+  /** The process at the other end of the last link, or else the process in the registry. */
   process: MemberProcess | undefined
   link: LeaderLink | undefined
   isOpen: boolean
-  /** Whether the worker has been linked, and has not been reported as gone since. */
-  isKnown: boolean
+  /** Whether the worker has been reported as gone since its last link. */
+  isGone: boolean
+  /** Settles with the verdict on the present outage. */
+  examined: Promise<void> | undefined
   reconnect: Timer | undefined
-  /** Runs while there is no link, until the worker counts as unreachable. */
+  /** Runs while there is no link, until the worker counts as unreachable, and then until it is gone. */
   grace: Timer | undefined
   isUnreachable: boolean
   /** Why the last attempt to connect failed. */
@@ -83,7 +94,7 @@ export class WorkerLinks {
   }
 
   /** Adds a worker from the registry. The address of a known worker may have changed. */
-  add(workerId: string, endpoint: Endpoint): void {
+  add(workerId: string, endpoint: Endpoint, presence?: Presence): void {
     const known = this.#peers.get(workerId)
     if (known !== undefined) {
       if (formatEndpoint(known.endpoint) === formatEndpoint(endpoint)) return
@@ -93,10 +104,13 @@ export class WorkerLinks {
     const peer: WorkerPeer = {
       endpoint,
       backoff,
-      process: undefined,
+      patienceMs:
+        (CUT_OFF_TIMEOUTS + 1) * (presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS) + NOTICE_MS,
+      process: presence && { nodeId: workerId, endpoint, ...presence },
       link: undefined,
       isOpen: false,
-      isKnown: false,
+      isGone: false,
+      examined: undefined,
       reconnect: undefined,
       grace: undefined,
       isUnreachable: false,
@@ -113,7 +127,7 @@ export class WorkerLinks {
     if (peer === undefined) return
     this.#peers.delete(workerId)
     this.#end(peer)
-    if (peer.isKnown) this.#handler.onGone(workerId)
+    this.#forget(workerId, peer)
     if (peer.isUnreachable) this.#tellUnreachable()
   }
 
@@ -133,6 +147,11 @@ export class WorkerLinks {
 
   isLinked(workerId: string): boolean {
     return this.#peers.get(workerId)?.isOpen === true
+  }
+
+  /** Whether the worker has no link, but is not gone. */
+  isAway(workerId: string): boolean {
+    return this.#peers.get(workerId)?.isGone === false && !this.isLinked(workerId)
   }
 
   close(): void {
@@ -179,7 +198,8 @@ export class WorkerLinks {
     peer.grace?.cancel()
     peer.grace = undefined
     peer.isOpen = true
-    peer.isKnown = true
+    peer.isGone = false
+    peer.examined = undefined
     const { incarnation, hostProcess, credentials: session } = introduction
     peer.process = { nodeId: workerId, incarnation, endpoint: peer.endpoint, hostProcess, session }
     peer.backoff.reset()
@@ -198,22 +218,31 @@ export class WorkerLinks {
       peer.isOpen = false
       this.#handler.onUnlinked(workerId)
       this.#startGrace(workerId, peer)
-      const { process } = peer
-      // A node without a port cannot be probed.
-      if (peer.endpoint.port !== 0)
-        void this.#options.deathWatch.examine(process!).then(verdict => {
-          const isSame = this.#isPresent(workerId, peer) && peer.process === process
-          // Each result is recorded only once, so a suspicion is enough to move the tasks.
-          if (isSame && (verdict === 'dead' || verdict === 'suspected')) this.#forget(workerId, peer)
-        })
-    } else {
-      this.#handler.onConnectFailed(workerId)
     }
+    // A new leader waits for the verdict, so that it reserves no task for a dead worker.
+    if (peer.endpoint.port === 0) this.#handler.onConnectFailed(workerId)
+    else
+      void (peer.examined ??= this.#examine(workerId, peer)).then(() => {
+        if (this.#isPresent(workerId, peer)) this.#handler.onConnectFailed(workerId)
+      })
     peer.reconnect = platform.clock.setTimer(peer.backoff.nextDelayMs(), () => this.#connect(workerId, peer))
   }
 
+  async #examine(workerId: string, peer: WorkerPeer): Promise<void> {
+    const { deathWatch } = this.#options
+    const { process, endpoint } = peer
+    if (process === undefined) return
+    const verdict = await (endpoint.port === 0
+      ? deathWatch.examineByWitnesses(process)
+      : deathWatch.examine(process))
+    if (!this.#isPresent(workerId, peer) || peer.process !== process) return
+    if (verdict === 'dead') this.#forget(workerId, peer)
+    else if (verdict === 'suspected') this.#handler.onAbsent(workerId, true)
+  }
+
   #startGrace(workerId: string, peer: WorkerPeer): void {
-    peer.grace = this.#options.platform.clock.setTimer(LINK_GRACE_MS, () => {
+    const { clock } = this.#options.platform
+    peer.grace = clock.setTimer(LINK_GRACE_MS, () => {
       const address = formatEndpoint(peer.endpoint)
       this.#options.logger.log('warn', 'a worker cannot be reached', {
         workerId,
@@ -221,15 +250,17 @@ export class WorkerLinks {
         reason: reasonOf(peer),
       })
       peer.isUnreachable = true
-      this.#forget(workerId, peer)
+      peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
+      peer.examined ??= this.#examine(workerId, peer)
+      if (!peer.isGone) this.#handler.onAbsent(workerId, false)
       this.#tellUnreachable()
     })
   }
 
   /** Gives the worker's tasks to others. */
   #forget(workerId: string, peer: WorkerPeer): void {
-    if (peer.isKnown) this.#handler.onGone(workerId)
-    peer.isKnown = false
+    if (!peer.isGone) this.#handler.onGone(workerId)
+    peer.isGone = true
   }
 
   #tellUnreachable(): void {

@@ -1,7 +1,8 @@
 import { assert } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
-import { ANY_TASK, functionNameOf } from '../tasks/task.ts'
+import { fullNameOf, handlerNameOf, type WantedTask } from '../tasks/task-names.ts'
+import { functionNameOf, isTaskNamed } from '../tasks/task.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
 import { AttemptTable, IN_SLOT } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
@@ -16,8 +17,13 @@ const WINDOW_TARGET_MS = 250
 /** The window of queues is shorter, because a new task or key may have to come first. Longer tasks get no window. */
 export const QUEUE_WINDOW_MS = 50
 const MAX_WINDOW_TASKS = 2048
+/** The windows of queues on all workers together. In a large cluster, long windows would only be recalled for idle workers. */
+const MAX_CLUSTER_WINDOW_TASKS = 16_384
 /** Each assignment to the leader's own node writes the list of all its tasks. So it adds at least this share of the waiting tasks. */
 const MIN_OWN_REFILL = 1 / 8
+
+/** What decides whether a worker can run the tasks of a backlog. */
+export type Demand = WantedTask & Pick<BacklogSpec, 'needs'>
 
 /** What the workers of one node share. A task that kills their process takes the tasks of all of them along. */
 export class NodeLoad {
@@ -50,6 +56,11 @@ export class WorkerLoad {
   readonly isReserve: boolean
   readonly withheldTasks: readonly string[]
   linked = true
+  linkedAtMs = 0
+  /** How many workers the leader has. */
+  clusterSize = 1
+  /** It has had no link for too long. See `Absences`. */
+  isAbsent = false
   /** Tasks fail only on this worker. It gets a single task, as a probe. */
   isSick = false
   /** The leader has recalled tasks from this worker. Until it ends a task, it gets only what its slots can run at once. */
@@ -63,12 +74,16 @@ export class WorkerLoad {
   readonly reportsStarts: boolean
   /** Its last assignment was lazy, so it may hold results back. */
   isLazy = false
+  /** When it last ended a task, or got one for an idle slot. */
+  progressAtMs = 0
   /** When it last got a task. */
   assignedAtMs = 0
   /** Set while the leader knows the worker only from a record of its tasks. */
   missingSinceMs: number | undefined = undefined
   readonly runsQueues: boolean
   readonly #queues: readonly string[] | undefined
+  readonly #helpsWith: readonly string[] | undefined
+  readonly #isForModules: (demand: Demand) => boolean
   #tasks: readonly string[]
   /** The full names that each accepted name of a task means. */
   readonly #names = new Map<string, string[]>()
@@ -79,7 +94,13 @@ export class WorkerLoad {
   /** The tasks in flight that wait for other tasks, by index and backlog. The newest wait comes last. */
   readonly #waits = new Map<string, Wait>()
 
-  constructor(worker: Omit<LinkedWorker, 'held'>, node: NodeLoad = new NodeLoad()) {
+  constructor(
+    worker: Omit<LinkedWorker, 'held'>,
+    node: NodeLoad = new NodeLoad(),
+    isForModules: (demand: Demand) => boolean = () => false,
+  ) {
+    this.#isForModules = isForModules
+    this.#helpsWith = worker.helpsWith
     this.nodeId = nodeIdOf(worker.workerId)
     this.node = node
     this.workerId = worker.workerId
@@ -96,9 +117,9 @@ export class WorkerLoad {
     this.runsQueues = worker.runsQueues === true
     this.reportsStarts = worker.reportsStarts === true
     this.#tasks = worker.tasks
-    for (const full of worker.tasks) {
+    for (const full of this.hasHandlers ? [] : worker.tasks) {
       for (const name of new Set([full, functionNameOf(full)]))
-        this.#names.set(name, [...this.namesOf(name), full])
+        this.#names.set(name, [...(this.#names.get(name) ?? []), full])
     }
   }
 
@@ -170,6 +191,11 @@ export class WorkerLoad {
     return this.linked && this.openRecalls === 0 && this.node.exclusiveUntilMs <= nowMs
   }
 
+  /** Whether each slot has a task that has outlasted the window of queues. A further task could wait here for long. */
+  isStalledAt(nowMs: number): boolean {
+    return this.#inFlightCount === this.slots && nowMs - this.progressAtMs > QUEUE_WINDOW_MS
+  }
+
   /** The worker takes no more tasks. */
   dismiss(): void {
     this.#tasks = []
@@ -179,24 +205,31 @@ export class WorkerLoad {
   /**
    * How many more tasks of a backlog the worker can get. Its limit is one task per slot, plus the tasks that its slots finish
    * in `WINDOW_TARGET_MS`. Tasks of less important backlogs take no room. Otherwise, many short tasks would starve a more
-   * important backlog with long tasks. Backlogs that take turns each get at least an equal share.
+   * important backlog with long tasks. Backlogs that take turns each get at least an equal share. Siblings have one share together.
    */
-  roomFor({ id, order, queue }: BacklogSpec, averageRunMs: number, priority: number): number {
+  roomFor(
+    { id, order, queue }: BacklogSpec,
+    averageRunMs: number,
+    priority: number,
+    hasSiblings = false,
+  ): number {
     if (this.isLending) return 0
     if (this.isSick || this.isCongested) return this.idleSlots
     const windowMs = queue === undefined ? WINDOW_TARGET_MS : QUEUE_WINDOW_MS
     const more = Math.ceil((this.slots * windowMs) / Math.max(averageRunMs, 0.001))
-    let window = this.slots + Math.min(more, MAX_WINDOW_TASKS)
-    let [peers, takenByPeers] = [0, 0]
+    const share = Math.max(this.slots, Math.floor(MAX_CLUSTER_WINDOW_TASKS / this.clusterSize))
+    let window = this.slots + Math.min(more, MAX_WINDOW_TASKS, queue === undefined ? Infinity : share)
+    let [peers, takenByPeers, takenBySiblings] = [0, 0, 0]
     for (const { spec, attempts, priority: other } of this.#inFlight.values()) {
       if (spec.id === id || other < priority) continue
-      if (other === priority && (spec.order === undefined || order === undefined)) {
+      if (other === priority && hasSiblings && spec.queue === queue) takenBySiblings += attempts.size
+      else if (other === priority && (spec.order === undefined || order === undefined)) {
         peers++
         takenByPeers += attempts.size
       } else if (other > priority || spec.order! <= order!) window -= attempts.size
     }
     const ownTasks = this.#inFlight.get(id)
-    const own = ownTasks?.attempts.size ?? 0
+    const own = (ownTasks?.attempts.size ?? 0) + takenBySiblings
     // An urgent task must not wait for room behind the other tasks of its own backlog.
     const overtaking = priority > (ownTasks?.priority ?? priority) ? this.slots : 0
     const room = Math.max(window - takenByPeers, Math.ceil(window / (peers + 1))) - own + overtaking
@@ -209,28 +242,66 @@ export class WorkerLoad {
   }
 
   /** The full names of the worker's tasks that this name means. */
-  namesOf(task: string): readonly string[] {
-    return this.#names.get(task) ?? []
+  namesOf(wanted: WantedTask): readonly string[] {
+    if (!this.hasHandlers) return this.#names.get(wanted.task) ?? []
+    const name = this.#handlerIn(this.#tasks, wanted)
+    return name === undefined ? [] : [fullNameOf(this.#queues![0]!, name)]
   }
 
-  knows(task: string): boolean {
-    if (!this.hasHandlers) return this.#names.has(task)
-    return this.#names.has(task) || this.#names.has(ANY_TASK) || this.#names.has(functionNameOf(task))
+  /** The names under which the tasks of this queue, or of jobs, reach the worker. */
+  tasksFor(queue: string | undefined): readonly string[] {
+    return this.helps(queue) ? this.#tasks.map(name => fullNameOf(this.#queues![0]!, name)) : this.#tasks
   }
 
-  /** Whether the worker has chosen this queue. Without a queue, whether it takes jobs, which pools do not. */
+  knows(demand: Demand): boolean {
+    if (!this.hasHandlers) return this.#names.has(demand.task)
+    if (this.#handlerIn(this.#tasks, demand) === undefined) return false
+    return !this.helps(demand.queue) || !this.#isForModules(demand)
+  }
+
+  /** Whether the worker has the task, but fails its health checks. */
+  withholds(wanted: WantedTask): boolean {
+    if (this.hasHandlers) return this.#handlerIn(this.withheldTasks, wanted) !== undefined
+    return this.withheldTasks.some(full => isTaskNamed(full, wanted.task))
+  }
+
+  /** Whether the worker takes the tasks of this queue. Without a queue, whether it takes jobs. */
   serves(queue: string | undefined): boolean {
+    return this.#hasChosen(queue) || this.helps(queue)
+  }
+
+  /** Whether these are handlers that take the tasks beside those of their own queue. */
+  helps(queue: string | undefined): boolean {
+    if (this.#helpsWith === undefined || this.#hasChosen(queue)) return false
+    return queue === undefined || this.#helpsWith.includes(queue)
+  }
+
+  /** See `ModulePrecedence`. */
+  hasFirstClaim(demand: Demand): boolean {
+    return (
+      this.#hasChosen(demand.queue) &&
+      this.hasLabels(demand.needs) &&
+      (this.knows(demand) || this.withholds(demand))
+    )
+  }
+
+  #hasChosen(queue: string | undefined): boolean {
     if (queue === undefined) return this.workerId === this.nodeId
     return this.#queues === undefined || this.#queues.includes(queue)
+  }
+
+  #handlerIn(handlers: readonly string[], wanted: WantedTask): string | undefined {
+    return handlerNameOf({ queue: this.#queues![0]!, handlers }, wanted)
   }
 
   hasLabels(needs: readonly string[]): boolean {
     return needs.every(label => this.labels.includes(label))
   }
 
-  canRun({ task, needs, queue }: Pick<BacklogSpec, 'task' | 'needs' | 'queue'>): boolean {
+  canRun(demand: Demand): boolean {
+    const { needs, queue } = demand
     if (!this.linked || this.isPaused || (queue !== undefined && !this.runsQueues)) return false
-    return this.serves(queue) && this.knows(task) && this.hasLabels(needs)
+    return this.serves(queue) && this.knows(demand) && this.hasLabels(needs)
   }
 
   /** The worker's tasks of a backlog. */

@@ -1,6 +1,7 @@
 import { WorkerHealth } from './worker-health.ts'
 import { nodeIdOf } from '../link/messages.ts'
 import type { WorkerLoad } from './worker-load.ts'
+import { ModulePrecedence } from './module-precedence.ts'
 
 /** How long workers get to link to a new leader. Some workers may still hold tasks from an earlier leader. */
 export const FIRST_LINKS_MS = 1_000
@@ -8,6 +9,7 @@ export const FIRST_LINKS_MS = 1_000
 /** The workers of a leader, and which of them may get tasks. */
 export class WorkerTable {
   readonly workers = new Map<string, WorkerLoad>()
+  readonly precedence: ModulePrecedence = new ModulePrecedence(this.workers)
   readonly health = new WorkerHealth()
   /** Nodes that get no more tasks. */
   drained: ReadonlySet<string> = new Set()
@@ -27,9 +29,8 @@ export class WorkerTable {
     return this.#foundAtMs ?? Infinity
   }
 
-  /** Whether the leader knows some worker only from a record of its tasks. */
-  get hasMissing(): boolean {
-    for (const { missingSinceMs } of this.workers.values()) if (missingSinceMs !== undefined) return true
+  get hasUnlinked(): boolean {
+    for (const { linked } of this.workers.values()) if (!linked) return true
     return false
   }
 
@@ -86,9 +87,11 @@ export class WorkerTable {
   usable(nowMs: number): WorkerLoad[] {
     const usable: WorkerLoad[] = []
     let isAlone = true
+    this.precedence.forget()
     for (const worker of this.workers.values()) {
       const { workerId, nodeId } = worker
-      isAlone &&= worker.isSelf
+      isAlone &&= worker.isSelf || worker.isAbsent
+      worker.clusterSize = this.workers.size
       worker.isSick = this.health.isSick(workerId)
       if (!this.drained.has(nodeId) && !this.health.isResting(workerId, nowMs)) usable.push(worker)
     }

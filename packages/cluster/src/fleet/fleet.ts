@@ -1,8 +1,8 @@
 import { hostname } from 'node:os'
-import type { TransactionOp, ZooKeeper } from '@conclave/client'
-import { MachineRunner, messageOf, type Clock, type Logger, type Timer } from '@conclave/core'
+import type { TransactionOp } from '@conclave/client'
+import { MachineRunner, messageOf, type Clock, type Timer } from '@conclave/core'
 import { NodeCache, TreeCache } from '@conclave/recipes'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
 import { failsChecksum } from '../znodes/checksum.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
 import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
@@ -21,11 +21,8 @@ export interface FleetWork {
   readonly inFlight: ReadonlyMap<string, number>
 }
 
-export interface FleetOptions {
+export interface FleetOptions extends ClusterSource {
   readonly clock: Clock
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly logger: Logger
   /** Fails if this leader has been deposed. */
   readonly fence: TransactionOp
   /** The leader's own node. */

@@ -1,7 +1,8 @@
-import { NodeExistsError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, UsageError, uuid } from '@conclave/core'
 import { SharedValue, TreeCache } from '@conclave/recipes'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import { ignoring } from '../znodes/ignoring.ts'
+import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { agentsIn } from './fleet-view.ts'
 import {
@@ -23,11 +24,7 @@ export interface ClusterRestartOptions extends AgentRestartOptions {
 
 /** See `Cluster.restart`. Calls `onBegin` when no other restart can begin any more. */
 export async function restartFleet(
-  {
-    zk,
-    layout,
-    onBegin,
-  }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout; readonly onBegin: () => Promise<void> },
+  { zk, layout, onBegin }: ClusterZnodes & { readonly onBegin: () => Promise<void> },
   options: ClusterRestartOptions,
 ): Promise<void> {
   checkOptions('restart', options, { host: true, onHost: true, trialMs: true, signal: true })
@@ -54,13 +51,8 @@ export async function restartFleet(
       lost.signal,
     )
   try {
-    await untilAnswered(
-      zk,
-      () => zk.create(path, JSON.stringify({ id }), { mode: 'ephemeral' }),
-      signal,
-    ).catch((error: unknown) => {
-      if (!(error instanceof NodeExistsError)) throw error
-    })
+    const create = (): Promise<unknown> => zk.create(path, JSON.stringify({ id }), { mode: 'ephemeral' })
+    await untilAnswered(zk, create, signal).catch(ignoring('NODE_EXISTS'))
     for (const [index, { agentId, host }] of agents.entries()) {
       signal.throwIfAborted()
       await orAborted(

@@ -10,7 +10,7 @@ import type {
 } from '../dispatch/backlog.ts'
 import { EvenPlacement } from '../dispatch/even-placement.ts'
 import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
-import { RateLimiter } from '../dispatch/rate-limiter.ts'
+import { RateLimiter, type PastStarts } from '../dispatch/rate-limiter.ts'
 import type { Begun, RecordedResult } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
 import { isAtMostOnce, workerLostError, type Loss } from '../tasks/retry-rules.ts'
@@ -42,6 +42,8 @@ export interface LoadedJob {
   /** The zxid of the job's creation. The leader runs older jobs first. */
   readonly order: bigint
   readonly task: string
+  /** See `JobRecord.handlerQueue`. */
+  readonly handlerQueue?: string | undefined
   readonly options: JobOptions
   /** When the submission began. */
   readonly submittedAtMs: number
@@ -53,6 +55,8 @@ export interface LoadedJob {
   readonly ends: Uint8Array
   readonly pages: readonly (AttemptPage & { readonly writtenAtMs: number })[]
   readonly begun: readonly Begun[]
+  /** The recorded attempts of a job with a long rate limit, by the times of their records. */
+  readonly pastStarts?: readonly PastStarts[] | undefined
   /** The number of the next result segment. */
   readonly nextSegment: number
   readonly resultBytes: number
@@ -90,11 +94,20 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   #givenUp: { readonly error: TaskError; cursor: number } | undefined
 
   constructor(job: LoadedJob, nowMs: number, random: Random) {
-    const { jobId: id, task, order, options, submittedAtMs } = job
-    const { needs = [], priority = 0, distribution } = options
+    const { jobId: id, task, handlerQueue, order, options, submittedAtMs } = job
+    const { attempts, needs = [], priority = 0, distribution } = options
     // A static job hands out all of its tasks at once, and none again.
     const isOnce = isAtMostOnce(options) && distribution !== 'static'
-    this.spec = { id, logFields: { jobId: id }, task, needs, isAtMostOnce: isOnce, order }
+    this.spec = {
+      id,
+      logFields: { jobId: id },
+      task,
+      handlerQueue,
+      attempts,
+      needs,
+      isAtMostOnce: isOnce,
+      order,
+    }
     this.priority = priority
     this.#maxAssigned = Math.min(options.concurrency ?? Infinity, isOnce ? MAX_RECORDED_TASKS : Infinity)
     this.fencingToken = job.retriedAt
@@ -102,7 +115,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     this.#options = options
     this.#retries = new RetryQueue(this.states, options, random)
     for (const page of job.pages) this.#retries.restore(page, page.writtenAtMs)
-    this.#limiter = options.rateLimit && new RateLimiter(options.rateLimit)
+    this.#limiter = options.rateLimit && new RateLimiter(options.rateLimit, job.pastStarts)
     this.#startsAtMs = submittedAtMs + (options.delayMs ?? 0)
     this.#deadlineAtMs = submittedAtMs + (options.deadlineMs ?? Infinity)
     this.#resultBytes = job.resultBytes
@@ -196,6 +209,10 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     return this.#options
   }
 
+  isExclusive([, attempt]: Item): boolean {
+    return this.placement.isMovable && attempt >= this.#options.attempts
+  }
+
   isRecorded(index: number): boolean {
     const state = this.states.of(index)
     return state === TaskState.succeeded || state === TaskState.failed
@@ -213,6 +230,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     if (!this.states.isUnassigned(index))
       return this.isAssigned(index) || this.states.of(index) === TaskState.gathered
     this.#limiter?.inherit(nowMs)
+    this.#limiter?.start(nowMs)
     this.states.set(index, TaskState.assigned)
     this.#retries.adopt(index, attempt)
     return true

@@ -1,7 +1,6 @@
-import { deferred, orAborted } from '@conclave/core'
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../znodes/layout.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { NoNodeError } from '@conclave/client'
+import type { ClusterZnodes } from '../znodes/layout.ts'
+import { untilFound } from '../znodes/until-answered.ts'
 import { JobCancelledError, JobFailedError } from '../tasks/job-outcomes.ts'
 import type { JobSummary } from '../tasks/mapped-job.ts'
 import type { TaskEnd } from '../tasks/outcome.ts'
@@ -10,14 +9,9 @@ import type { TaskError } from '../tasks/task-error.ts'
 import { decodeJobRecord, isAboutJob, isOver, type JobRecord } from './job-record.ts'
 import { followResults, JobNotFoundError } from './result-reader.ts'
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
-
 /** Resolves when a job is over or gone, to what the journal of its parent records: a `JobSummary`, or a `TaskError`. */
 export async function endingOfJob(
-  source: Source,
+  source: ClusterZnodes,
   { jobId, allowFailures }: { readonly jobId: string; readonly allowFailures: boolean },
   signal: AbortSignal,
 ): Promise<[TaskEnd, string]> {
@@ -42,26 +36,24 @@ export async function endingOfJob(
   }
 }
 
-async function lastRecord({ zk, layout }: Source, jobId: string, signal: AbortSignal): Promise<JobRecord> {
+/** Waits until the job is over. Throws `JobNotFoundError` and `NoNodeError`. */
+export function lastRecord(
+  { zk, layout }: ClusterZnodes,
+  jobId: string,
+  signal: AbortSignal,
+): Promise<JobRecord> {
   const path = layout.job(jobId)
-  for (;;) {
-    const change = deferred()
-    const watch = (): void => change.resolve()
-    try {
-      const { data } = await untilAnswered(zk, () => zk.getData(path, { watch }), signal)
-      const record = decodeJobRecord(data, path)
-      if (record.state === 'removing') throw new JobNotFoundError(jobId)
-      if (isOver(record.state)) return record
-      await orAborted(change.promise, signal)
-    } finally {
-      zk.forgetWatcher(path, watch)
-    }
+  const look = async (watch: () => void): Promise<JobRecord | undefined> => {
+    const record = decodeJobRecord((await zk.getData(path, { watch })).data, path)
+    if (record.state === 'removing') throw new JobNotFoundError(jobId)
+    return isOver(record.state) ? record : undefined
   }
+  return untilFound(zk, [path], look, signal)
 }
 
 /** A `TasksFailedError` lists all failures, which may be a million. This one has only the first, as its cause. */
 async function describeFailures(
-  { zk, layout }: Source,
+  { zk, layout }: ClusterZnodes,
   { id, taskCount, failedCount }: JobSummary,
   signal: AbortSignal,
 ): Promise<TaskError> {

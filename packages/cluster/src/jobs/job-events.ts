@@ -1,30 +1,17 @@
-import {
-  AsyncQueue,
-  checkOptions,
-  deferred,
-  messageOf,
-  type Network,
-  type OptionNames,
-  type Platform,
-} from '@conclave/core'
-import type { ZooKeeper } from '@conclave/client'
-import { ClusterNodes, type ClusterSource, type ReachableNode } from '../members/cluster-nodes.ts'
+import { AsyncQueue, messageOf, type Network, type OptionNames } from '@conclave/core'
+import { ClusterNodes, type ReachableNode } from '../members/cluster-nodes.ts'
+import type { LinkSource } from '../secret/cluster-network.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import { decodeJobRecord, isOver } from './job-record.ts'
+import { lastRecord } from './job-ending.ts'
 import { ServiceLink } from '../link/service-link.ts'
-import type { ClusterNetwork } from '../secret/cluster-network.ts'
 import type { EventsAnswer, EventsQuestion, TaskEvent } from '../tasks/task-event.ts'
+import { reviewOptions } from '../tasks/ignored-options.ts'
 
 export interface EventsOptions {
   /** Whether to wait for further events until the end of the job or of the queued task. Default `true`. */
   readonly follow?: boolean | undefined
   /** Aborts the reading, but not the work. */
   readonly signal?: AbortSignal | undefined
-}
-
-export interface EventsSource extends ClusterSource {
-  readonly platform: Platform
-  readonly network: ClusterNetwork
 }
 
 /** The read position in a node's events. */
@@ -56,21 +43,23 @@ const OPTIONS: OptionNames<EventsOptions> = { follow: true, signal: true }
 
 /** Yields the events of a job's tasks, read directly from the nodes. */
 export function jobEvents(
-  source: EventsSource,
+  source: LinkSource,
   jobId: string,
   options: EventsOptions = {},
 ): AsyncGenerator<TaskEvent, void, undefined> {
-  return taskEvents(source, jobId, () => untilJobIsOver(source.zk, source.layout.job(jobId)), options)
+  const untilOver = (signal: AbortSignal): Promise<unknown> =>
+    lastRecord(source, jobId, signal).catch(ignoring('NO_NODE', 'JOB_NOT_FOUND'))
+  return taskEvents(source, jobId, untilOver, options)
 }
 
 /** Yields the events that the nodes keep under this id. The signal of `untilOver` aborts when the reading ends. */
 export async function* taskEvents(
-  source: EventsSource,
+  source: LinkSource,
   id: string,
   untilOver: (signal: AbortSignal) => Promise<unknown>,
   options: EventsOptions,
 ): AsyncGenerator<TaskEvent, void, undefined> {
-  checkOptions('events', options, OPTIONS)
+  reviewOptions('events', options, OPTIONS)
   const { follow = true, signal } = options
   const ended = new AbortController()
   const reading = new JobReading(source, await source.network.open(), id)
@@ -97,14 +86,14 @@ export async function* taskEvents(
 
 class JobReading {
   readonly batches = new AsyncQueue<Batch>({ maxItems: MAX_BATCHES })
-  readonly #source: EventsSource
+  readonly #source: LinkSource
   readonly #network: Network
   readonly #jobId: string
   readonly #nodes: ClusterNodes
   readonly #readers = new Map<string, Reader>()
   #isFinishing = false
 
-  constructor(source: EventsSource, network: Network, jobId: string) {
+  constructor(source: LinkSource, network: Network, jobId: string) {
     this.#source = source
     this.#network = network
     this.#jobId = jobId
@@ -180,15 +169,5 @@ class JobReading {
 
   #endIfDone(): void {
     if (this.#isFinishing && [...this.#readers.values()].every(({ isDone }) => isDone)) this.batches.end()
-  }
-}
-
-/** Resolves when the job is over, or does not exist any more. */
-async function untilJobIsOver(zk: ZooKeeper, path: string): Promise<void> {
-  for (;;) {
-    const change = deferred()
-    const znode = await zk.getData(path, { watch: () => change.resolve() }).catch(ignoring('NO_NODE'))
-    if (znode === undefined || isOver(decodeJobRecord(znode.data, path).state)) return
-    await change.promise
   }
 }

@@ -1,5 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { CorruptSegmentError, splitLines } from '../znodes/segment.ts'
 
 /**
@@ -11,8 +10,7 @@ type Lines = readonly string[]
 
 /** The inputs of a job. They stay on the servers until workers need them. */
 export class JobInputs {
-  readonly #zk: ZooKeeper
-  readonly #layout: ClusterLayout
+  readonly #source: ClusterZnodes
   readonly #jobId: string
   /** The index of the first task in each segment, followed by the total task count. */
   readonly #bounds: readonly number[]
@@ -21,12 +19,10 @@ export class JobInputs {
 
   /** `starts` contains the index of the first task in each segment. */
   constructor(
-    zk: ZooKeeper,
-    layout: ClusterLayout,
+    source: ClusterZnodes,
     job: { readonly jobId: string; readonly starts: readonly number[]; readonly taskCount: number },
   ) {
-    this.#zk = zk
-    this.#layout = layout
+    this.#source = source
     this.#jobId = job.jobId
     this.#bounds = [...job.starts, job.taskCount]
   }
@@ -82,8 +78,8 @@ export class JobInputs {
 
   async #read(segment: number): Promise<Lines> {
     const start = this.#bounds[segment]!
-    const path = this.#layout.inputSegment(this.#jobId, start)
-    const lines = splitLines((await this.#zk.getData(path)).data, path)
+    const path = this.#source.layout.inputSegment(this.#jobId, start)
+    const lines = splitLines((await this.#source.zk.getData(path)).data, path)
     const count = this.#bounds[segment + 1]! - start
     if (lines.length !== count) {
       throw new CorruptSegmentError(path, `contains ${lines.length} inputs instead of ${count}`)

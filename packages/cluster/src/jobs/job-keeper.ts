@@ -2,14 +2,14 @@ import { NewerFormatError } from '@conclave/core'
 import type { BacklogState } from '../dispatch/backlog.ts'
 import type { DispatchEvent } from '../dispatch/dispatch-events.ts'
 import type { BacklogStore } from '../dispatch/dispatcher.ts'
+import { coalesced } from '../znodes/in-parallel.ts'
 import { RosterKeeper } from '../znodes/roster-keeper.ts'
 import { DeposedError } from '../znodes/apply-fenced.ts'
 import { examineTree, type Examined, type IsMeant } from '../znodes/deletion.ts'
 import type { Duty, Term } from '../znodes/duty.ts'
-import type { Begun } from '../znodes/segment.ts'
+import { type Begun, withBegun } from '../znodes/segment.ts'
 import { TermClock } from '../znodes/term-clock.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
-import { BegunWriter } from './begun-writer.ts'
 import type { JobBacklog } from './job-backlog.ts'
 import type { JobInputs } from './job-inputs.ts'
 import { loadJob } from './job-loading.ts'
@@ -43,7 +43,8 @@ interface ActiveJob {
   identity: Examined['identity']
   inputs?: JobInputs
   backlog?: JobBacklog
-  begun?: BegunWriter
+  /** Resolves when the worker's list is durable. */
+  keepBegun?: (begun: Begun) => Promise<void>
 }
 
 /** The leader's duty to jobs. It gives each active job to the dispatcher as a backlog, and stores what happens to its tasks. */
@@ -68,16 +69,16 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     onChildJob: (jobId: string, parentId: string) => void,
     { hasRoster }: { readonly hasRoster: boolean },
   ) {
-    const { zk, layout, platform, lease, logger, onFailure } = term
+    const { layout, onFailure } = term
     this.#term = term
     this.#dispatch = dispatch
     this.#onChildJob = onChildJob
     this.#clock = new TermClock(term)
-    this.#writer = new ResultWriter(zk, layout, platform.clock, lease.check)
+    this.#writer = new ResultWriter(term)
     this.#removal = new JobRemoval(term, path => this.#roster.release(path))
     this.#roster = new RosterKeeper(term, { isWanted: hasRoster })
     this.#usage = new UsagePublisher(term)
-    this.#watcher = new JobWatcher(zk, layout, logger, {
+    this.#watcher = new JobWatcher(term, {
       onRecord: (jobId, job) => this.#onRecord(jobId, job),
       onRemoved: jobId => {
         this.#usage.count(jobId, undefined)
@@ -115,7 +116,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
   }
 
   keepBegun(jobId: string, begun: Begun): Promise<void> {
-    return this.#guard(jobId, this.#active.get(jobId)!.begun!.keep(begun))
+    return this.#guard(jobId, this.#active.get(jobId)!.keepBegun!(begun))
   }
 
   async commit(writes: readonly JobWrite[]): Promise<bigint | undefined> {
@@ -199,11 +200,13 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     active.inputs = inputs
     const backlog = backlogOf(loaded, platform.clock.nowMs(), platform.random)
     active.backlog = backlog
-    active.begun = new BegunWriter(
-      loaded.begun,
-      index => !backlog.isRecorded(index),
-      lists => this.#writer.writeBegun(jobId, active, lists),
-    )
+    // The lists of all workers share a znode, so changes gather while a write is in flight.
+    let lists = loaded.begun
+    const write = coalesced(() => this.#writer.writeBegun(jobId, active, lists))
+    active.keepBegun = begun => {
+      lists = withBegun(lists, begun, index => !backlog.isRecorded(index))
+      return write()
+    }
     backlog.change(active.state)
     this.#dispatch({ type: 'backlogAdded', backlog, writer: backlog, begun: loaded.begun })
   }

@@ -1,23 +1,29 @@
 import type { ZooKeeper } from '@conclave/client'
 import { isCount, parseJson } from '@conclave/core'
-import { baseName } from '@conclave/protocol'
-import type { Stat } from '@conclave/protocol'
+import { baseName, type Stat } from '@conclave/protocol'
+import { readAhead } from '../znodes/in-parallel.ts'
+import { type ClusterZnodes, attemptsPageOf } from '../znodes/layout.ts'
+import { isLongLimit, type PastStarts } from '../dispatch/rate-limiter.ts'
 import type { TermClock } from '../znodes/term-clock.ts'
 import { decodeRows } from './failed-attempts.ts'
 import type { LoadedJob } from './job-backlog.ts'
-import { attemptsPageOf, type ClusterLayout } from '../znodes/layout.ts'
 import { applyCheckpoint, decodeCheckpoint, TaskEndCode } from './checkpoint.ts'
 import { hasLostAttempts } from './lost-attempts.ts'
 import { JobInputs } from './job-inputs.ts'
 import { CorruptJobError, type JobRecord } from './job-record.ts'
-import { CorruptSegmentError, decodeBegun, linesBytesOf, peekResult, splitLines } from '../znodes/segment.ts'
+import {
+  CorruptSegmentError,
+  decodeBegun,
+  parseResult,
+  linesBytesOf,
+  peekResult,
+  splitLines,
+} from '../znodes/segment.ts'
 
 /** How many segments are read at a time: enough to hide the latency, few enough to limit the memory for copies. */
 const READS_IN_FLIGHT = 16
 
-interface JobStore {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+interface JobStore extends ClusterZnodes {
   readonly clock: TermClock
 }
 
@@ -33,8 +39,8 @@ export async function loadJob(
   const { zk, layout, clock } = source
   const { task, taskCount } = record
   const [starts, ends, { pages, isIncomplete }, begun, inputs] = await Promise.all([
-    startsOf(zk, layout, jobId),
-    readEnds(zk, layout, jobId, record),
+    startsOf(source, jobId),
+    readEnds(source, jobId, record),
     readPages(source, jobId),
     zk.getData(layout.begun(jobId)),
     zk.getData(layout.inputs(jobId)),
@@ -48,16 +54,46 @@ export async function loadJob(
     jobId,
     order: stat.czxid,
     task,
+    handlerQueue: record.handlerQueue,
     options: record,
     submittedAtMs: clock.localTimeOf(isCount(createdAtMs) ? createdAtMs : stat.ctime),
     isInherited: clock.isInherited(stat.czxid),
     retriedAt,
     ...ends,
     pages,
+    pastStarts: await readPastStarts(source, jobId, { ...record, ...ends, pages }),
     // Attempts from before a retry have ended, so they must not count as lost.
     begun: begun.stat.mzxid < (retriedAt ?? 0n) ? [] : decodeBegun(begun.data, layout.begun(jobId)),
-    inputs: new JobInputs(zk, layout, { jobId, starts, taskCount }),
+    inputs: new JobInputs(source, { jobId, starts, taskCount }),
   }
+}
+
+/** A job records no starts, but each attempt has begun before the record of its end. */
+async function readPastStarts(
+  { zk, layout, clock }: JobStore,
+  jobId: string,
+  { rateLimit, nextSegment, pages, ends }: JobRecord & Pick<LoadedJob, 'nextSegment' | 'pages' | 'ends'>,
+): Promise<PastStarts[]> {
+  if (!isLongLimit(rateLimit)) return []
+  const starts = pages.flatMap(({ rows, writtenAtMs }) =>
+    rows
+      .filter(([index]) => ends[index] === TaskEndCode.none)
+      .map(([, attempts]): PastStarts => [writtenAtMs, attempts]),
+  )
+  const read = async (number: number): Promise<PastStarts> => {
+    const path = layout.resultSegment(jobId, number)
+    const { data, stat } = await zk.getData(path)
+    const attempts = splitLines(data, path).reduce((sum, line) => sum + parseResult(line, path).attempt, 0)
+    return [clock.localTimeOf(stat.ctime), attempts]
+  }
+  for (let [end, count] = [nextSegment, 0]; end > 0 && count < rateLimit.max; end -= READS_IN_FLIGHT) {
+    const batch = await Promise.all(
+      Array.from({ length: Math.min(end, READS_IN_FLIGHT) }, (_, at) => read(end - 1 - at)),
+    )
+    starts.push(...batch)
+    for (const [, attempts] of batch) count += attempts
+  }
+  return starts.sort(([a], [b]) => a - b)
 }
 
 async function readPages(
@@ -78,7 +114,7 @@ async function readPages(
 }
 
 /** Returns the index of the first task in each input segment. */
-async function startsOf(zk: ZooKeeper, layout: ClusterLayout, jobId: string): Promise<readonly number[]> {
+async function startsOf({ zk, layout }: JobStore, jobId: string): Promise<readonly number[]> {
   const starts: number[] = []
   for (const path of await segmentsOf(zk, layout.inputs(jobId))) {
     const start = starts.length === 0 ? 0 : Number(baseName(path))
@@ -90,8 +126,7 @@ async function startsOf(zk: ZooKeeper, layout: ClusterLayout, jobId: string): Pr
 
 /** Returns how the tasks have ended so far. Reads only the segments after the last checkpoint. */
 async function readEnds(
-  zk: ZooKeeper,
-  layout: ClusterLayout,
+  { zk, layout }: JobStore,
   jobId: string,
   { taskCount, retriedFrom = 0 }: JobRecord,
 ): Promise<Pick<LoadedJob, 'ends' | 'nextSegment' | 'resultBytes'>> {
@@ -103,7 +138,8 @@ async function readEnds(
   if (segments <= retriedFrom) forgetFailures(ends)
   const paths = await segmentsOf(zk, folder)
   if (paths.length < segments) throw new CorruptSegmentError(folder, 'has lost results')
-  for await (const { path, data } of readSegments(zk, paths.slice(segments))) {
+  for (const [path, read] of readAhead(paths.slice(segments), READS_IN_FLIGHT, each => zk.getData(each))) {
+    const { data } = await read
     checkName(path, layout.resultSegment(jobId, segments))
     resultBytes += data === null ? 0 : linesBytesOf(data)
     // Each earlier run can have a failure of the same task.
@@ -139,16 +175,4 @@ function checkName(path: string, expected: string): void {
 async function segmentsOf(zk: ZooKeeper, folder: string): Promise<readonly string[]> {
   const { children } = await zk.getChildren(folder)
   return [...children].sort().map(name => `${folder}/${name}`)
-}
-
-/** Yields segments in order, and reads several at a time. */
-async function* readSegments(
-  zk: ZooKeeper,
-  paths: readonly string[],
-): AsyncGenerator<{ path: string; data: Buffer | null }> {
-  for (let at = 0; at < paths.length; at += READS_IN_FLIGHT) {
-    const batch = paths.slice(at, at + READS_IN_FLIGHT)
-    const reads = await Promise.all(batch.map(path => zk.getData(path)))
-    for (const [i, { data }] of reads.entries()) yield { path: batch[i]!, data }
-  }
 }

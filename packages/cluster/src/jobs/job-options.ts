@@ -102,3 +102,15 @@ export function resolveJobOptions(given: Optional<JobOptions>): JobOptions {
   checkByRules('submit', options, JOB_RULES)
   return options
 }
+
+/** Stores the jitter beside the backoff, because releases before 0.5.0 take a further field in it for damage. */
+export function toStored<Options extends JobOptions>(options: Options): Options {
+  if (options.backoff?.jitter === undefined) return options
+  const { jitter, ...backoff } = options.backoff
+  return { ...options, backoff, jitter }
+}
+
+export function fromStored<Options extends JobOptions>(stored: Options & { jitter?: boolean }): Options {
+  const { jitter, ...options } = stored
+  return jitter === undefined ? stored : ({ ...options, backoff: { ...stored.backoff, jitter } } as Options)
+}

@@ -1,7 +1,7 @@
 import { MultiError, NoAuthError, NoNodeError } from '@conclave/client'
 import { ConclaveError, isCount, isRecord, NewerFormatError } from '@conclave/core'
 import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
-import { hasJobOptions, type JobOptions } from './job-options.ts'
+import { fromStored, hasJobOptions, toStored, type JobOptions } from './job-options.ts'
 import { CorruptSegmentError } from '../znodes/segment.ts'
 
 /**
@@ -43,6 +43,8 @@ export interface JobRecord extends JobOptions {
   readonly leader?: string | undefined
   /** The id of the queued task that has started the job with `map`. The job is removed when that task has ended. */
   readonly parentId?: string | undefined
+  /** Present if a handler has mapped over a handler of its own worker. The handlers of other queues do not run the job. */
+  readonly handlerQueue?: string | undefined
   /** @deprecated Use `attempts`. */
   readonly maxAttempts: number
 }
@@ -69,7 +71,7 @@ export class CorruptJobError extends ConclaveError {
 
 export function encodeJobRecord(record: Omit<JobRecord, 'maxAttempts'>): Buffer {
   const format = record.encoding === 'rich' ? RecordFormat.richValues : RecordFormat.plain
-  return encodeRecord({ ...record, maxAttempts: undefined }, format)
+  return encodeRecord({ ...toStored(record), maxAttempts: undefined }, format)
 }
 
 /** Throws `CorruptJobError` and `NewerFormatError`, whose messages contain `path`. */
@@ -77,7 +79,7 @@ export function decodeJobRecord(data: Uint8Array | null, path: string): JobRecor
   const value = fromFormat1(decodeRecord(data, path))
   if (value === undefined) throw new CorruptJobError(path, 'its record is not JSON, or has been changed')
   if (!isJobRecord(value)) throw new CorruptJobError(path, "its record is another program's")
-  return { ...value, maxAttempts: value.attempts }
+  return { ...fromStored(value), maxAttempts: value.attempts }
 }
 
 /** Format version 1 has `maxAttempts` instead of `attempts`, and allows numbers beyond the safe integers. */
@@ -103,7 +105,7 @@ const MAX_JOB_BYTES = 2 ** 36
 function isJobRecord(value: unknown): value is JobRecord {
   if (!isRecord(value)) return false
   const { task, state, taskCount, inputBytes, submittedAtMs, end } = value
-  const { reason, retriedFrom, leader, parentId } = value
+  const { reason, retriedFrom, leader, parentId, handlerQueue } = value
   return (
     typeof task === 'string' &&
     STATES.includes(state) &&
@@ -115,6 +117,7 @@ function isJobRecord(value: unknown): value is JobRecord {
     (reason === undefined || typeof reason === 'string') &&
     (retriedFrom === undefined || isCount(retriedFrom)) &&
     (parentId === undefined || typeof parentId === 'string') &&
+    (handlerQueue === undefined || typeof handlerQueue === 'string') &&
     (leader === undefined || typeof leader === 'string')
   )
 }

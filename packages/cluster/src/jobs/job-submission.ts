@@ -1,5 +1,5 @@
 import { deferred, orAborted, UsageError } from '@conclave/core'
-import { NoNodeError, type TransactionOp } from '@conclave/client'
+import { NoNodeError } from '@conclave/client'
 import { pathProblem } from '@conclave/protocol'
 import { MAX_VALUE_BYTES, SegmentBuilder } from '../znodes/segment.ts'
 import { encodeInput } from '../tasks/job-input.ts'
@@ -102,25 +102,8 @@ function fitsIntoSegment(json: string): boolean {
   return json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES
 }
 
-/** Returns the operations that create and submit a whole job. Its inputs must fit into one segment. */
-export function wholeJobOps(
-  context: SubmissionContext,
-  jobId: string,
-  specification: JobSpecification,
-  inputs: readonly string[],
-): readonly TransactionOp[] {
-  return new JobUpload(context, specification, jobId).wholeOps(inputs)
-}
-
 /** Throws `UsageError` if no job can have this id. */
 export function checkJobId(jobId: string): void {
   if (jobId === '' || jobId.includes('/') || pathProblem(`/${jobId}`) !== undefined)
     throw new UsageError(`'${jobId}' cannot be the id of a job`)
-}
-
-/** Throws `UsageError` if no task can have this name. */
-export function checkTaskName(task: string): void {
-  if (!/^([^#/]+#)?[^#/]+$/.test(task)) {
-    throw new UsageError(`'${task}' cannot be the name of a task; write function or module#function`)
-  }
 }

@@ -1,5 +1,5 @@
 import { MultiError, SessionExpiredError, type TransactionOp } from '@conclave/client'
-import { abortAfter, codeOf, ConclaveError, orAborted, uuid, type Clock, type Random } from '@conclave/core'
+import { abortAfter, codeOf, ConclaveError, orAborted, uuid, type Platform } from '@conclave/core'
 import { applyOnce } from '../znodes/apply-once.ts'
 import { newMark } from '../znodes/deletion.ts'
 import { joinLines, linesBytesOf } from '../znodes/segment.ts'
@@ -22,11 +22,12 @@ export interface JobSpecification extends JobOptions {
   readonly task: string
   /** See `JobRecord.parentId`. */
   readonly parentId?: string | undefined
+  /** See `JobRecord.handlerQueue`. */
+  readonly handlerQueue?: string | undefined
 }
 
 export interface SubmissionContext extends ValueSource {
-  readonly clock: Clock
-  readonly random: Random
+  readonly platform: Platform
   readonly signal: AbortSignal | undefined
   readonly budget?: Pick<Budget, 'onSubmitted'>
   /** Returns the line for an input. Default: `encodeInput`. */
@@ -36,6 +37,9 @@ export interface SubmissionContext extends ValueSource {
 /** The transactions of one submission. Each checks the mark of its job, because others may use the id after a pause. */
 export class JobUpload {
   readonly jobId: string
+  /** When the job was created. */
+  submittedAtMs = 0
+  inputBytes = 0
   readonly #context: SubmissionContext
   readonly #specification: JobSpecification
   readonly #mark: string
@@ -45,25 +49,14 @@ export class JobUpload {
   #isCreated = false
   /** The session of the submitter's znode. */
   #sessionId: bigint | undefined
-  #submittedAtMs = 0
   #taskCount = 0
-  #inputBytes = 0
 
   constructor(context: SubmissionContext, specification: JobSpecification, jobId?: string) {
     this.#context = context
     this.#specification = specification
-    this.jobId = jobId ?? uuid(context.random)
+    this.jobId = jobId ?? uuid(context.platform.random)
     this.#isIdShared = jobId !== undefined
     this.#mark = newMark(context.zk, context.layout.job(this.jobId))
-  }
-
-  /** When the job was created. */
-  get submittedAtMs(): number {
-    return this.#submittedAtMs
-  }
-
-  get inputBytes(): number {
-    return this.#inputBytes
   }
 
   /** Returns `false` if a job with this id exists. */
@@ -84,7 +77,7 @@ export class JobUpload {
     // Nodes remove the values of jobs that do not exist.
     if (!this.#isCreated) await this.#begin()
     const values = new ValueClient(this.#context)
-    const chunks = (): Iterable<Uint8Array> => chunksOf(json + stampOf(this.#submittedAtMs))
+    const chunks = (): Iterable<Uint8Array> => chunksOf(json + stampOf(this.submittedAtMs))
     const copy = async (): Promise<ValueReference> => {
       const reference = await values.copy(this.jobId, chunks, { copies: 2 })
       if (reference === undefined)
@@ -124,7 +117,7 @@ export class JobUpload {
   async abandon(): Promise<void> {
     if (!this.#isCreated) return
     try {
-      await orAborted(this.#removeOwnJob(), abortAfter(this.#context.clock, TIDY_UP_MS))
+      await orAborted(this.#removeOwnJob(), abortAfter(this.#context.platform.clock, TIDY_UP_MS))
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error
     }
@@ -163,8 +156,8 @@ export class JobUpload {
   }
 
   #folderOps(state: JobRecord['state']): TransactionOp[] {
-    const { layout, clock } = this.#context
-    this.#submittedAtMs = clock.wallMs()
+    const { layout, platform } = this.#context
+    this.submittedAtMs = platform.clock.wallMs()
     return [
       { op: 'create', path: layout.job(this.jobId), data: this.#record(state) },
       { op: 'create', path: this.#mark },
@@ -188,7 +181,7 @@ export class JobUpload {
     const data = joinLines(lines)
     const path = this.#context.layout.inputSegment(this.jobId, this.#taskCount)
     this.#taskCount += lines.length
-    this.#inputBytes += linesBytesOf(data)
+    this.inputBytes += linesBytesOf(data)
     return { op: 'create', path, data }
   }
 
@@ -197,8 +190,8 @@ export class JobUpload {
       ...this.#specification,
       state,
       taskCount: this.#taskCount,
-      inputBytes: this.#inputBytes,
-      submittedAtMs: this.#submittedAtMs,
+      inputBytes: this.inputBytes,
+      submittedAtMs: this.submittedAtMs,
     })
   }
 }

@@ -1,9 +1,8 @@
-import type { Logger } from '@conclave/core'
-import { NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
+import { NoNodeError, type Watcher } from '@conclave/client'
 import { baseName, type Stat } from '@conclave/protocol'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
 import { JobList } from './job-list.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from './job-record.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
 
 export interface WatchedJobRecord {
   readonly record: JobRecord
@@ -28,20 +27,16 @@ interface KnownJob {
 
 /** Reports every job's record, and each change. Uses one watch for the list of jobs, and one for each job. */
 export class JobWatcher {
-  readonly #zk: ZooKeeper
-  readonly #layout: ClusterLayout
-  readonly #logger: Logger
+  readonly #source: ClusterSource
   readonly #handler: JobWatcherHandler
   readonly #list: JobList
   readonly #known = new Map<string, KnownJob>()
   #closed = false
 
-  constructor(zk: ZooKeeper, layout: ClusterLayout, logger: Logger, handler: JobWatcherHandler) {
-    this.#zk = zk
-    this.#layout = layout
-    this.#logger = logger
+  constructor(source: ClusterSource, handler: JobWatcherHandler) {
+    this.#source = source
     this.#handler = handler
-    this.#list = new JobList(zk, layout.jobs, {
+    this.#list = new JobList(source.zk, source.layout.jobs, {
       onCreated: jobId => this.refresh(jobId),
       onListed: jobIds => this.#onListed(jobIds),
       onFailure: error => handler.onFailure(error),
@@ -62,7 +57,8 @@ export class JobWatcher {
   close(): void {
     this.#closed = true
     this.#list.close()
-    for (const jobId of this.#known.keys()) this.#zk.forgetWatcher(this.#layout.job(jobId), this.#onChange)
+    for (const jobId of this.#known.keys())
+      this.#source.zk.forgetWatcher(this.#source.layout.job(jobId), this.#onChange)
   }
 
   readonly #onChange: Watcher = ({ type, path }) => {
@@ -79,13 +75,13 @@ export class JobWatcher {
   }
 
   async #read(jobId: string): Promise<void> {
-    const path = this.#layout.job(jobId)
+    const path = this.#source.layout.job(jobId)
     const known = this.#known.get(jobId) ?? { reads: 0 }
     this.#known.set(jobId, known)
     const read = ++known.reads
     const isCurrent = (): boolean => !this.#closed && this.#known.get(jobId) === known
     try {
-      const { data, stat } = await this.#zk.getData(path, { watch: this.#onChange })
+      const { data, stat } = await this.#source.zk.getData(path, { watch: this.#onChange })
       if (!isCurrent()) return
       if ((known.czxid ?? stat.czxid) !== stat.czxid) this.#handler.onRemoved(jobId)
       known.czxid = stat.czxid
@@ -98,7 +94,7 @@ export class JobWatcher {
         if (read === known.reads) this.#forget(jobId)
         return
       }
-      this.#logger.log('error', 'the record of a job cannot be read', { jobId, reason: error.message })
+      this.#source.logger.log('error', 'the record of a job cannot be read', { jobId, reason: error.message })
       this.#handler.onRemoved(jobId)
     }
   }

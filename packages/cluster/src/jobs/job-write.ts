@@ -1,5 +1,6 @@
 import type { Checkpoint } from './checkpoint.ts'
 import type { AttemptPage } from './failed-attempts.ts'
+import type { JobEnd } from './job-record.ts'
 
 /** One job's part of a transaction. */
 export interface JobWrite {
@@ -11,12 +12,5 @@ export interface JobWrite {
   /** The pages of failed attempts that have changed. `isNew`: its znode does not exist yet. */
   readonly pages: readonly (AttemptPage & { readonly isNew: boolean })[]
   /** Present if this write contains the last results of the job. */
-  readonly end: JobEndCounts | undefined
-}
-
-export interface JobEndCounts {
-  readonly state: 'finished' | 'cancelled'
-  readonly succeeded: number
-  readonly failed: number
-  readonly resultBytes: number
+  readonly end: (Omit<JobEnd, 'finishedAtMs'> & { readonly state: 'finished' | 'cancelled' }) | undefined
 }

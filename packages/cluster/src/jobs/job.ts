@@ -1,15 +1,11 @@
-import { checkOptions, ConclaveError } from '@conclave/core'
+import { ConclaveError } from '@conclave/core'
 import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import type { LinkSource } from '../secret/cluster-network.ts'
+import { type ValueSource, ValueClient } from '../values/value-client.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
-import { jobEvents, type EventsOptions, type EventsSource } from './job-events.ts'
+import { jobEvents, type EventsOptions } from './job-events.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
-import { ValueClient } from '../values/value-client.ts'
-import type { ValueReference } from '../values/value-reference.ts'
-import type { StoredValues } from '../values/stored-values.ts'
-import type { ValueStore } from '../values/value-store.ts'
-import { TaskEndCode } from './checkpoint.ts'
 import {
-  CorruptJobError,
   decodeJobRecord,
   encodeJobRecord,
   isActive,
@@ -18,10 +14,10 @@ import {
   type JobState,
 } from './job-record.ts'
 import type { SubmittedJob } from './job-submission.ts'
+import { readOutcomes, type ReadableJob } from './read-outcomes.ts'
 import { intactRecordOf, removeJob } from './remove-job.ts'
 import { followResults, JobNotFoundError } from './result-reader.ts'
-import { inOrder, JobFailedError, RESULT_OPTIONS, resultsOf, toOutcome } from '../tasks/job-outcomes.ts'
-import type { ResultOptions, TaskOutcome, TaskResult } from '../tasks/job-outcomes.ts'
+import { resultsOf, type ResultOptions, type TaskOutcome, type TaskResult } from '../tasks/job-outcomes.ts'
 import { readLending } from '../tasks/task-wait.ts'
 import { replaceOps, withTree, type Examined, type IsMeant } from '../znodes/deletion.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
@@ -74,16 +70,13 @@ export interface Job<Output> {
 }
 
 /** What a job needs to read its events and results. */
-export interface JobSource extends EventsSource {
-  readonly valueStore?: ValueStore | undefined
-  readonly storedValues?: StoredValues | undefined
-}
+export type JobSource = LinkSource & ValueSource
 
 /** A job that is read from the servers. */
 export class StoredJob<Output> implements Job<Output> {
   readonly id: string
   readonly taskCount: number
-  readonly #source: EventsSource
+  readonly #source: LinkSource
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   /** Connects only if the job has large results. */
@@ -105,43 +98,15 @@ export class StoredJob<Output> implements Job<Output> {
   }
 
   outcomes(options: ResultOptions = {}): AsyncGenerator<TaskOutcome<Output>, void, undefined> {
-    checkOptions('outcomes', options, RESULT_OPTIONS)
-    const outcomes = this.#outcomes(options.signal)
-    return options.ordered === true ? inOrder(outcomes) : outcomes
-  }
-
-  async *#outcomes(signal: AbortSignal | undefined): AsyncGenerator<TaskOutcome<Output>, void, undefined> {
-    const ended = new Uint8Array(this.taskCount)
-    const segments = readLending({ jobId: this.id }, signal, limit =>
-      followResults(this.#zk, this.#layout, this.id, limit),
-    )
-    let next = await segments.next()
-    for (; next.done !== true; next = await segments.next()) {
-      for (const result of next.value) {
-        // Somebody has retried the job since this reader saw the task fail. Each task is reported once.
-        if (ended[result.index] === TaskEndCode.failed) continue
-        if (ended[result.index] !== TaskEndCode.none) {
-          throw new CorruptJobError(
-            this.#layout.job(this.id),
-            `it has two results for task ${result.index}, or there is no such task`,
-          )
-        }
-        ended[result.index] = TaskEndCode[result.end]
-        yield toOutcome<Output>(
-          result.isReference
-            ? { ...result, value: await this.#readValue(result.value as ValueReference, signal) }
-            : result,
-        )
-      }
+    const job: ReadableJob = {
+      id: this.id,
+      taskCount: this.taskCount,
+      path: this.#layout.job(this.id),
+      follow: signal => followResults(this.#zk, this.#layout, this.id, signal),
+      readValue: (reference, signal) =>
+        untilAnswered(this.#zk, () => this.#values.parse(this.id, reference, signal), signal),
     }
-    const { state, reason = 'no reason is recorded' } = next.value
-    if (state === 'failed') throw new JobFailedError(this.id, reason)
-    for (const [index, isEnded] of ended.entries())
-      if (isEnded === TaskEndCode.none) yield { status: 'cancelled', index }
-  }
-
-  #readValue(reference: ValueReference, signal: AbortSignal | undefined): Promise<unknown> {
-    return untilAnswered(this.#zk, () => this.#values.parse(this.id, reference, signal), signal)
+    return readOutcomes(job, options)
   }
 
   events(options?: EventsOptions): AsyncGenerator<TaskEvent, void, undefined> {

@@ -1,6 +1,5 @@
-import type { ZooKeeper } from '@conclave/client'
 import type { Stat } from '@conclave/protocol'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import type { ParsedResult } from '../znodes/segment.ts'
 import type { JobRecord } from './job-record.ts'
 
@@ -11,8 +10,7 @@ import type { JobRecord } from './job-record.ts'
 export class ReadProgress implements Disposable {
   /** The number of the next segment. */
   segments = 0
-  readonly #zk: ZooKeeper
-  readonly #layout: ClusterLayout
+  readonly #source: ClusterZnodes
   readonly #jobId: string
   readonly #stopListening: () => void
   /** One bit for each task. */
@@ -22,11 +20,10 @@ export class ReadProgress implements Disposable {
   /** The record at the last check. `undefined` after a change of the connection. */
   #checked: JobRecord | undefined
 
-  constructor(zk: ZooKeeper, layout: ClusterLayout, jobId: string) {
-    this.#zk = zk
-    this.#layout = layout
+  constructor(source: ClusterZnodes, jobId: string) {
+    this.#source = source
     this.#jobId = jobId
-    this.#stopListening = zk.on('state', () => (this.#checked = undefined))
+    this.#stopListening = source.zk.on('state', () => (this.#checked = undefined))
   }
 
   /** Call this after each read. It asks the servers only if the connection or the job's record has changed. */
@@ -35,7 +32,9 @@ export class ReadProgress implements Disposable {
     const bytes = Math.ceil(record.taskCount / 8)
     if (this.#delivered.length < bytes) this.#delivered = new Uint8Array(bytes)
     const last = this.#last
-    const stat = last && (await this.#zk.exists(this.#layout.resultSegment(this.#jobId, this.segments - 1)))
+    const stat =
+      last &&
+      (await this.#source.zk.exists(this.#source.layout.resultSegment(this.#jobId, this.segments - 1)))
     this.#checked = record
     if (stat?.czxid === last?.czxid && stat?.ctime === last?.ctime) return false
     this.segments = 0

@@ -1,15 +1,17 @@
 import type { ZooKeeper } from '@conclave/client'
-import { condemnOps, deleteTree, withTree } from '../znodes/deletion.ts'
-import type { Apply, Examined, IsMeant, Znode } from '../znodes/deletion.ts'
+import {
+  condemnOps,
+  deleteTree,
+  withTree,
+  type Apply,
+  type Examined,
+  type IsMeant,
+} from '../znodes/deletion.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
+import type { Znode } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { CorruptJobError, decodeJobRecord, encodeJobRecord, type JobRecord } from './job-record.ts'
-
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
 
 /**
  * Gives a job the state `removing`. No leader then starts a job that is half deleted, and the leader finishes the removal if this
@@ -22,7 +24,11 @@ export async function condemnJob(zk: ZooKeeper, job: Examined, apply: Apply): Pr
 }
 
 /** Removes a job as a client. Resolves when that job is gone, even if another job has its id by then. */
-export async function removeJob({ zk, layout }: Source, jobId: string, isMeant: IsMeant): Promise<void> {
+export async function removeJob(
+  { zk, layout }: ClusterZnodes,
+  jobId: string,
+  isMeant: IsMeant,
+): Promise<void> {
   const path = layout.job(jobId)
   const apply: Apply = ops => zk.multi(ops)
   let czxid: bigint | undefined

@@ -32,7 +32,7 @@ export async function* followResults(
   let hasWaited = false
   let isExpected = true
   let succeeded = 0
-  using progress = new ReadProgress(zk, layout, jobId)
+  using progress = new ReadProgress({ zk, layout }, jobId)
   for (;;) {
     signal?.throwIfAborted()
     const number = progress.segments

@@ -1,8 +1,7 @@
-import type { Clock } from '@conclave/core'
-import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp } from '@conclave/client'
+import type { Term } from '../znodes/duty.ts'
 import type { JobWrite } from './job-write.ts'
 import { encodePage } from './failed-attempts.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
 import { applyFenced } from '../znodes/apply-fenced.ts'
 import { replaceOps, withTree, type Examined } from '../znodes/deletion.ts'
 import { encodeCheckpoint } from './checkpoint.ts'
@@ -16,17 +15,10 @@ export interface WrittenJob extends Pick<Examined, 'identity'> {
 
 /** Writes results. Each write is one transaction, which fails if the leader has been deposed. */
 export class ResultWriter {
-  readonly #zk: ZooKeeper
-  readonly #layout: ClusterLayout
-  readonly #clock: Clock
-  readonly #fence: TransactionOp
+  readonly #term: Pick<Term, 'zk' | 'layout' | 'lease'>
 
-  /** `fence` is part of every transaction. It fails if the leader has lost its lease. */
-  constructor(zk: ZooKeeper, layout: ClusterLayout, clock: Clock, fence: TransactionOp) {
-    this.#zk = zk
-    this.#layout = layout
-    this.#clock = clock
-    this.#fence = fence
+  constructor(term: Pick<Term, 'zk' | 'layout' | 'lease'>) {
+    this.#term = term
   }
 
   /**
@@ -65,7 +57,7 @@ export class ResultWriter {
   async writeBegun(jobId: string, { identity }: WrittenJob, lists: readonly Begun[]): Promise<void> {
     await this.#fenced([
       ...identity,
-      { op: 'setData', path: this.#layout.begun(jobId), data: encodeBegun(lists) },
+      { op: 'setData', path: this.#term.layout.begun(jobId), data: encodeBegun(lists) },
     ])
   }
 
@@ -92,7 +84,7 @@ export class ResultWriter {
     czxid: bigint,
     change: (record: JobRecord) => JobRecord,
   ): Promise<JobRecord | undefined> {
-    const path = this.#layout.job(jobId)
+    const path = this.#term.layout.job(jobId)
     const write = async (job: Examined): Promise<JobRecord | undefined> => {
       const record = decodeJobRecord(job.data, path)
       if (!isActive(record.state)) return undefined
@@ -101,7 +93,7 @@ export class ResultWriter {
       return changed
     }
     try {
-      return await withTree(this.#zk, path, ({ stat }) => stat.czxid === czxid, write)
+      return await withTree(this.#term.zk, path, ({ stat }) => stat.czxid === czxid, write)
     } catch (error) {
       if (isAboutJob(error)) return undefined
       throw error
@@ -113,32 +105,36 @@ export class ResultWriter {
    * end of a job could undo a retry. Nobody else writes the znode `inputs`, so its version is free for this purpose.
    */
   async #onlyOnce(jobId: string): Promise<TransactionOp> {
-    const path = this.#layout.inputs(jobId)
-    const stat = await this.#zk.exists(path)
+    const path = this.#term.layout.inputs(jobId)
+    const stat = await this.#term.zk.exists(path)
     return { op: 'setData', path, data: null, expectedVersion: stat?.version ?? 0 }
   }
 
   #fenced(ops: readonly TransactionOp[]): Promise<void> {
-    return applyFenced(this.#zk, this.#fence, ops)
+    return applyFenced(this.#term.zk, this.#term.lease.check, ops)
   }
 
   *#opsOf(write: JobWrite, job: WrittenJob): Generator<TransactionOp> {
     const { jobId, segment, checkpoint, pages, end } = write
     yield* job.identity
     if (segment !== undefined) {
-      const path = this.#layout.resultSegment(jobId, segment.number)
+      const path = this.#term.layout.resultSegment(jobId, segment.number)
       yield { op: 'create', path, data: joinLines(segment.lines) }
     }
     for (const page of pages) {
-      const path = this.#layout.attempts(jobId, page.number)
+      const path = this.#term.layout.attempts(jobId, page.number)
       yield { op: page.isNew ? 'create' : 'setData', path, data: encodePage(page) }
     }
     if (checkpoint !== undefined) {
-      yield { op: 'setData', path: this.#layout.results(jobId), data: encodeCheckpoint(checkpoint) }
+      yield { op: 'setData', path: this.#term.layout.results(jobId), data: encodeCheckpoint(checkpoint) }
     }
     if (end === undefined) return
     const { state, ...counts } = end
-    const record = { ...job.record, state, end: { ...counts, finishedAtMs: this.#clock.wallMs() } }
-    yield { op: 'setData', path: this.#layout.job(jobId), data: encodeJobRecord(record) }
+    const record = {
+      ...job.record,
+      state,
+      end: { ...counts, finishedAtMs: this.#term.zk.platform.clock.wallMs() },
+    }
+    yield { op: 'setData', path: this.#term.layout.job(jobId), data: encodeJobRecord(record) }
   }
 }

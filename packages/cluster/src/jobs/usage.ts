@@ -1,7 +1,8 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { isCount, isRecord, parseJson } from '@conclave/core'
 import type { Term } from '../znodes/duty.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import type { JobRecord } from './job-record.ts'
 
@@ -50,18 +51,13 @@ export class UsagePublisher {
 
 /** Returns the bytes that the present leader has published. Returns `undefined` if nobody keeps the figure up to date. */
 export async function readUsage(zk: ZooKeeper, layout: ClusterLayout): Promise<number | undefined> {
-  try {
-    const { data, stat } = await zk.getData(layout.usage)
-    const usage = parseJson(data)
-    if (!isRecord(usage)) return undefined
-    const { bytes, leader } = usage
-    if (!isCount(bytes) || typeof leader !== 'string' || !leader.startsWith(`${layout.election}/`))
-      return undefined
-    // A term ends when the znode of its candidate changes or disappears.
-    const candidate = await zk.exists(leader)
-    return candidate !== null && candidate.mzxid < stat.mzxid ? bytes : undefined
-  } catch (error) {
-    if (error instanceof NoNodeError) return undefined
-    throw error
-  }
+  const znode = await zk.getData(layout.usage).catch(ignoring('NO_NODE'))
+  const usage = znode && parseJson(znode.data)
+  if (!isRecord(usage)) return undefined
+  const { bytes, leader } = usage
+  if (!isCount(bytes) || typeof leader !== 'string' || !leader.startsWith(`${layout.election}/`))
+    return undefined
+  // A term ends when the znode of its candidate changes or disappears.
+  const candidate = await zk.exists(leader)
+  return candidate !== null && candidate.mzxid < znode!.stat.mzxid ? bytes : undefined
 }

@@ -89,6 +89,7 @@ export class LeaderLink {
       case 'results':
       case 'begun':
       case 'steps':
+      case 'progress':
       case 'stepPing':
       case 'waits':
       case 'recalled':

@@ -16,7 +16,7 @@ const MAX_FRAME_BYTES = 64 * 1024 * 1024
 const MAX_BATCH_BYTES = 1024 * 1024
 
 /**
- * The format version of the messages. docs/guides/upgrading.md lists the versions. The first message of each side names
+ * The format version of the messages. docs/reference/rules/formats.md lists the versions. The first message of each side names
  * the version that the other side must know. Without one, it is 2.
  */
 export const LINK_FORMAT = 2
@@ -47,6 +47,16 @@ export interface LinkHandler {
 
 /** What the owner of an open link needs. */
 export type LinkEnd = Pick<Link, 'send' | 'sendSoon' | 'sendLazily' | 'destroy'>
+
+/** A link whose owner has yet to set its handler. */
+export interface UnstartedLink extends LinkEnd {
+  start(handler: LinkHandler): void
+}
+
+/** Passes the messages and the end of one link on to another. */
+export function passingTo(other: LinkEnd): LinkHandler {
+  return { onMessage: (header, lines) => other.send(header as object, lines), onClose: () => other.destroy() }
+}
 
 /** Messages over one connection. Both sides send pings, and close the link if the other side stops answering. */
 export class Link {

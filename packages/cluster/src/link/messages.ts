@@ -22,6 +22,16 @@ interface Pooled {
   readonly pool?: string | undefined
 }
 
+/**
+ * Mixes the tasks of several `assign` messages, so that alternating names need no message per task. The worker begins none of
+ * them until it has all. Nodes before 0.5.0 do not get this.
+ */
+export interface Interleaving {
+  /** The position of each item among the tasks of all these messages. */
+  readonly sequence: readonly number[]
+  readonly total: number
+}
+
 type LeaderBody =
   | {
       readonly type: 'assign'
@@ -31,6 +41,8 @@ type LeaderBody =
       /** Set for tasks of a queue. Their lines are `QueuedInput`s. */
       readonly queue?: string | undefined
       readonly task: string
+      /** The option of a job. Leaders before 0.5.0 do not send it. */
+      readonly attempts?: number | undefined
       /** How long each attempt may take. Absent: no limit. */
       readonly timeoutMs?: number | undefined
       /** Tasks with a higher priority run first. Absent: 0. */
@@ -43,14 +55,27 @@ type LeaderBody =
       readonly isLazy?: true | undefined
       /** A rate limit waits for the start of each task, so the worker must report it at once. */
       readonly isPaced?: true | undefined
+      /** The tasks have one attempt. Nodes before 0.5.0 ignore this field and the next. */
+      readonly isAtMostOnce?: true | undefined
+      /** The tasks count towards a limit of concurrency. */
+      readonly isLimited?: true | undefined
+      readonly interleaving?: Interleaving | undefined
       readonly items: readonly AssignedItem[]
     }
   /** Report the results of all earlier assignments without delay. Nodes up to release 0.3.0 do that anyway, and ignore this. */
   | { readonly type: 'hurry' }
-  /** The worker can delete these results: they are durable, or the tasks will run again. */
-  | { readonly type: 'release'; readonly jobId: string; readonly indexes: readonly number[] }
+  /**
+   * The worker can delete these results: they are durable, or the tasks will run again. A task that still runs is cancelled. With
+   * `isLost`, the cluster has instead gone on without this worker.
+   */
+  | {
+      readonly type: 'release'
+      readonly jobId: string
+      readonly indexes: readonly number[]
+      readonly isLost?: true | undefined
+    }
   /** The leader does not need this job's tasks any more. */
-  | { readonly type: 'drop'; readonly jobId: string }
+  | { readonly type: 'drop'; readonly jobId: string; readonly isLost?: true | undefined }
   /**
    * Return the tasks of these jobs that wait for a slot. With `isStrict`, return all that have not begun, and answer `recalled`.
    * Nodes of release 0.2.0 ignore this message.
@@ -71,7 +96,12 @@ type LeaderBody =
 export type WorkerMessage = Pooled & WorkerBody
 
 type WorkerBody =
-  | (JobName & { readonly type: 'results'; readonly items: readonly ResultItem[] })
+  /** With `hasMore`, results of another backlog follow at once. They may return earlier tasks, so the leader assigns nothing in between. */
+  | (JobName & {
+      readonly type: 'results'
+      readonly items: readonly ResultItem[]
+      readonly hasMore?: true | undefined
+    })
   /**
    * These attempts have begun, and still run. A worker says so within 200 ms, on each new link, and before each
    * `recalled`. Leaders before 0.5.0 ignore this.
@@ -79,6 +109,8 @@ type WorkerBody =
   | { readonly type: 'begun'; readonly items: readonly BegunItem[] }
   /** Each line is the `StepRequests` of the running attempt with the index at its position. `journal` follows. */
   | { readonly type: 'steps'; readonly jobId: string; readonly items: readonly number[] }
+  /** Like `steps`, but each line is an `AttemptLog.progress`. Leaders before 0.5.0 ignore this. */
+  | { readonly type: 'progress'; readonly jobId: string; readonly items: readonly number[] }
   /** These running attempts have begun or ceased to wait for other tasks. Leaders of release 0.2.0 ignore this. */
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
   /** See `LeaderContact`. */
@@ -112,12 +144,14 @@ export type Greeting =
     }
   /** A node without a port opens the link itself. The other side says `hello` once it leads, and may `observe` at any time. */
   | { readonly type: 'offer'; readonly workerId: string }
+  /** On an offered link: a caller waits for this node. It opens a further link with `dialed`, which the leader joins to the caller's. */
+  | { readonly type: 'dial' | 'dialed'; readonly ticket: number }
   /** Asks which node this is. */
   | { readonly type: 'identify' }
   /** Asks whether a process still runs on this node's host. */
   | { readonly type: 'testify'; readonly process: HostProcess }
-  /** Asks for reports until the end of the connection. */
-  | { readonly type: 'observe' }
+  /** Asks for reports until the end of the connection. With `isSparse`, an idle node leaves most of them out. */
+  | { readonly type: 'observe'; readonly isSparse?: boolean | undefined }
   | { readonly type: 'unobserve' }
   /** Opens a link to a service. All further messages go to the service. */
   | { readonly type: 'use'; readonly service: NodeService; readonly nodeId: string }
@@ -182,8 +216,10 @@ export interface PoolIntroduction extends Pick<
 > {
   readonly name: string
   readonly queue: string
-  /** The `tasks` belong to no module. A handler takes each task whose function has its name, and `*` takes all tasks. */
+  /** The `tasks` belong to no module. See `handlerNameOf`. */
   readonly hasHandlers: boolean
+  /** The handlers also run jobs, and the tasks of these queues. Absent for nodes before 0.5.0. */
+  readonly helpsWith?: readonly string[] | undefined
   readonly isPaused: boolean
 }
 

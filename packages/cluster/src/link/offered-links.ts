@@ -1,9 +1,12 @@
 import type { NodeReport } from '../members/node-report.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
-import type { LinkEnd, LinkHandler } from './link.ts'
+import { passingTo, type LinkEnd, type LinkHandler } from './link.ts'
 import type { Greeting, GreetingAnswer, WorkerMessage } from './messages.ts'
 import { OwnLink } from './own-link.ts'
-import type { ServiceHandler } from './worker-link.ts'
+import type { Forwarder, ServiceHandler } from './worker-link.ts'
+
+/** Beyond this many nodes, the reports of the idle ones would keep the leader busy. */
+const MAX_EAGER_REPORTERS = 50
 
 /** Gets what other processes would ask the nodes without a port for. */
 export interface Relay {
@@ -21,15 +24,19 @@ interface Offer {
   readonly link: LinkEnd
   /** The leader that uses the link. */
   user: LinkHandler | undefined
+  idleReport?: NodeReport | undefined
 }
 
 /** The links that nodes without a port have opened to this node. Each waits until this node leads, and claims it. */
-export class OfferedLinks {
+export class OfferedLinks implements Forwarder {
   readonly #relay: Relay
   readonly #own: OwnWorker | undefined
   readonly #offers = new Map<string, Offer>()
   /** The claims that wait for an offer, by the id of the worker. */
   readonly #claims = new Map<string, (offer: Offer) => void>()
+  /** The callers that wait for a node to dial, by their tickets. */
+  readonly #callers = new Map<number, (callee: LinkEnd) => ServiceHandler>()
+  #lastTicket = 0
   #isObserved = false
 
   constructor(relay: Relay, own?: OwnWorker) {
@@ -50,13 +57,15 @@ export class OfferedLinks {
     // The worker has given up its earlier link, although this side may not have noticed.
     this.#offers.get(workerId)?.link.destroy()
     this.#offers.set(workerId, offer)
-    if (this.#isObserved) link.send({ type: 'observe' } satisfies Greeting)
+    if (this.#isObserved) link.send(this.#observation())
     this.#claims.get(workerId)?.(offer)
     return {
       onMessage: (header, lines) => {
         const message = header as GreetingAnswer | WorkerMessage
-        if (message.type === 'report') this.#relay.onReport(message.report)
-        else if (message.type === 'events') this.#relay.onEvents(message.ownerId, message.events)
+        if (message.type === 'report') {
+          offer.idleReport = message.report.nextReportMs === undefined ? undefined : message.report
+          this.#relay.onReport(message.report)
+        } else if (message.type === 'events') this.#relay.onEvents(message.ownerId, message.events)
         else offer.user?.onMessage(message, lines)
       },
       onClose: () => {
@@ -91,11 +100,46 @@ export class OfferedLinks {
     }
   }
 
+  /** A caller gets a link of its own, so that its large inputs delay no task. */
+  forward(greeting: Greeting & { readonly type: 'use' }, caller: LinkEnd): ServiceHandler | undefined {
+    const offer = this.#offers.get(greeting.nodeId)
+    if (offer === undefined) return undefined
+    const ticket = ++this.#lastTicket
+    let toCallee: ServiceHandler | undefined
+    this.#callers.set(ticket, callee => {
+      this.#callers.delete(ticket)
+      toCallee = passingTo(callee)
+      callee.send(greeting)
+      return passingTo(caller)
+    })
+    offer.link.send({ type: 'dial', ticket } satisfies Greeting)
+    return {
+      onMessage: (header, lines) => toCallee?.onMessage(header, lines),
+      onClose: () => (this.#callers.delete(ticket), toCallee?.onClose()),
+    }
+  }
+
+  join(ticket: number, callee: LinkEnd): ServiceHandler | undefined {
+    return this.#callers.get(ticket)?.(callee)
+  }
+
   /** The workers send reports only while somebody observes this node. */
   setObserved(isObserved: boolean): void {
     if (isObserved === this.#isObserved) return
     this.#isObserved = isObserved
-    const greeting: Greeting = { type: isObserved ? 'observe' : 'unobserve' }
-    for (const { link } of this.#offers.values()) link.send(greeting)
+    for (const offer of this.#offers.values()) {
+      offer.idleReport = undefined
+      offer.link.send(this.#observation())
+    }
+  }
+
+  /** The last reports of the nodes for which a new observer would wait long. */
+  idleReports(): NodeReport[] {
+    return [...this.#offers.values()].flatMap(({ idleReport }) => idleReport ?? [])
+  }
+
+  #observation(): Greeting {
+    if (!this.#isObserved) return { type: 'unobserve' }
+    return { type: 'observe', isSparse: this.#offers.size > MAX_EAGER_REPORTERS || undefined }
   }
 }

@@ -1,10 +1,10 @@
 import type { Clock, Connection } from '@conclave/core'
-import { Link, type LinkEnd, type LinkHandler } from './link.ts'
+import { Link, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 
 const NO_LINES: readonly string[] = []
 
 /** One end of the link between a leader and the worker of its own node. Messages pass as they are, after the present callback. */
-export class OwnLink implements LinkEnd {
+export class OwnLink implements UnstartedLink {
   readonly other: OwnLink
   #handler: LinkHandler | undefined
   #inbox: [header: object, lines: readonly string[]][] = []
@@ -56,8 +56,8 @@ export class OwnLink implements LinkEnd {
 }
 
 /** No event comes before this function has returned. */
-export function startLink(over: Connection | OwnLink, clock: Clock, handler: LinkHandler): LinkEnd {
-  const link = over instanceof OwnLink ? over : new Link(over, clock, handler)
+export function startLink(over: Connection | UnstartedLink, clock: Clock, handler: LinkHandler): LinkEnd {
+  const link = 'send' in over ? over : new Link(over, clock, handler)
   link.start(handler)
   return link
 }

@@ -5,6 +5,7 @@ import type { Greeting, GreetingAnswer } from './messages.ts'
 
 /** A live process on the same host or network answers much sooner. */
 const PROBE_TIMEOUT_MS = 1_000
+const HEARTBEAT_MS = 250
 
 export interface ProbeContext {
   /** Connects only to nodes of the same cluster. */
@@ -43,25 +44,42 @@ export async function askWitness(
     : 'none'
 }
 
-/** Keeps a link to a process. Resolves when the link has ended, or cannot be opened. */
+/**
+ * Keeps a link to a process. Resolves when the link has ended, or cannot be opened. With `maxSilenceMs`, it also resolves when the
+ * process has not answered for that long.
+ */
 export function untilUnlinked(
-  { network, clock }: ProbeContext,
+  { network, clock, maxSilenceMs }: ProbeContext & { readonly maxSilenceMs?: (() => number) | undefined },
   { endpoint, incarnation }: MemberProcess,
   signal: AbortSignal,
   onLinked: (session: SharedSession | undefined) => void,
-): Promise<void> {
+): Promise<'ended' | 'silent'> {
   return new Promise(resolve => {
     const end = (): void => link.destroy()
+    const ask = (): void => link.send({ type: 'identify' } satisfies Greeting)
+    let [isLinked, silentMs] = [false, 0]
+    // It adds up ticks, so a block of this process is no silence of the other.
+    const beat = (): void => {
+      timer = clock.setTimer(HEARTBEAT_MS, beat)
+      if (isLinked && silentMs === 0) ask()
+      if ((silentMs += HEARTBEAT_MS) <= maxSilenceMs!()) return
+      resolve('silent')
+      end()
+    }
+    let timer = maxSilenceMs && clock.setTimer(HEARTBEAT_MS, beat)
     const link = new Link(network.connect(endpoint), clock, {
-      onConnect: () => link.send({ type: 'identify' } satisfies Greeting),
+      onConnect: ask,
       onMessage: header => {
         const answer = header as GreetingAnswer
-        if (answer.type === 'identity' && answer.incarnation === incarnation) onLinked(answer.credentials)
-        else end()
+        if (answer.type !== 'identity' || answer.incarnation !== incarnation) return end()
+        if (!isLinked) onLinked(answer.credentials)
+        isLinked = true
+        silentMs = 0
       },
       onClose: () => {
+        timer?.cancel()
         signal.removeEventListener('abort', end)
-        resolve()
+        resolve('ended')
       },
     })
     signal.addEventListener('abort', end)

@@ -7,7 +7,7 @@ const OPEN_TIMEOUT_MS = 2_000
 
 export interface ServiceLinkOptions {
   /** Connects only to processes that know the cluster's secret. */
-  readonly network: Network
+  readonly network: Pick<Network, 'connect'>
   readonly clock: Clock
   readonly endpoint: Endpoint
   /** The expected node. Another node may use that port by now. */

@@ -1,7 +1,7 @@
 import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
-import { LinkError, type LinkEnd, type LinkHandler } from './link.ts'
+import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 import type {
   Greeting,
   GreetingAnswer,
@@ -10,20 +10,28 @@ import type {
   WorkerIntroduction,
   WorkerMessage,
 } from './messages.ts'
-import { startLink, type OwnLink } from './own-link.ts'
+import { startLink } from './own-link.ts'
 
 export interface WorkerLinkOptions {
   readonly clock: Clock
-  readonly connection: Connection | OwnLink
+  readonly connection: Connection | UnstartedLink
   readonly workerId: string
-  /** This side has opened the connection, because it has no port. */
-  readonly isOffer?: boolean | undefined
+  /** Set if this side has opened the connection, because it has no port. */
+  readonly greeting?: Greeting | undefined
+  readonly onDial?: ((ticket: number) => void) | undefined
+  readonly forwarder?: Forwarder | undefined
   /** Identifies this process. */
   readonly incarnation: string
   /** The node's present session. */
   readonly session: () => SharedSession
   /** What this process knows about another process. */
   readonly testify: (process: HostProcess) => Testimony
+}
+
+/** Joins callers to the nodes without a port. Both return `undefined` if the other side is not there. */
+export interface Forwarder {
+  forward(greeting: Greeting & { readonly type: 'use' }, caller: LinkEnd): ServiceHandler | undefined
+  join(ticket: number, callee: LinkEnd): ServiceHandler | undefined
 }
 
 export type ServiceSender = (message: object, lines?: readonly string[]) => void
@@ -50,7 +58,7 @@ export interface WorkerLinkHandler {
   /** A leader wants to hand out work. Throw a `LinkError` to refuse it: the leader receives the message. */
   onLeader(leader: LeaderHello): WorkerIntroduction
   /** An observer subscribes to this node's reports. Returns a function that unsubscribes. */
-  onObserver(send: (report: NodeReport, isRelayed?: boolean) => void): () => void
+  onObserver(send: (report: NodeReport, isRelayed?: boolean) => void, isSparse?: boolean): () => void
   /** A node without a port wants work from this node. */
   onOffer(workerId: string, link: LinkEnd): ServiceHandler
   /** A process wants to use a service of this node. Returns `undefined` if the node does not offer it. */
@@ -76,9 +84,7 @@ export class WorkerLink {
     this.#options = options
     this.#handler = handler
     const events: LinkHandler = {
-      onConnect: () =>
-        options.isOffer === true &&
-        this.#link.send({ type: 'offer', workerId: options.workerId } satisfies Greeting),
+      onConnect: () => options.greeting && this.#link.send(options.greeting),
       onMessage: (header, lines) => {
         if (this.#service === undefined) this.#onMessage(header as Greeting | LeaderMessage, lines)
         else this.#service.onMessage(header, lines)
@@ -109,8 +115,12 @@ export class WorkerLink {
       case 'testify':
         return this.#answer({ type: 'testimony', testimony: this.#options.testify(message.process) })
       case 'observe':
-        this.#endReports ??= this.#handler.onObserver((report, isRelayed) =>
-          this.#answer({ type: isRelayed === true ? 'relayed' : 'report', report }),
+        this.#endReports ??= this.#handler.onObserver(
+          (report, isRelayed) =>
+            isRelayed === true
+              ? this.#link.sendLazily({ type: 'relayed', report } satisfies GreetingAnswer)
+              : this.#answer({ type: 'report', report }),
+          message.isSparse,
         )
         return
       case 'unobserve':
@@ -120,6 +130,11 @@ export class WorkerLink {
       case 'offer':
         this.#service = this.#handler.onOffer(message.workerId, this.#link)
         return
+      case 'dial':
+        return this.#options.onDial?.(message.ticket)
+      case 'dialed':
+        this.#service = this.#options.forwarder?.join(message.ticket, this.#link) ?? this.#ended()
+        return
       case 'hello':
         return this.#onHello(message)
       case 'use':
@@ -127,6 +142,12 @@ export class WorkerLink {
       default:
         return this.#handler.onMessage(message, lines)
     }
+  }
+
+  /** Messages that have arrived already must not count as greetings. */
+  #ended(): ServiceHandler {
+    this.close()
+    return { onMessage: () => {}, onClose: () => {} }
   }
 
   #identify(): void {
@@ -160,6 +181,8 @@ export class WorkerLink {
 
   #onVisitor({ service, nodeId }: Greeting & { readonly type: 'use' }): void {
     if (nodeId !== this.#options.workerId) {
+      this.#service = this.#options.forwarder?.forward({ type: 'use', service, nodeId }, this.#link)
+      if (this.#service !== undefined) return
       return this.#answer({ type: 'refused', reason: `it is node ${this.#options.workerId}` })
     }
     const offered = this.#handler.onVisitor(service, (message, lines) => this.#link.send(message, lines))

@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { baseName, childPath } from '@conclave/protocol'
 import { isInOffice } from '@conclave/recipes'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken } from '../znodes/term-tokens.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
 import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
@@ -73,4 +73,13 @@ export class Candidates {
     if (znode === undefined || znode.stat.ephemeralOwner === 0n) return undefined
     return { path, czxid: znode.stat.czxid, node: candidateOf(znode.data) }
   }
+}
+
+/** Returns the sessions in which a node of this id is a candidate or a worker. @internal */
+export async function sessionsOfNode(zk: ZooKeeper, cluster: string, nodeId: string): Promise<bigint[]> {
+  const layout = new ClusterLayout(cluster)
+  const line = (await zk.exists(layout.election)) === null ? [] : await new Candidates(zk, layout).read()
+  const paths = line.flatMap(({ path, node }) => (node?.nodeId === nodeId ? path : []))
+  const stats = await Promise.all([...paths, `${layout.workers}/${nodeId}`].map(path => zk.exists(path)))
+  return stats.flatMap(stat => stat?.ephemeralOwner ?? [])
 }

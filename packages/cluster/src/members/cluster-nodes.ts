@@ -1,14 +1,23 @@
-import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Endpoint, type Logger } from '@conclave/core'
 import { ServiceRegistry, type ServiceCache } from '@conclave/discovery'
 import { LeaderElection, type Leader } from '@conclave/recipes'
-import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
+import { WORKERS_SERVICE, type ClusterZnodes } from '../znodes/layout.ts'
+import type { HandlerNames } from '../tasks/task-names.ts'
+import { registeredWorkerOf } from './presence.ts'
 import { candidateOf, type CandidateData } from './observe-leader.ts'
 import { isWorkerPayload } from './worker-payload.ts'
 
-/** A node that runs calls. */
+/** A pool of handlers. */
+export interface CallablePool extends HandlerNames {
+  readonly name: string
+  /** It is paused, blocked or closing. */
+  readonly isResting: boolean
+}
+
+/** A node that runs calls. Each pool of handlers counts as a node of its own. */
 export interface CallableNode {
   readonly nodeId: string
+  readonly pool?: CallablePool | undefined
   /** The full names of the node's tasks. If absent, the caller must ask the node. */
   readonly tasks?: readonly string[]
   /** Set for a leader that only leads. It gets calls only while no worker can take them. */
@@ -22,28 +31,22 @@ export interface ReachableNode extends CallableNode {
   readonly endpoint: Endpoint
 }
 
-export interface ClusterSource {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface ClusterSource extends ClusterZnodes {
   readonly logger: Logger
 }
 
 /** Follows the nodes of a cluster: the workers in the registry, and the leader. */
 export class ClusterNodes {
-  readonly #zk: ZooKeeper
-  readonly #layout: ClusterLayout
-  readonly #logger: Logger
+  readonly #source: ClusterSource
   readonly #workers: ServiceCache
   readonly #onChange: () => void
   readonly #closing = new AbortController()
   #leader: CandidateData | undefined
 
-  constructor({ zk, layout, logger }: ClusterSource, onChange: () => void) {
-    this.#zk = zk
-    this.#layout = layout
-    this.#logger = logger
+  constructor(source: ClusterSource, onChange: () => void) {
+    this.#source = source
     this.#onChange = onChange
-    this.#workers = new ServiceRegistry(zk, layout.root).instances(WORKERS_SERVICE)
+    this.#workers = new ServiceRegistry(source.zk, source.layout.root).instances(WORKERS_SERVICE)
   }
 
   get current(): readonly ReachableNode[] {
@@ -56,23 +59,47 @@ export class ClusterNodes {
     }
     if (this.#leader !== undefined) {
       const { nodeId, endpoint, worksWhileLeading } = this.#leader
-      nodes.set(nodeId, { nodeId, endpoint, isLeader: worksWhileLeading !== true })
+      const tasks = nodes.get(nodeId)?.tasks
+      nodes.set(nodeId, { nodeId, endpoint, isLeader: worksWhileLeading !== true, ...(tasks && { tasks }) })
     }
     return [...nodes.values()]
+  }
+
+  /** `current`, the pools of handlers, and the nodes with tasks but without a port. The leader forwards links to those. */
+  get callable(): readonly ReachableNode[] {
+    const further = this.#workers.current.flatMap(({ id, address, port, payload }): ReachableNode[] => {
+      const endpoint = port === null ? this.#leader?.endpoint : { host: address, port }
+      if (endpoint === undefined || !isWorkerPayload(payload)) return []
+      const common = { endpoint, isLeader: false, isFailing: payload.healthProblem !== undefined }
+      const pools = poolsOf(payload).map(pool => ({
+        ...common,
+        nodeId: `${id}/${pool.name}`,
+        tasks: [],
+        pool,
+      }))
+      const { tasks } = payload
+      return port === null && tasks.length > 0 ? [{ ...common, nodeId: id, tasks }, ...pools] : pools
+    })
+    return [...this.current, ...further]
+  }
+
+  /** Asks the servers, because `callable` lacks a worker that has started a moment ago. */
+  async readPools(): Promise<CallablePool[]> {
+    const { zk, layout } = this.#source
+    await zk.sync(layout.root)
+    const workers = await new ServiceRegistry(zk, layout.root).list(WORKERS_SERVICE)
+    return workers.flatMap(({ payload }) => poolsOf(payload))
   }
 
   /** Resolves when the present workers and the leader are known. */
   async start(): Promise<void> {
     for (const name of ['added', 'changed', 'removed'] as const) this.#workers.on(name, this.#onChange)
-    const leaders = new LeaderElection(this.#zk, this.#layout.election).observe({
-      signal: this.#closing.signal,
-    })
+    const { zk, layout, logger } = this.#source
+    const leaders = new LeaderElection(zk, layout.election).observe({ signal: this.#closing.signal })
     const [, first] = await Promise.all([this.#workers.start(), leaders.next()])
     this.#leader = candidateOf(first.value?.data ?? null)
     this.#follow(leaders).catch((error: unknown) => {
-      this.#logger.log('warn', 'the leader of the cluster is unknown from now on', {
-        reason: messageOf(error),
-      })
+      logger.log('warn', 'the leader of the cluster is unknown from now on', { reason: messageOf(error) })
     })
   }
 
@@ -87,4 +114,15 @@ export class ClusterNodes {
       this.#onChange()
     }
   }
+}
+
+/** The handlers of 0.4.0 take no calls, and their nodes name no pools. */
+function poolsOf(payload: unknown): CallablePool[] {
+  const { queues = [], presence } = registeredWorkerOf(payload) ?? {}
+  return queues.flatMap(({ queue, handlers, state }, at) => {
+    const name = presence?.pools?.[at]
+    return name === undefined || handlers === undefined
+      ? []
+      : { name, queue, handlers, isResting: state !== 'working' }
+  })
 }

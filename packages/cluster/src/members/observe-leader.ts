@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
-import { deferred, orAborted, isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
+import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import { LeaderElection, type Leader } from '@conclave/recipes'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken, type PublishedToken } from '../znodes/term-tokens.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { untilFound } from '../znodes/until-answered.ts'
 import type { HostProcess } from './member-process.ts'
 
 /** The data of a candidate in the election, for other processes. @internal */
@@ -65,27 +65,19 @@ async function awaitToken(
   leader: Leader,
   signal: AbortSignal | undefined,
 ): Promise<LeaderInfo | undefined> {
-  let change = deferred()
-  const watch = (): void => change.resolve()
-  const read = (): Promise<[unknown, unknown, PublishedToken | undefined]> =>
-    Promise.all([
+  const look = async (watch: () => void): Promise<LeaderInfo | null | undefined> => {
+    const [, candidate, published] = await Promise.all([
       zk.exists(layout.leaderToken, { watch }),
       zk.exists(leader.path, { watch }),
       readPublishedToken(zk, layout),
     ])
+    return withToken(leader, published) ?? (candidate === null ? null : undefined)
+  }
   try {
-    for (;;) {
-      change = deferred()
-      const [, candidate, published] = await untilAnswered(zk, read, signal)
-      const info = withToken(leader, published)
-      if (info !== null || candidate === null) return info ?? undefined
-      await orAborted(change.promise, signal)
-    }
+    return (await untilFound(zk, [layout.leaderToken, leader.path], look, signal)) ?? undefined
   } catch (error) {
     if (signal?.aborted === true || zk.state === 'closed') return undefined
     throw error
-  } finally {
-    for (const path of [layout.leaderToken, leader.path]) zk.forgetWatcher(path, watch)
   }
 }
 

@@ -90,7 +90,7 @@ export class Campaign {
   constructor(parts: CampaignParts) {
     this.#parts = parts
     this.#logger = withFields(parts.options.logger, { nodeId: parts.options.nodeId })
-    parts.health.on('problem', () => this.publish())
+    parts.health.on('problem', () => void this.publish())
   }
 
   get role(): NodeRole {
@@ -129,12 +129,12 @@ export class Campaign {
   async register(): Promise<void> {
     const description = this.#parts.describe()
     this.#registration = await this.#parts.registry.register(description)
-    if (!isDeepStrictEqual(description, this.#parts.describe())) this.publish()
+    if (!isDeepStrictEqual(description, this.#parts.describe())) void this.publish()
   }
 
   /** Updates the node's entry in the registry. */
-  publish(): void {
-    this.#registration?.update(this.#parts.describe().payload).catch((error: unknown) => {
+  async publish(): Promise<void> {
+    await this.#registration?.update(this.#parts.describe().payload).catch((error: unknown) => {
       // A leader is not in the registry. It registers again with its present description.
       this.#logger.log('debug', 'the description of the node is not published', { reason: messageOf(error) })
     })
@@ -218,6 +218,7 @@ export class Campaign {
         hostProcess,
         worksWhileLeading: this.#parts.options.workWhileLeading,
       },
+      maxSilenceMs: this.#parts.options.maxSilenceMs,
       standIn: office => this.#leadWithNewTokens(office, signal),
     })
     const backoff = new Backoff(platform.random, TERM_BACKOFF)
@@ -333,6 +334,7 @@ export class Campaign {
       store,
       storeUrl,
       values,
+      foldLimits: this.#parts.options.foldLimits?.(),
       network: links,
       self: endpoints.own,
       offers: this.#parts.worker.offers,

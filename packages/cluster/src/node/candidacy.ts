@@ -1,5 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
-import { Backoff, messageOf, sleep, type Logger, type Network, type Platform } from '@conclave/core'
+import { Backoff, messageOf, sleep, type Network } from '@conclave/core'
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import type { DeathWatch } from '../death/death-watch.ts'
 import { untilUnlinked } from '../link/probe.ts'
@@ -8,7 +7,7 @@ import type { MemberProcess } from '../members/member-process.ts'
 import type { CandidateData } from '../members/observe-leader.ts'
 import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
 import { CONCLAVE_VERSION } from '../members/version.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterNetworkOptions } from '../secret/cluster-network.ts'
 import { standIn, type OfficeWork } from '../znodes/office.ts'
 
 const RELINK_BACKOFF = { baseMs: 20, maxMs: 2_000 }
@@ -16,17 +15,21 @@ const RELINK_BACKOFF = { baseMs: 20, maxMs: 2_000 }
 /** Bounds the probes of a node that cannot reach any other node. */
 const MAX_SUSPECTS = 32
 
-export interface CandidacyOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly platform: Platform
-  readonly logger: Logger
+/** A takeover of large queues can look like silence. Without more patience after a false alarm, each takeover would cause the next. */
+const AFTER_FALSE_ALARM = { factor: 4, forMs: 30_000 }
+
+/** The loss of a host often interrupts the servers too. After that, this part of the usual silence confirms an earlier one. */
+const SECOND_LOOK = 0.2
+
+export interface CandidacyOptions extends ClusterNetworkOptions {
   /** Connects only to nodes of the same cluster. */
   readonly network: Network
   readonly candidates: Candidates
   readonly deathWatch: DeathWatch
   /** The data that this node publishes to the other candidates. */
   readonly self: Omit<CandidateData, 'version' | 'entries' | 'allowsStandIn' | 'runsQueues' | 'countsTokens'>
+  /** A candidate that is silent for this long is suspected. Default: silence means nothing. */
+  readonly maxSilenceMs?: number | undefined
   /** Does the work of the leader while this node stands in. */
   readonly standIn: OfficeWork
 }
@@ -48,6 +51,8 @@ export class Candidacy {
    */
   #mayStandIn = false
   #standingIn: Promise<void> | undefined
+  #patientUntilMs = -Infinity
+  #watch: Watch | undefined
 
   constructor(options: CandidacyOptions) {
     this.#options = options
@@ -104,7 +109,14 @@ export class Candidacy {
     if (predecessor?.node === undefined) return
     if (isUnencryptedCandidate(predecessor.node)) return this.#passUnencrypted(path, predecessor.node.nodeId)
     const backoff = new Backoff(platform.random, RELINK_BACKOFF)
-    const watch: Watch = { signal, backoff, processes: new Map() }
+    const wereSilent = new Set(this.#watch?.silent)
+    const watch: Watch = (this.#watch = {
+      signal,
+      backoff,
+      processes: new Map(),
+      silent: new Set(),
+      wereSilent,
+    })
     while (!signal.aborted) {
       const first = await this.#firstIfAllSuspected(predecessor, watch)
       if (first?.node?.allowsStandIn === true && this.#mayStandIn && !signal.aborted)
@@ -143,17 +155,30 @@ export class Candidacy {
   /** Resolves when there is no link to the candidate. */
   async #outlive(
     { path, node }: CandidatePlace,
-    { signal, backoff, processes }: Watch,
+    { signal, backoff, processes, silent, wereSilent }: Watch,
   ): Promise<'expelled' | 'suspected' | 'other'> {
     if (node === undefined || signal.aborted) return 'other'
-    const { platform, network, deathWatch } = this.#options
-    await untilUnlinked({ network, clock: platform.clock }, node, signal, session => {
+    const { network, deathWatch, maxSilenceMs: usualMs } = this.#options
+    const { clock } = this.#options.platform
+    let part = wereSilent.delete(path) ? SECOND_LOOK : 1
+    const maxSilenceMs =
+      usualMs === undefined
+        ? undefined
+        : (): number => usualMs * (clock.nowMs() < this.#patientUntilMs ? AFTER_FALSE_ALARM.factor : part)
+    const end = await untilUnlinked({ network, clock, maxSilenceMs }, node, signal, session => {
+      if (silent.delete(path)) this.#patientUntilMs = clock.nowMs() + AFTER_FALSE_ALARM.forMs
+      part = 1
       processes.set(path, { ...node, session })
       this.#mayStandIn = true
       backoff.reset()
     })
     if (signal.aborted) return 'other'
+    if (end === 'silent') {
+      silent.add(path)
+      return 'suspected'
+    }
     const verdict = await deathWatch.examine(processes.get(path) ?? node)
+    if (verdict === 'unknown' && usualMs !== undefined) return 'suspected'
     if (verdict !== 'dead') return verdict === 'suspected' ? verdict : 'other'
     await this.#election().expel(path)
     return 'expelled'
@@ -180,4 +205,8 @@ interface Watch {
   readonly backoff: Backoff
   /** The candidates that have told their sessions, by path. */
   readonly processes: Map<string, MemberProcess>
+  /** The paths of the candidates that have fallen silent. */
+  readonly silent: Set<string>
+  /** Those of the watch before, until their first probe. */
+  readonly wereSilent: Set<string>
 }

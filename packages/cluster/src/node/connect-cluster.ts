@@ -1,25 +1,39 @@
-import { ZooKeeper } from '@conclave/client'
-import { orAborted } from '@conclave/core'
-import { ConnectedCluster, type Cluster } from '../connect/cluster.ts'
+import { isHubUrl } from '@conclave/client'
+import { checkOptions, isRecord, UsageError } from '@conclave/core'
+import type { Cluster } from '../connect/cluster.ts'
 import { resolveConnection, type ClusterOptions } from '../connect/options.ts'
-import { checkClusterFormat } from '../znodes/access.ts'
+import { HubCluster } from '../hub/application/hub-cluster.ts'
+import { HubConnection } from '../hub/application/hub-connection.ts'
+import type { WorkOptions } from '../tasks/queue-worker.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
 import { loadAndStartNode } from './join-cluster.ts'
 
-/** Connects to a cluster. The process becomes a node only with its first `queue.work`. Nothing is written until it is needed. */
+/** The options of `connectCluster`. */
+export interface ConnectClusterOptions extends ClusterOptions {
+  /**
+   * Whether this process can lead without a worker, so that queues can be read and changed while no worker runs. Other processes
+   * must reach its port, which an object can choose. A hub needs none of this. Default: with `embedded:`, the process leads
+   * briefly when it has a request and no node runs; otherwise `false`.
+   */
+  readonly lead?: boolean | Pick<WorkOptions, 'host' | 'advertisedHost' | 'port'> | undefined
+}
+
+/** Connects to a cluster. The process becomes a node only with `lead`, or its first `queue.work`. Nothing is written until it is needed. */
 export async function connectCluster<Tasks = AnyTaskModule>(
-  options: ClusterOptions,
+  options: ConnectClusterOptions,
 ): Promise<Cluster<Tasks>> {
-  const resolved = resolveConnection(options)
-  const zk = await ZooKeeper.connect(resolved.connect, resolved.session)
-  try {
-    await orAborted(checkClusterFormat(zk, resolved.layout), options.signal)
-  } catch (error) {
-    await zk.close()
-    throw error
+  const resolved = resolveConnection(options, ['lead'])
+  const { lead } = options
+  if (isRecord(lead)) checkOptions('lead', lead, { host: true, advertisedHost: true, port: true })
+  else if (lead !== undefined && typeof lead !== 'boolean')
+    throw new UsageError('lead must be true, false or an object such as { port: 7000 }')
+  if (isHubUrl(resolved.connect)) {
+    const hub = await HubConnection.open(resolved)
+    return new HubCluster(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>
+      hub.close(),
+    )
   }
-  return new ConnectedCluster<Tasks>(zk, resolved, new HandlerWorkers(resolved, loadAndStartNode), () =>
-    zk.close(),
-  )
+  // The application of a hub starts faster without the stored formats.
+  return (await import('./connect-to-servers.ts')).connectToServers(resolved, lead)
 }

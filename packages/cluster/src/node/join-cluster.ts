@@ -1,3 +1,6 @@
+import { isHubUrl } from '@conclave/client'
+import type { HubConnection } from '../hub/application/hub-connection.ts'
+import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
 import type { ClusterNode } from './cluster-node.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
@@ -15,7 +18,14 @@ export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): 
 /** A node is half of this package. A process that only adds tasks starts faster without it. */
 export async function loadAndStartNode<Tasks>(
   resolved: ResolvedJoin,
+  hub?: HubConnection,
 ): Promise<ClusterNode<Tasks> & PoolNode> {
+  if (isHubUrl(resolved.connect)) return (await import('./hub-membership.ts')).startHubNode(resolved, hub)
   const { startNode } = await import('./node.ts')
   return startNode<Tasks>(resolved)
+}
+
+/** Makes this process the leader of a cluster, for the applications of a hub. @internal */
+export async function serveCluster(join: JoinOptions, options: HubServiceOptions): Promise<HubService> {
+  return (await import('./serve-cluster.ts')).startService(join, options)
 }

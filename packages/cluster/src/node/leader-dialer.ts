@@ -1,24 +1,11 @@
 import type { ZooKeeper } from '@conclave/client'
-import {
-  Backoff,
-  formatEndpoint,
-  messageOf,
-  type Endpoint,
-  type Logger,
-  type Platform,
-  type Timer,
-} from '@conclave/core'
+import { formatEndpoint, messageOf, type Endpoint, type Logger, type Platform } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { observeLeader, type LeaderInfo } from '../members/observe-leader.ts'
 import { decodeLeaderAddress } from '../queues/model/leader-address.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
+import { keepOffering, watchLink } from './offering.ts'
 import type { Worker } from './worker.ts'
-
-/** A leader gives the tasks of an unlinked worker away after one second. */
-const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 500 }
-const CHECK_MS = 1_000
-/** A takeover is over after this many checks. */
-const PATIENT_CHECKS = 2
 
 export interface LeaderDialerOptions {
   readonly zk: ZooKeeper
@@ -39,8 +26,7 @@ export class LeaderDialer {
   readonly #offers = new Map<string, () => void>()
   #leader: LeaderInfo | null = null
   #failure: string | undefined
-  #unlinkedChecks = 0
-  #checking: Timer | undefined
+  #stopWatching: (() => void) | undefined
 
   constructor(options: LeaderDialerOptions) {
     this.#options = options
@@ -55,14 +41,19 @@ export class LeaderDialer {
           reason: messageOf(error),
         })
     })
-    this.#check()
+    const { platform, worker, onLeaderless } = this.#options
+    this.#stopWatching = watchLink(
+      platform.clock,
+      () => worker.isLinked,
+      isLeaderless => onLeaderless(isLeaderless ? this.#reason : undefined),
+    )
     await this.#keeper.start()
     this.#update()
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
-    this.#checking?.cancel()
+    this.#stopWatching?.()
     for (const end of this.#offers.values()) end()
     await this.#keeper.close()
   }
@@ -93,32 +84,12 @@ export class LeaderDialer {
   /** Returns the function that ends the offer. */
   #keepOffering(endpoint: Endpoint): () => void {
     const { platform, worker } = this.#options
-    const backoff = new Backoff(platform.random, RECONNECT_BACKOFF)
-    let isEnded = false
-    let cancel: () => void
-    const offer = (): void => {
-      cancel = worker.offer(endpoint, error => {
-        if (isEnded) return
-        if (error === undefined) backoff.reset()
+    return keepOffering(platform, onClose =>
+      worker.offer(endpoint, error => {
         this.#failure = error?.message
-        const timer = platform.clock.setTimer(backoff.nextDelayMs(), offer)
-        cancel = () => timer.cancel()
-      })
-    }
-    offer()
-    return () => {
-      isEnded = true
-      cancel()
-    }
-  }
-
-  #check(): void {
-    const { platform, worker, onLeaderless } = this.#options
-    this.#checking = platform.clock.setTimer(CHECK_MS, () => this.#check())
-    if (worker.isLinked) {
-      if (this.#unlinkedChecks > PATIENT_CHECKS) onLeaderless(undefined)
-      this.#unlinkedChecks = 0
-    } else if (this.#unlinkedChecks++ === PATIENT_CHECKS) onLeaderless(this.#reason)
+        onClose(error)
+      }),
+    )
   }
 
   get #reason(): string {

@@ -9,11 +9,13 @@ import type { JobWrite } from '../jobs/job-write.ts'
 import { nodeIdOf } from '../link/messages.ts'
 import type { OfferedLinks } from '../link/offered-links.ts'
 import type { NodeReport } from '../members/node-report.ts'
+import { registeredWorkerOf } from '../members/presence.ts'
 import { unreachableList } from '../members/unreachable-workers.ts'
 import type { TermStoreOptions } from '../store/term-store.ts'
 import { reportedJobs } from '../observe/reported-jobs.ts'
 import { storeContentsOf } from '../queues/shelf/store-contents.ts'
 import { QueueLeader } from '../queues/leader/queue-leader.ts'
+import type { FoldLimits } from '../queues/machine/queue-machine.ts'
 import { isKindId } from '../queues/ledger/catalogue.ts'
 import type { Duty, Term } from '../znodes/duty.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
@@ -24,6 +26,7 @@ import type { TaskId, Ticket } from '../tasks/task-id.ts'
 export interface LeaderOptions
   extends Term, Pick<TermStoreOptions, 'store' | 'storeUrl' | 'values' | 'sweepAfterMs'> {
   readonly tokens: TermTokens
+  readonly foldLimits?: FoldLimits | undefined
   /** Connects only to processes that know the cluster's secret. */
   readonly network: Network
   /** The address of the leader's own worker. The leader adopts its tasks, too. */
@@ -78,6 +81,7 @@ export class Leader {
         askForStarts: () => dispatcher.askForStarts(),
         recalled: () => dispatcher.recalled(),
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
+        isAway: workerId => dispatcher.isAway(workerId),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
@@ -100,9 +104,11 @@ export class Leader {
       },
       onSteps: (workerId, ticket, requests) =>
         queues.service?.recordSteps(workerId, ticket as Ticket, requests),
+      onProgress: (ticket, progress) => queues.service?.machine.noteProgress(ticket as Ticket, progress),
       stepsAnswered: async () => queues.service?.durable(),
       askForName: backlogId => queues.service?.askParents(backlogId),
       needsOfTask: task => queues.service?.machine.needsOf(task as TaskId) ?? [{ type: 'outside' }],
+      reserveFor: absentees => queues.service?.machine.reservations.update(absentees),
       onUnreachable: workers => unreachable.publish(unreachableList(fencingToken, workers)),
     })
     const fleet = new Fleet({
@@ -156,7 +162,11 @@ export class Leader {
   workerAdded(worker: ServiceInstance): void {
     if (worker.id === this.#nodeId) return
     this.#fleet.workerAdded(worker.id, hostOf(worker))
-    this.#dispatcher.addWorker(worker.id, { host: worker.address, port: worker.port ?? 0 })
+    this.#dispatcher.addWorker(
+      worker.id,
+      { host: worker.address, port: worker.port ?? 0 },
+      registeredWorkerOf(worker.payload),
+    )
   }
 
   workerRemoved(workerId: string): void {

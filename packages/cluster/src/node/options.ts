@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { isRecord, UsageError, uuid, type Endpoint, type Probes } from '@conclave/core'
 import type { HealthOptions } from '@conclave/discovery'
 import { pathProblem } from '@conclave/protocol'
+import type { FoldLimits } from '../queues/machine/queue-machine.ts'
 import type { TaskOutputMode } from '../run/printer.ts'
 import { checkQueueName } from '../tasks/queue-options.ts'
 import { refuseRecursion } from '../run/refuse-recursion.ts'
@@ -108,6 +109,10 @@ export interface ResolvedJoin extends ResolvedConnection {
   readonly queues: Readonly<Record<string, number>> | undefined
   /** Set for a node that never leads and has no port. */
   readonly onLeaderless?: ((reason: string | undefined) => void) | undefined
+  /** Set for the node of a hub with peers. It runs no task that could block it, so its silence means something. */
+  readonly maxSilenceMs?: number | undefined
+  /** Asked at the start of each term. */
+  readonly foldLimits?: (() => FoldLimits) | undefined
   readonly maxTaskHeapMb: number | undefined
   readonly taskOutput: TaskOutputMode
   readonly labels: readonly string[]

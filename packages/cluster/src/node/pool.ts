@@ -1,4 +1,5 @@
 import { deferred, type Clock } from '@conclave/core'
+import { MIN_CALL_SLOTS, type CallRunner } from '../calls/call-server.ts'
 import {
   LENT_DEPTH,
   type LeaderMessage,
@@ -6,11 +7,13 @@ import {
   type WorkerMessage,
 } from '../link/messages.ts'
 import type { ServedQueue } from '../members/node-report.ts'
+import { CALLS_QUEUE } from '../queues/model/calls-queue.ts'
 import { Assignments, type LinkToLeader } from '../run/assignments.ts'
 import type { HostPort } from '../run/borrowed-thread.ts'
 import type { AttemptOutcome, Lane } from '../run/run-events.ts'
 import type { LoadedCode } from '../run/task-code.ts'
 import type { TaskRunner, TaskRunnerHandler, TaskRunnerOptions } from '../run/task-runner.ts'
+import { handlerNameOf } from '../tasks/task-names.ts'
 
 /** How long a pool that closes waits for a leader to record its last results. */
 const RECORD_MS = 10_000
@@ -37,7 +40,7 @@ export interface PoolHome {
     options: Pick<TaskRunnerOptions, 'limits' | 'host'>,
     handler: Omit<TaskRunnerHandler, 'onEvents'>,
   ): TaskRunner
-  onEnded(outcomes: readonly AttemptOutcome[], place: number): void
+  onEnded(outcomes: readonly AttemptOutcome[], place: number, assignments: Assignments): void
   /** The description of the pool has changed. */
   onChange(): void
   isFailing(): boolean
@@ -70,12 +73,10 @@ export class Pool {
       spec.name,
       { limits: { slots: this.#lanes, threads }, host },
       {
-        onEnded: (outcomes, place) => {
-          home.onEnded(outcomes, place)
-          this.assignments.onEnded(outcomes)
-        },
+        onEnded: (outcomes, place) => home.onEnded(outcomes, place, this.assignments),
         onBegun: starts => this.assignments.onBegun(starts),
         onSteps: lines => this.assignments.onSteps(lines),
+        onProgress: report => this.assignments.progress.add(report),
         onPing: onPong => this.assignments.ping(onPong),
         onWaits: waits => this.assignments.onWaits(waits),
       },
@@ -118,6 +119,7 @@ export class Pool {
       ...(this.#home.isFailing() ? { tasks: [], withheldTasks: tasks } : { tasks }),
       reportsStarts: true,
       hasHandlers: handlers !== undefined,
+      helpsWith: handlers && [CALLS_QUEUE],
       isPaused: this.description.state !== 'working',
       codeVersion: handlers === undefined ? this.#code!.codeVersion : this.#spec.codeVersion,
       held: this.assignments.onLeader(
@@ -131,6 +133,14 @@ export class Pool {
     if (message.type === 'assign') this.onAssigned?.()
     if (message.type === 'accepted') this.#accepted.resolve()
     else this.assignments.onMessage(this.assignments.leader!, message, lines)
+  }
+
+  /** For a call. Its caller may still think of an earlier pool with this name. */
+  runnerFor(task: string): CallRunner | undefined {
+    const { queue, handlers } = this.#spec
+    if (handlerNameOf({ queue, handlers: handlers?.names ?? [] }, { task }) === undefined) return undefined
+    this.onAssigned?.()
+    return this.#runner
   }
 
   /** The node has lost its link to the leader. */
@@ -178,7 +188,11 @@ export class Pool {
   }
 
   get #lanes(): Record<Lane, number> {
-    return { assigned: this.#slots, call: 0, lent: 2 * this.#slots + LENT_DEPTH }
+    return {
+      assigned: this.#slots,
+      call: Math.max(this.#slots, MIN_CALL_SLOTS),
+      lent: 2 * this.#slots + LENT_DEPTH,
+    }
   }
 
   #send(message: WorkerMessage): void {

@@ -17,6 +17,10 @@ export class Pools {
     return [...this.#pools.values()]
   }
 
+  get(name: string): Pool | undefined {
+    return this.#pools.get(name)
+  }
+
   /** Absent without pools. */
   get descriptions(): ServedQueue[] | undefined {
     return this.#pools.size === 0 ? undefined : this.all.map(pool => pool.description)

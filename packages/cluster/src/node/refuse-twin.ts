@@ -1,13 +1,10 @@
-import type { ZooKeeper } from '@conclave/client'
 import { formatEndpoint, UsageError, type Endpoint, type Network, type Platform } from '@conclave/core'
 import type { ServiceRegistry } from '@conclave/discovery'
-import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
+import { WORKERS_SERVICE, type ClusterZnodes } from '../znodes/layout.ts'
 import { probe } from '../link/probe.ts'
 import { currentLeader } from '../members/observe-leader.ts'
 
-export interface NewNode {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface NewNode extends ClusterZnodes {
   readonly registry: ServiceRegistry
   readonly platform: Platform
   /** Connects only to nodes of the same cluster. */

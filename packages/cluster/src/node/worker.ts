@@ -10,11 +10,11 @@ import {
   type Platform,
 } from '@conclave/core'
 import { ownHostProcess, testify } from '../death/local-witness.ts'
+import type { UnstartedLink } from '../link/link.ts'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
-import { CallServer } from '../calls/call-server.ts'
-import { LENT_DEPTH, poolIdOf, type WorkerIntroduction } from '../link/messages.ts'
+import { CallServer, MIN_CALL_SLOTS } from '../calls/call-server.ts'
+import { LENT_DEPTH, poolIdOf, type Greeting, type WorkerIntroduction } from '../link/messages.ts'
 import { OfferedLinks } from '../link/offered-links.ts'
-import type { OwnLink } from '../link/own-link.ts'
 import { WorkerLink, type LeaderHello } from '../link/worker-link.ts'
 import { RecentLogs } from '../run/recent-logs.ts'
 import { NodeReporter, type NodeState } from '../observe/node-reporter.ts'
@@ -33,11 +33,12 @@ import type { OwnedEvents } from '../run/thread-messages.ts'
 import { CALLS_QUEUE } from '../queues/model/calls-queue.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
 import { taskModuleName } from '../tasks/task.ts'
+import type { Presence } from '../members/presence.ts'
+import type { RemoteValues } from '../values/thread-values.ts'
+import { CutOffWatch } from './cut-off-watch.ts'
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
-
-/** Many calls are I/O-bound, so even a node with one slot runs several calls at a time. */
-const MIN_CALL_SLOTS = 4
+import { openLinkPort } from './link-port.ts'
 
 export interface WorkerOptions {
   readonly platform: Platform
@@ -46,7 +47,7 @@ export interface WorkerOptions {
   /** The address to listen on for leaders. Port 0: any free port. Absent: the worker opens its links itself. */
   readonly listen: Endpoint | undefined
   /** Accepts only processes that know the cluster's secret. */
-  readonly network: Network
+  readonly network: Pick<Network, 'connect' | 'listen'>
   readonly slots: number
   /** The only queues that the worker serves, with their slots. Absent: all queues share the `slots`. */
   readonly queueSlots?: Readonly<Record<string, number>> | undefined
@@ -57,13 +58,13 @@ export interface WorkerOptions {
   readonly labels: readonly string[]
   readonly modules: readonly URL[]
   readonly imports: readonly string[]
-  readonly values: NodeValues
+  readonly values: NodeValues | RemoteValues
   /** Each runner numbers its attempts, and so needs its own responder. */
   readonly newJobResponder: () => JobResponder
   readonly health?: NodeHealth | undefined
   /** The node's present session. The leader or the next candidate ends it when the death of this process is proven. */
   readonly session: () => SharedSession
-  readonly nodeSession?: NodeSession | undefined
+  readonly nodeSession: NodeSession
   /** Asks the servers for the fencing token of the present leader. */
   readonly officeToken: () => Promise<bigint | undefined>
   /** Present while this node serves the queues. */
@@ -72,6 +73,13 @@ export interface WorkerOptions {
   readonly role: () => RoleReport
   /** The worker's pools have changed. */
   readonly onPools: () => void
+}
+
+/** A link that the worker has opened itself. */
+interface Dialed {
+  readonly endpoint: Endpoint
+  readonly greeting: Greeting
+  readonly onClose?: (error?: Error) => void
 }
 
 /**
@@ -96,6 +104,7 @@ export class Worker {
   readonly #calls: CallServer
   readonly #failures: FailureLog
   readonly #recentLogs: RecentLogs
+  readonly #cutOff: CutOffWatch
   readonly pools: Pools
   readonly offers: OfferedLinks
 
@@ -113,10 +122,11 @@ export class Worker {
     this.#runner = new TaskRunner(
       { ...options, logger: this.#logger, jobs: options.newJobResponder(), limits },
       {
-        onEnded: (outcomes, place) => this.#onEnded(outcomes, place),
+        onEnded: (outcomes, place) => this.#onEnded(outcomes, place, this.#assignments),
         onEvents: events => this.#onEvents(events),
         onBegun: starts => this.#assignments.onBegun(starts),
         onSteps: lines => this.#assignments.onSteps(lines),
+        onProgress: report => this.#assignments.progress.add(report),
         onPing: onPong => this.#assignments.ping(onPong),
         onWaits: waits => this.#assignments.onWaits(waits),
       },
@@ -127,6 +137,7 @@ export class Worker {
     const healthProblem = (): string | undefined => options.health?.problem
     this.#calls = new CallServer({
       runner: this.#runner,
+      runnerOfPool: (pool, task) => this.pools.get(pool)?.runnerFor(task),
       slots: limits.slots.call,
       leaderToken,
       healthProblem,
@@ -137,11 +148,18 @@ export class Worker {
         onReport: report => this.#reporter.relay(report),
         onEvents: (ownerId, events) => this.#recentLogs.add(ownerId, events),
       },
-      { workerId: options.workerId, accept: link => (this.#isClosed ? link.destroy() : this.#link(link)) },
+      { workerId: options.workerId, accept: link => this.accept(link) },
     )
     options.health?.on('turned', () => this.#onHealth())
     // The link may still deliver tasks that the leader has given to others since.
-    options.nodeSession?.onExpired(() => this.#assignments.leader?.close())
+    options.nodeSession.onExpired(() => this.#assignments.leader?.close())
+    this.#cutOff = new CutOffWatch({
+      clock: platform.clock,
+      session: options.nodeSession,
+      isStranded: () => !this.isLinked && this.isHolding,
+      officeToken: options.officeToken,
+      onCutOff: () => this.#allAssignments.forEach(each => each.abortExclusive()),
+    })
   }
 
   #newPools(): Pools {
@@ -158,7 +176,7 @@ export class Worker {
           { ...handler, onEvents: events => this.#onEvents(events) },
         )
       },
-      onEnded: (outcomes, place) => this.#count(outcomes, place),
+      onEnded: (outcomes, place, assignments) => this.#onEnded(outcomes, place, assignments),
       onChange: options.onPools,
       isFailing: () => options.health?.problem !== undefined,
     })
@@ -169,8 +187,9 @@ export class Worker {
   }
 
   #onEvents({ lane, ownerId, events }: OwnedEvents): void {
+    if (lane === 'call') return
     if (this.#listener === undefined) this.#assignments.leader?.send({ type: 'events', ownerId, events })
-    else if (lane !== 'call') this.#recentLogs.add(ownerId, events)
+    else this.#recentLogs.add(ownerId, events)
   }
 
   /** The leader connects again, and the introduction tells it which tasks it may assign. Leaders of all releases obey that. */
@@ -186,7 +205,11 @@ export class Worker {
     const { network, listen, queueSlots = {}, labels } = this.#options
     try {
       if (listen !== undefined)
-        this.#listener = await network.listen(listen, connection => this.#link(connection))
+        this.#listener = await openLinkPort(
+          endpoint => network.listen(endpoint, connection => this.#link(connection)),
+          listen,
+          this.#logger,
+        )
       // A node that only leads needs no threads.
       if (this.#options.modules.length > 0) this.#code = await this.#runner.start()
       for (const [queue, slots] of Object.entries(queueSlots))
@@ -209,14 +232,38 @@ export class Worker {
     return this.pools.all.reduce((sum, { description }) => sum + description.slots, general)
   }
 
+  get presence(): Presence {
+    const { incarnation, hostProcess } = this
+    const pools = this.#options.queueSlots && this.pools.all.map(({ name }) => name)
+    return { sessionTimeoutMs: this.#options.nodeSession.timeoutMs(), incarnation, hostProcess, pools }
+  }
+
   get isLinked(): boolean {
     return this.#assignments.leader !== undefined
   }
 
   /** Opens a link to a node that leads, or soon may. `onClose` is called once. Returns a function that closes the link. */
-  offer(endpoint: Endpoint, onClose: (error?: Error) => void): () => void {
-    const link = this.#link(this.#options.network.connect(endpoint), onClose)
+  offer(
+    endpoint: Endpoint,
+    onClose: (error?: Error) => void,
+    wrap?: (connection: Connection) => UnstartedLink,
+  ): () => void {
+    const connection = this.#options.network.connect(endpoint)
+    const greeting = { type: 'offer', workerId: this.#options.workerId } as const
+    const link = this.#link(wrap?.(connection) ?? connection, { endpoint, greeting, onClose })
     return () => link.close()
+  }
+
+  /** Serves a link that has not come through the worker's port. */
+  accept(link: UnstartedLink): void {
+    if (this.#isClosed) link.destroy()
+    else this.#link(link)
+  }
+
+  /** Absent for the worker of a hub. */
+  get #ownValues(): NodeValues | undefined {
+    const { values } = this.#options
+    return values.folder === undefined ? undefined : values
   }
 
   /** The full names of the tasks that this worker can run. */
@@ -284,13 +331,14 @@ export class Worker {
       loadError: this.#runner.loadError,
       healthProblem: this.#options.health?.problem,
       queuedTasks: queued + pools.queuedTasks,
-      store: this.#options.values.report(),
+      store: this.#ownValues?.report(),
     }
   }
 
   /** Stops at once. The leader assigns the worker's tasks to other workers. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#cutOff.close()
     for (const link of this.#links) link.close()
     this.#assignments.close()
     await Promise.all([
@@ -300,23 +348,31 @@ export class Worker {
     ])
   }
 
-  /** `onOfferClosed` is set if this side has opened the connection. */
-  #link(connection: Connection | OwnLink, onOfferClosed?: (error?: Error) => void): WorkerLink {
-    const { platform, workerId, session, values, queues } = this.#options
+  #link(connection: Connection | UnstartedLink, dialed?: Dialed): WorkerLink {
+    const { platform, workerId, session, queues } = this.#options
     const link: WorkerLink = new WorkerLink(
       {
         clock: platform.clock,
         connection,
         workerId,
-        isOffer: onOfferClosed !== undefined,
+        greeting: dialed?.greeting,
+        forwarder: this.offers,
+        onDial:
+          dialed &&
+          (ticket =>
+            this.#link(this.#options.network.connect(dialed.endpoint), {
+              endpoint: dialed.endpoint,
+              greeting: { type: 'dialed', ticket },
+            })),
         incarnation: this.incarnation,
         session,
         testify: this.testify,
       },
       {
         onLeader: leader => this.#onLeader(link, leader),
-        onObserver: send => {
-          const end = this.#reporter.observe(send)
+        onObserver: (send, isSparse) => {
+          const end = this.#reporter.observe(send, isSparse)
+          for (const report of this.offers.idleReports()) send(report, true)
           this.offers.setObserved(true)
           return () => {
             end()
@@ -325,11 +381,17 @@ export class Worker {
         },
         onOffer: (id, offered) => this.offers.accept(id, offered),
         onVisitor: (service, send) => {
-          const servers = { calls: this.#calls, events: this.#recentLogs, values, queues: queues() }
+          const servers = {
+            calls: this.#calls,
+            events: this.#recentLogs,
+            values: this.#ownValues,
+            queues: queues(),
+          }
           const handler = servers[service]?.accept(send)
           return handler && { tasks: this.tasks, ...handler }
         },
         onOpen: () => {
+          this.#cutOff.onLinked()
           this.#assignments.onOpen()
           this.pools.onOpen()
         },
@@ -337,8 +399,8 @@ export class Worker {
           (message.pool === undefined ? this.#assignments : this.pools).onMessage(link, message, lines),
         onClose: error => {
           // A leader that has died refuses each attempt to connect. The owner of an offer knows when that is worth a warning.
-          this.#onClose(link, onOfferClosed === undefined ? error : undefined)
-          onOfferClosed?.(error)
+          this.#onClose(link, dialed === undefined ? error : undefined)
+          dialed?.onClose?.(error)
         },
       },
     )
@@ -405,10 +467,10 @@ export class Worker {
     )
   }
 
-  #onEnded(outcomes: readonly AttemptOutcome[], place: number): void {
+  #onEnded(outcomes: readonly AttemptOutcome[], place: number, assignments: Assignments): void {
     this.#count(outcomes, place)
     const assigned = outcomes.filter(({ attempt }) => attempt.spec.lane !== 'call')
-    if (assigned.length > 0) this.#assignments.onEnded(assigned)
+    if (assigned.length > 0) assignments.onEnded(assigned)
     for (const outcome of outcomes) if (outcome.attempt.spec.lane === 'call') this.#calls.answer(outcome)
   }
 }

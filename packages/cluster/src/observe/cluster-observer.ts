@@ -30,6 +30,8 @@ export interface ClusterObserverEvents {
 
 /** Changes within this time are coalesced into one event. */
 const GATHER_MS = 20
+/** Each event reads all workers, so a large cluster gathers for longer. */
+const GATHER_MS_PER_WORKER = 1
 
 export interface ClusterObserverOptions {
   readonly zk: ZooKeeper
@@ -99,7 +101,8 @@ export class ClusterObserver {
   }
 
   #gather(): void {
-    this.#gathering ??= this.#options.platform.clock.setTimer(GATHER_MS, () => this.#update(), {
+    const delayMs = Math.max(GATHER_MS, GATHER_MS_PER_WORKER * (this.#status?.workers.length ?? 0))
+    this.#gathering ??= this.#options.platform.clock.setTimer(delayMs, () => this.#update(), {
       unref: true,
     })
   }
@@ -117,9 +120,9 @@ export class ClusterObserver {
 
   /** The leader relays the reports of the nodes without a port, so no connection ends with them. */
   #noticeLost(last: ClusterStatus | undefined, { workers }: ClusterStatus): void {
+    const present = new Set(workers.map(({ nodeId }) => nodeId))
     for (const { nodeId, port } of last?.workers ?? [])
-      if (port === 0 && !workers.some(worker => worker.nodeId === nodeId))
-        this.#events.emit('lost', { nodeId })
+      if (port === 0 && !present.has(nodeId)) this.#events.emit('lost', { nodeId })
   }
 
   #read(): ClusterStatus {

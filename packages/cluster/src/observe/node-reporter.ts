@@ -6,6 +6,7 @@ import { CONCLAVE_VERSION } from '../members/version.ts'
 
 /** The time between two reports. */
 const REPORT_MS = 1_000
+const IDLE_REPORT_MS = 15_000
 
 /** The report fields that the node supplies to the reporter. */
 export type NodeState = Pick<
@@ -40,7 +41,8 @@ interface EndedTask {
 export class NodeReporter {
   readonly #clock: Clock
   readonly #state: () => NodeState
-  readonly #observers = new Set<Observer>()
+  /** Whether each observer wants only few reports of an idle node. */
+  readonly #observers = new Map<Observer, boolean>()
   readonly #startedAtMs: number
   #endedTasks = 0
   #failedTasks = 0
@@ -48,6 +50,7 @@ export class NodeReporter {
   #recent: EndedTask[] = []
   #measured: Measurement
   #timer: Timer | undefined
+  #idle: { readonly state: string; ticks: number } | undefined
 
   constructor(clock: Clock, state: () => NodeState) {
     this.#clock = clock
@@ -69,8 +72,9 @@ export class NodeReporter {
   }
 
   /** Calls the observer at once, and then with each report. Returns a function that removes the observer. */
-  observe(observer: Observer): () => void {
-    this.#observers.add(observer)
+  observe(observer: Observer, isSparse = false): () => void {
+    this.#observers.set(observer, isSparse)
+    this.#idle = undefined
     // Omit the recent tasks: the next broadcast to all observers includes them.
     observer({ ...this.#report(), recentTasks: [] })
     this.#timer ??= this.#schedule()
@@ -88,15 +92,30 @@ export class NodeReporter {
 
   /** Passes on the report of a node without a port. */
   relay(report: NodeReport): void {
-    for (const observer of this.#observers) observer(report, true)
+    for (const observer of this.#observers.keys()) observer(report, true)
   }
 
   /** Sends a report now, because the node's role has changed. */
   tell(): void {
+    this.#idle = undefined
+    this.#send()
+  }
+
+  #tick(): void {
+    if (![...this.#observers.values()].every(Boolean)) return this.tell()
+    const state = JSON.stringify([this.#state(), this.#endedTasks])
+    if (state !== this.#idle?.state) {
+      this.#idle = { state, ticks: 0 }
+      this.#send()
+    } else if (this.#idle.ticks++ % (IDLE_REPORT_MS / REPORT_MS) === 0)
+      this.#send({ nextReportMs: IDLE_REPORT_MS })
+  }
+
+  #send(more?: Pick<NodeReport, 'nextReportMs'>): void {
     if (this.#observers.size === 0) return
-    const { fileHashes: _, ...report } = this.#report()
+    const { fileHashes: _, ...report } = { ...this.#report(), ...more }
     this.#recent = []
-    for (const observer of this.#observers) observer(report)
+    for (const observer of this.#observers.keys()) observer(report)
   }
 
   #schedule(): Timer {
@@ -104,7 +123,7 @@ export class NodeReporter {
       REPORT_MS,
       () => {
         this.#timer = this.#schedule()
-        this.tell()
+        this.#tick()
       },
       { unref: true },
     )

@@ -1,8 +1,8 @@
-import type { ZooKeeper } from '@conclave/client'
 import { messageOf, NewerFormatError, type Logger } from '@conclave/core'
 import { decodeInstance } from '@conclave/discovery'
 import { baseName } from '@conclave/protocol'
 import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
 import { decodePublishedToken } from '../znodes/term-tokens.ts'
 import { decodeAgentRecord, type AgentRecord } from '../members/agent-record.ts'
 import {
@@ -72,14 +72,11 @@ export interface ClusterStatus {
   readonly damageTotals?: { readonly records: number; readonly tasks: number } | undefined
 }
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly logger: Logger
-}
-
 /** Reads the status of a cluster. Leaves out, and logs, data that other programs have written. */
-export async function readStatus({ zk, layout, logger }: Source, cluster: string): Promise<ClusterStatus> {
+export async function readStatus(
+  { zk, layout, logger }: ClusterSource,
+  cluster: string,
+): Promise<ClusterStatus> {
   await using cache = new TreeCache(zk, layout.root, { maxDepth: STATUS_DEPTH })
   await cache.start()
   return statusOf(cluster, layout, cache, logger)
@@ -210,7 +207,9 @@ function workerOf({ path, data }: CachedZnode): WorkerInfo | undefined {
   const payload = isUnencryptedWorker(instance.payload)
     ? { ...instance.payload, labels: [], host: address, unreachable: UNENCRYPTED_NODE }
     : instance.payload
-  return isWorkerPayload(payload) ? { ...payload, nodeId: id, address, port: port ?? 0 } : undefined
+  if (!isWorkerPayload(payload)) return undefined
+  const { presence: _forLeaders, ...shown }: WorkerPayload & { presence?: unknown } = payload
+  return { ...shown, nodeId: id, address, port: port ?? 0 }
 }
 
 function withReason(worker: WorkerInfo, reasons: ReadonlyMap<string, string>): WorkerInfo {

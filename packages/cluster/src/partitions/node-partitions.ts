@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { parseJson, UsageError, type Logger, messageOf } from '@conclave/core'
 import { Partitioner, type Lease } from '@conclave/recipes'
 import type { ClusterLayout } from '../znodes/layout.ts'
-import { PartitionTokens } from './partition-tokens.ts'
+import type { PartitionTokens } from './partition-tokens.ts'
 
 /** The context that the owner of a partition receives. */
 export interface PartitionContext {
@@ -48,9 +48,13 @@ export function partitionerOf(
   zk: ZooKeeper,
   layout: ClusterLayout,
   member: string,
-  { count, run, logger }: PartitionOptions & { readonly logger: Logger },
+  {
+    count,
+    run,
+    logger,
+    tokens,
+  }: PartitionOptions & { readonly logger: Logger; readonly tokens: Pick<PartitionTokens, 'take'> },
 ): Partitioner {
-  const tokens = new PartitionTokens(zk, layout)
   const partitioner = new Partitioner(zk, layout.partitions, {
     partitions: count,
     member,

@@ -2,6 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import type { Lease } from '@conclave/recipes'
 import { Candidates } from '../members/candidates.ts'
 import { numberAt, reserveNumbers } from '../znodes/counter.ts'
+import { coalesced } from '../znodes/in-parallel.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { keepsZxids } from '../znodes/term-tokens.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
@@ -12,8 +13,6 @@ export class PartitionTokens {
   readonly #layout: ClusterLayout
   readonly #line: Candidates
   #floor = 0
-  #running: Promise<unknown> = Promise.resolve()
-  #next: Promise<bigint | undefined> | undefined
 
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
     this.#zk = zk
@@ -22,7 +21,7 @@ export class PartitionTokens {
   }
 
   /** Resolves to `undefined` if the lease has ended. */
-  take(lease: Lease, signal: AbortSignal): Promise<bigint | undefined> {
+  take(lease: Pick<Lease, 'path' | 'fencingToken'>, signal: AbortSignal): Promise<bigint | undefined> {
     const zk = this.#zk
     const take = async (): Promise<bigint | undefined> => {
       const granted = await zk.exists(lease.path)
@@ -35,13 +34,8 @@ export class PartitionTokens {
   }
 
   /** Resolves to a number that was reserved after this call, or to `undefined` while the cluster uses zxids. */
-  #reserve(): Promise<bigint | undefined> {
-    this.#next ??= this.#running.then(async () => {
-      this.#next = undefined
-      if (await keepsZxids(this.#zk, this.#layout, () => this.#line.hasOldNode())) return undefined
-      return BigInt(await reserveNumbers(this.#zk, this.#layout, { count: 1, floor: this.#floor }))
-    })
-    this.#running = this.#next.catch(() => {})
-    return this.#next
-  }
+  readonly #reserve = coalesced(async () => {
+    if (await keepsZxids(this.#zk, this.#layout, () => this.#line.hasOldNode())) return undefined
+    return BigInt(await reserveNumbers(this.#zk, this.#layout, { count: 1, floor: this.#floor }))
+  })
 }

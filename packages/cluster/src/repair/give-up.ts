@@ -1,23 +1,18 @@
-import type { ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { removeJob } from '../jobs/remove-job.ts'
 import { healSetting } from '../store/spare-setting.ts'
 import { writeClusterId } from '../znodes/cluster-id.ts'
 import { examineLeaf } from '../znodes/deletion.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
+import { listPaths } from '../znodes/requests.ts'
 import { deleteWithEntry, isLost, removeEntry, singlesOf } from '../znodes/roster.ts'
 import { replaceSecret } from '../znodes/secret-seal.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
 import type { RepairRight } from './repair-right.ts'
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
-
 /** Removes or replaces a damaged znode that needs no leader. It spares whatever has taken the place of that znode. */
-export async function giveUp(source: Source, right: RepairRight, path: string): Promise<void> {
+export async function giveUp(source: ClusterZnodes, right: RepairRight, path: string): Promise<void> {
   const { layout } = source
   await right.apply([])
   if (path === layout.store) return void (await healSetting(source))
@@ -26,7 +21,7 @@ export async function giveUp(source: Source, right: RepairRight, path: string): 
   await remove(source, right, path).catch(ignoring('NO_NODE'))
 }
 
-async function remove(source: Source, right: RepairRight, damaged: string): Promise<void> {
+async function remove(source: ClusterZnodes, right: RepairRight, damaged: string): Promise<void> {
   const { zk, layout } = source
   const jobId = damaged.startsWith(`${layout.jobs}/`)
     ? damaged.slice(layout.jobs.length + 1).split('/')[0]
@@ -40,11 +35,7 @@ async function remove(source: Source, right: RepairRight, damaged: string): Prom
   if (path === layout.queues.root) return
   if (!hasEntry) {
     // Only a repair or a restore lets the name of a frame or of a value's copy be used again.
-    const { children } = await zk.getChildren(path).catch((error: unknown) => {
-      if (codeOf(error) !== 'NO_AUTH') throw error
-      return { children: [] }
-    })
-    const paths = [...children.map(name => `${path}/${name}`), path]
+    const paths = [...((await listPaths(zk, path).catch(ignoring('NO_AUTH'))) ?? []), path]
     return void (await right.apply(paths.map(each => ({ op: 'delete', path: each }))))
   }
   const znode = await examineLeaf(zk, path)

@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import { codeOf, deferred, orAborted, TimeoutError } from '@conclave/core'
+import { codeOf, TimeoutError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { objectAt, termOfObject } from '../store/object-names.ts'
@@ -7,6 +7,7 @@ import { LOST } from '../queues/model/lost.ts'
 import { decodeRepair, type RepairRequest } from '../queues/leader/repair/queue-repair.ts'
 import { isUnreadable, isZnodeOf, keepCopy, type Damage } from '../znodes/damage.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
+import { untilFound } from '../znodes/until-answered.ts'
 import { findDamage } from './find-damage.ts'
 import { giveUp } from './give-up.ts'
 import { repairFailed, takeRepairRight, type RepairRight } from './repair-right.ts'
@@ -85,7 +86,7 @@ async function repairQueues(
   try {
     const options = { signal, timeoutMs: ANSWER_TIMEOUT_MS }
     const { givenUp = [], intact = [] } = await limited(zk.platform.clock, 'the repair', options, ended =>
-      answerAt(zk, layout.repair, ended),
+      untilFound(zk, [layout.repair], watch => answerAt(zk, layout.repair, watch), ended),
     )
     // The answer may belong to a later repair.
     await right.apply([])
@@ -109,12 +110,7 @@ async function repairQueues(
   }
 }
 
-async function answerAt(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<RepairRequest> {
-  for (;;) {
-    const changed = deferred()
-    const { data } = await zk.getData(path, { watch: () => changed.resolve(), signal })
-    const answer = decodeRepair(data)
-    if (answer?.givenUp !== undefined) return answer
-    await orAborted(changed.promise, signal)
-  }
+async function answerAt(zk: ZooKeeper, path: string, watch: () => void): Promise<RepairRequest | undefined> {
+  const answer = decodeRepair((await zk.getData(path, { watch })).data)
+  return answer?.givenUp && answer
 }

@@ -1,4 +1,3 @@
-import type { ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf, NewerFormatError } from '@conclave/core'
 import { ClusterStore, type ClusterStoreOptions } from '../store/cluster-store.ts'
 import { CommandObjects } from '../store/command-objects.ts'
@@ -8,14 +7,8 @@ import type { PresentSetting } from '../store/store-setting.ts'
 import { lossesOfObjects, namedObjects } from '../queues/leader/repair/named-objects.ts'
 import type { Ledger } from '../queues/ledger/ledger.ts'
 import { CHANGED, MISSING, type Damage } from '../znodes/damage.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
-
-const PAGES_IN_FLIGHT = 8
-
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
+import { READS_IN_FLIGHT } from '../znodes/in-parallel.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 
 /** How a command checks the store. */
 export interface DamageOptions extends Pick<ClusterStoreOptions, 'openS3' | 'storeFolder'> {
@@ -27,20 +20,20 @@ export interface DamageOptions extends Pick<ClusterStoreOptions, 'openS3' | 'sto
 
 /** Finds the damaged objects in the store of a cluster. It finds none if the cluster has no store. */
 export class StoreCheck implements AsyncDisposable {
-  readonly #source: Source
+  readonly #source: ClusterZnodes
   readonly #options: DamageOptions
   readonly #store: ClusterStore
   #objects: CommandObjects | undefined
   #setting: PresentSetting | undefined
 
-  private constructor(source: Source, options: DamageOptions) {
+  private constructor(source: ClusterZnodes, options: DamageOptions) {
     this.#source = source
     this.#options = options
     this.#store = new ClusterStore({ ...options, ...source, platform: source.zk.platform })
   }
 
   static async open(
-    source: Source,
+    source: ClusterZnodes,
     options: DamageOptions,
     signal: AbortSignal | undefined,
   ): Promise<StoreCheck> {
@@ -62,7 +55,7 @@ export class StoreCheck implements AsyncDisposable {
       if (names.length === 0) return []
       const listed = new Set(await objects.list(PAGES))
       const present = names.filter(name => listed.has(name))
-      const problems = await this.#problemsOf(objects, present, PAGES_IN_FLIGHT)
+      const problems = await this.#problemsOf(objects, present, READS_IN_FLIGHT)
       for (const name of names) if (!listed.has(name)) problems.set(name, MISSING)
       if (problems.size === 0) return []
       const now = await loadAgain()

@@ -5,6 +5,8 @@ import type { WorkerLink } from '../link/worker-link.ts'
 import { RETURNED, type AttemptResult } from '../tasks/outcome.ts'
 import { decodeQueuedInput } from '../tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../tasks/retry-later.ts'
+import { Interleaver } from './interleaver.ts'
+import { ProgressReports } from './progress-reports.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'
 import type { TaskRunner } from './task-runner.ts'
 import type { AttemptWait, StepLine } from './thread-messages.ts'
@@ -21,6 +23,7 @@ type Runner = Pick<
 
 /** A worker's side of its talk with the present leader. It passes assigned tasks to the runner, and their results back. */
 export class Assignments {
+  readonly progress: ProgressReports
   readonly #runner: Runner
   readonly #machine = new WorkerMachine()
   readonly #steps: MachineRunner<WorkerEvent, WorkerEffect>
@@ -34,12 +37,19 @@ export class Assignments {
   /** The callbacks of the pings without an answer, in order. */
   readonly #pings: (() => void)[] = []
   #leader: LinkToLeader | undefined
+  /** Each link has its own. The leader takes back the tasks of an incomplete interleaving when the worker links again. */
+  #interleaver = new Interleaver()
   #leaderToken = -1n
   /** That of the last assignment. */
   #spec: AttemptSpec | undefined
 
   constructor(runner: Runner, clock: Clock) {
     this.#runner = runner
+    this.progress = new ProgressReports({
+      clock,
+      send: reports => this.#sendLines('progress', reports),
+      isHeld: ({ backlogId, index }) => this.#machine.has(backlogId, index),
+    })
     this.#steps = new MachineRunner(this.#machine, clock, {
       run: effect => this.#perform(effect),
       wakeEvent: () => ({ type: 'woke' }),
@@ -71,6 +81,7 @@ export class Assignments {
     this.#leaderToken = fencingToken
     const previous = this.#leader
     this.#leader = link
+    this.#interleaver = new Interleaver()
     previous?.close()
     return this.#machine.held().map(({ backlogId, items }) => ({ ...this.#nameOf(backlogId), items }))
   }
@@ -86,11 +97,14 @@ export class Assignments {
 
   /** Drops all tasks and results. */
   dropAll(): void {
-    for (const { backlogId } of this.#machine.held()) this.#steps.step({ type: 'dropped', backlogId })
+    for (const { backlogId } of this.#machine.held())
+      this.#steps.step({ type: 'dropped', backlogId, isLost: true })
   }
 
   onOpen(): void {
+    this.progress.forgetLeader()
     this.#steps.step({ type: 'linked' })
+    this.progress.flush()
     this.#runner.tellRelinked()
     this.onWaits([...this.#waits.values()])
     for (const onPong of this.#pings.splice(0)) this.ping(onPong)
@@ -109,9 +123,14 @@ export class Assignments {
       case 'assign':
         return this.#onAssign(message, lines)
       case 'release':
-        return this.#steps.step({ type: 'released', backlogId: message.jobId, indexes: message.indexes })
+        return this.#steps.step({
+          type: 'released',
+          backlogId: message.jobId,
+          indexes: message.indexes,
+          isLost: message.isLost,
+        })
       case 'drop':
-        return this.#steps.step({ type: 'dropped', backlogId: message.jobId })
+        return this.#steps.step({ type: 'dropped', backlogId: message.jobId, isLost: message.isLost })
       case 'recall':
         this.#runner.step({ type: 'recall', ownerIds: message.jobIds, isStrict: message.isStrict })
         return message.isStrict && link.send({ type: 'recalled' })
@@ -165,14 +184,22 @@ export class Assignments {
     const running = lines.filter(
       ({ id, backlogId, index }) => this.#machine.runningId(backlogId, index) === id,
     )
-    for (const jobId of new Set(running.map(({ backlogId }) => backlogId))) {
-      const own = running.filter(({ backlogId }) => backlogId === jobId)
+    this.#sendLines('steps', running)
+  }
+
+  #sendLines(type: 'steps' | 'progress', lines: readonly StepLine[]): void {
+    for (const jobId of new Set(lines.map(({ backlogId }) => backlogId))) {
+      const own = lines.filter(({ backlogId }) => backlogId === jobId)
       for (const batch of batchesOf(own, ({ line }) => line.length))
         this.#leader?.send(
-          { type: 'steps', jobId, items: batch.map(({ index }) => index) },
+          { type, jobId, items: batch.map(({ index }) => index) },
           batch.map(({ line }) => line),
         )
     }
+  }
+
+  abortExclusive(): void {
+    if (this.isHolding) this.#runner.step({ type: 'cutOff' })
   }
 
   /** Gives the tasks that wait for a slot back to the leader. */
@@ -188,6 +215,7 @@ export class Assignments {
 
   close(): void {
     this.#steps.close()
+    this.progress.close()
     this.#left.resolve()
   }
 
@@ -233,7 +261,10 @@ export class Assignments {
       task,
       timeoutMs,
       priority,
+      attempts: message.attempts,
       isPaced: message.isPaced,
+      isAtMostOnce: message.isAtMostOnce,
+      isLimited: message.isLimited,
       fencingToken: BigInt(fencingToken),
       leaderToken: this.#leaderToken,
     }
@@ -249,10 +280,11 @@ export class Assignments {
       number,
       input: inputs[i]!,
     }))
-    this.#steps.step({
-      type: 'assigned',
-      attempts: this.#holds.length === 0 ? attempts : this.#returnHeld(attempts),
-    })
+    for (const alike of this.#interleaver.add(attempts, message.interleaving))
+      this.#steps.step({
+        type: 'assigned',
+        attempts: this.#holds.length === 0 ? alike : this.#returnHeld(alike),
+      })
   }
 
   /** Gives the attempts that must wait back to the leader, and returns the others. */
@@ -265,8 +297,11 @@ export class Assignments {
           this.#holds.some(hold => isHeldBy(attempt, hold)),
       ),
     )
-    const results = [...held].map(({ index, number }) => ({ index, attempt: number, runMs: 0, ...RETURNED }))
-    if (results.length > 0) this.#perform({ type: 'send', backlogId: attempts[0]!.spec.ownerId, results })
+    for (const backlogId of new Set(Array.from(held, ({ spec }) => spec.ownerId))) {
+      const own = [...held].filter(({ spec }) => spec.ownerId === backlogId)
+      const results = own.map(({ index, number }) => ({ index, attempt: number, runMs: 0, ...RETURNED }))
+      this.#perform({ type: 'send', backlogId, results })
+    }
     return attempts.filter(attempt => !held.has(attempt))
   }
 
@@ -281,10 +316,16 @@ export class Assignments {
           this.#leader?.send({ type: 'begun', items })
         return
       case 'send':
+        this.progress.flush(effect.results)
         for (const batch of batchesOf(effect.results, sizeOf)) {
           const lines = batch.map(({ json }) => json)
           this.#leader?.send(
-            { type: 'results', ...this.#nameOf(effect.backlogId), items: batch.map(toResultItem) },
+            {
+              type: 'results',
+              ...this.#nameOf(effect.backlogId),
+              items: batch.map(toResultItem),
+              hasMore: effect.hasMore,
+            },
             lines,
           )
         }
@@ -304,7 +345,10 @@ function isSameSpec(a: AttemptSpec, b: AttemptSpec): boolean {
 
 function isHeldBy(attempt: Attempt, hold: AttemptOutcome): boolean {
   if (attempt.spec.queue === undefined || attempt.spec.queue !== hold.attempt.spec.queue) return false
-  const [key, heldKey] = [attempt, hold.attempt].map(({ input }) => decodeQueuedInput(input).extras?.key)
+  const [key, heldKey] = [attempt, hold.attempt].map(({ input }) => {
+    const { extras } = decodeQueuedInput(input)
+    return extras?.key ?? extras?.orderKey
+  })
   return postponementOf(hold)!.scope === 'queue' || (key !== undefined && key === heldKey)
 }
 

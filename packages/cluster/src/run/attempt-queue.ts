@@ -1,4 +1,4 @@
-import type { Attempt } from './run-events.ts'
+import { areAlike, type Attempt } from './run-events.ts'
 
 /**
  * The attempts of one lane that wait for a slot. A higher priority comes first. Within a priority, queues take turns, and each
@@ -13,7 +13,7 @@ export class AttemptQueue {
     return this.#length
   }
 
-  /** Adds attempts of one spec behind all attempts of their queue with the same or a higher priority. */
+  /** Adds attempts that are alike behind all attempts of their queue with the same or a higher priority. */
   add(attempts: readonly Attempt[]): void {
     if (attempts.length === 0) return
     const { queue, priority } = attempts[0]!.spec
@@ -39,7 +39,7 @@ export class AttemptQueue {
     this.#length += attempts.length
   }
 
-  /** Removes and returns up to `max` attempts of one spec. It leaves a share for each other queue that waits. */
+  /** Removes and returns up to `max` attempts that are alike. It leaves a share for each other queue that waits. */
   take(max: number): Attempt[] {
     let list: Attempt[] | undefined
     for (const each of this.#lists.values())
@@ -48,7 +48,7 @@ export class AttemptQueue {
     const { spec } = list[0]!
     let count = 0
     const share = Math.ceil(max / this.#lists.size)
-    while (count < share && count < list.length && list[count]!.spec === spec) count++
+    while (count < share && count < list.length && areAlike(list[count]!.spec, spec)) count++
     this.#lists.delete(spec.queue)
     if (count < list.length) this.#lists.set(spec.queue, list)
     this.#length -= count

@@ -1,13 +1,19 @@
-import type { MessagePort } from 'node:worker_threads'
 import { HostChannel } from './host-channel.ts'
 import type { Attempt, ThreadOutcome } from './run-events.ts'
 import type { RunningThread, ThreadHandler, ThreadReport } from './thread-handle.ts'
 import { ThreadMemory } from './thread-memory.ts'
 import type { ThreadCommand, ThreadMessage } from './thread-messages.ts'
 
+/** A `MessagePort`, or its like within one thread. */
+export interface Port {
+  on<Message>(name: 'message', listener: (message: Message) => void): unknown
+  postMessage(message: unknown, transfer?: readonly object[]): void
+  close(): void
+}
+
 /** Leads to an `AttemptHost` in the thread of an application. */
 export interface HostPort {
-  readonly port: MessagePort
+  readonly port: Port
   /** The memory of a `ThreadMemory`. */
   readonly memory: SharedArrayBuffer
 }
@@ -15,7 +21,7 @@ export interface HostPort {
 /** The node's side of the application's thread, where handlers run. The node can neither start nor end that thread. */
 export class BorrowedThread implements RunningThread {
   readonly memory: ThreadMemory
-  readonly #port: MessagePort
+  readonly #port: Port
   readonly #handler: ThreadHandler
   readonly #channel: HostChannel
   #hasEnded = false

@@ -27,9 +27,13 @@ export class HostChannel {
       this.#unbegun.push(id)
     }
     const news = attempts.some(each => each.news !== undefined) ? attempts.map(each => each.news) : undefined
+    const { spec } = attempts[0]!
+    const specs = attempts.some(each => each.spec !== spec)
+      ? Array.from(attempts, each => each.spec)
+      : undefined
     this.#send({
       type: 'run',
-      chunk: { spec: attempts[0]!.spec, firstTicket, ids, indexes, numbers, inputs, news },
+      chunk: { spec, specs, firstTicket, ids, indexes, numbers, inputs, news },
     })
   }
 

@@ -1,9 +1,13 @@
 import type { MapOptions } from '../tasks/mapped-job.ts'
+import { decodeValue } from '../tasks/value-encoding.ts'
+import { parseResult, splitLines, type ParsedResult } from '../znodes/segment.ts'
 
 /** A job that an attempt starts with `map`. */
 export interface ChildJob {
   readonly jobId: string
   readonly parentId: string
+  /** See `JobRecord.handlerQueue`. */
+  readonly handlerQueue?: string | undefined
   readonly task: string
   readonly options: MapOptions
   /** Whether an existing job that has failed runs again. */
@@ -23,6 +27,8 @@ export interface JobAnswer {
   readonly upload?: number | undefined
   /** Absent after the last segment. */
   readonly segment?: Uint8Array | undefined
+  /** A hub sends the encoded `ParsedResult`s instead, because segments are a stored format. */
+  readonly results?: string | undefined
   /** Whether the failures in this segment are outdated, because their tasks have run again. */
   readonly isRetried?: boolean | undefined
 }
@@ -32,4 +38,12 @@ export interface JobResponder {
   answer(question: JobQuestion): Promise<JobAnswer>
   /** Abandons the uploads of attempts that have ended. */
   onEnded(outcomes: readonly { readonly attempt: { readonly id: number } }[]): void
+}
+
+/** Returns `undefined` after the last segment. */
+export function parsedResultsOf({ segment, results }: JobAnswer, jobId: string): ParsedResult[] | undefined {
+  if (results !== undefined) return decodeValue(results) as ParsedResult[]
+  const place = `a result segment of job ${jobId}`
+  const data = segment && Buffer.from(segment.buffer, segment.byteOffset, segment.length)
+  return data && splitLines(data, place).map(line => parseResult(line, place))
 }

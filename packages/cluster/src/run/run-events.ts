@@ -19,13 +19,26 @@ export interface AttemptSpec {
   /** Set for tasks of a queue. Their inputs are `QueuedInput`s. */
   readonly queue?: string | undefined
   readonly task: string
+  /** How many attempts a task of a job has. */
+  readonly attempts?: number | undefined
   /** `Infinity`: no limit. */
   readonly timeoutMs: number
   readonly priority: number
   /** The thread tells the node the moment at which it calls each task. */
   readonly isPaced?: true | undefined
+  /** See the message `assign`. */
+  readonly isAtMostOnce?: true | undefined
+  readonly isLimited?: true | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
+}
+
+/** Whether attempts of these specs wait in one order, and can share a chunk. */
+export function areAlike(a: AttemptSpec, b: AttemptSpec): boolean {
+  return (
+    a === b ||
+    (a.queue !== undefined && a.queue === b.queue && a.priority === b.priority && a.lane === b.lane)
+  )
 }
 
 /** An attempt at a task. */
@@ -92,10 +105,10 @@ export interface Crash {
 
 export type RunEvent =
   | { readonly type: 'start' }
-  /** The attempts have the same `spec`. */
+  /** The attempts are alike: see `areAlike`. */
   | { readonly type: 'add'; readonly attempts: readonly Attempt[] }
-  /** Nobody needs these attempts any more. */
-  | { readonly type: 'cancel'; readonly ids: readonly number[] }
+  /** Nobody needs these attempts any more. For `isLost`, see the message `release`. */
+  | { readonly type: 'cancel'; readonly ids: readonly number[]; readonly isLost?: true | undefined }
   /** Return the assigned attempts of these owners that wait for a slot. With `isStrict`, also those in a thread, and report all starts. */
   | { readonly type: 'recall'; readonly ownerIds: readonly string[]; readonly isStrict?: true | undefined }
   /** Return all attempts that have not begun. The others have this much time to finish. */
@@ -106,6 +119,8 @@ export type RunEvent =
   | { readonly type: 'session'; readonly isValid: boolean }
   /** The assigned attempts that have not begun return to the leader. An invalid `session` comes first. */
   | { readonly type: 'sessionExpired' }
+  /** The leader may soon give the node's tasks to others. Abort the exclusive attempts. */
+  | { readonly type: 'cutOff' }
   /** End all threads. */
   | { readonly type: 'close' }
   | { readonly type: 'threadLoaded'; readonly thread: number }
@@ -133,7 +148,7 @@ export type EndReason = 'unused' | 'stuck' | 'blocked' | 'closing'
 export type RunEffect =
   /** A shared thread begins each attempt at once. Any other thread runs one attempt after the other. */
   | { readonly type: 'startThread'; readonly thread: number; readonly isShared: boolean }
-  /** The attempts have the same `spec`. */
+  /** The attempts are alike: see `areAlike`. */
   | { readonly type: 'give'; readonly thread: number; readonly attempts: readonly Attempt[] }
   /** Answer with `threadSeen`. With `withdraw`, the thread must first be kept from beginning further attempts. */
   | { readonly type: 'look'; readonly thread: number; readonly withdraw: boolean }

@@ -4,6 +4,7 @@ import { holdsOthers } from '../tasks/retry-later.ts'
 import { endOfAborted, type AbortReason } from '../tasks/task-abort.ts'
 import { AttemptQueue } from './attempt-queue.ts'
 import { blame } from './blame.ts'
+import { INTERRUPTED, mayBeginAgain, mustStopInTime } from './interruptions.ts'
 import { LANES } from './run-events.ts'
 import type {
   Attempt,
@@ -94,7 +95,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
           if (thread.isOvertakenBy(event.attempts[0]!.spec)) this.#withdraw(thread)
         return this.#queues[event.attempts[0]!.spec.lane].add(event.attempts)
       case 'cancel':
-        return this.#cancel(new Set(event.ids))
+        return this.#cancel(new Set(event.ids), event.isLost ? 'lost' : 'unneeded')
       case 'recall': {
         const isRecalled = ({ spec }: Attempt): boolean => event.ownerIds.includes(spec.ownerId)
         for (const thread of this.#threads.all.values())
@@ -114,6 +115,13 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
         return
       case 'sessionExpired':
         return this.#finish([...this.#queues.assigned.remove(), ...this.#queues.lent.remove()], RETURNED)
+      case 'cutOff':
+        for (const thread of this.#threads.all.values()) {
+          this.#withdraw(thread)
+          for (const [id, { attempt }] of thread.runs)
+            if (mustStopInTime(attempt)) this.#abort(thread, id, 'cutOff')
+        }
+        return
       case 'leave':
         if (this.#state === 'leaving')
           this.#abortAtMs = Math.min(this.#abortAtMs, this.#nowMs + event.withinMs)
@@ -166,13 +174,13 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     }
   }
 
-  #cancel(ids: ReadonlySet<number>): void {
+  #cancel(ids: ReadonlySet<number>, reason: AbortReason): void {
     for (const lane of LANES) this.#queues[lane].remove(({ id }) => ids.has(id))
     for (const thread of this.#threads.all.values()) {
       const own = [...ids].filter(id => thread.runs.has(id))
       if (thread.state === 'planned' || thread.state === 'loading') for (const id of own) thread.remove(id)
       else if (own.length > 0) this.#withdraw(thread)
-      for (const id of own) this.#abort(thread, id, 'unneeded')
+      for (const id of own) this.#abort(thread, id, reason)
     }
   }
 
@@ -189,13 +197,14 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     for (const outcome of outcomes) {
       // The attempt was abandoned.
       if (!thread.runs.has(outcome.id)) continue
-      const { attempt, aborted } = thread.remove(outcome.id)
+      const run = thread.remove(outcome.id)
+      const { attempt } = run
       const { runMs } = outcome
       const { timeoutMs } = attempt.spec
       this.#averageRunMs += (runMs - this.#averageRunMs) * AVERAGE_WEIGHT
       // The run time includes the time that neighbours have blocked the thread. Only a node's own thread can deduct that.
       const isOverdue = runMs > timeoutMs && (!thread.isShared || thread.isBorrowed)
-      const { end, json } = aborted?.ending ?? (isOverdue ? endOfAborted('timeout', timeoutMs) : outcome)
+      const { end, json } = abortedEndOf(run) ?? (isOverdue ? endOfAborted('timeout', timeoutMs) : outcome)
       ended.push({ attempt, end, json, runMs })
     }
     if (ended.length > 0) this.#effects.push({ type: 'ended', place: thread.place, outcomes: ended })
@@ -232,10 +241,11 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   }
 
   #abandonStuck(thread: ThreadLoad): void {
-    for (const { attempt, aborted } of thread.stuckRuns(this.#nowMs)) {
+    for (const run of thread.stuckRuns(this.#nowMs)) {
+      const { attempt } = run
       thread.remove(attempt.id)
       this.#effects.push({ type: 'abandoned', task: attempt.spec.task })
-      this.#finish([attempt], aborted!.ending, thread)
+      this.#finish([attempt], abortedEndOf(run)!, thread)
     }
   }
 
@@ -249,8 +259,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   #putBack(thread: ThreadLoad, ids: readonly number[]): void {
     if (ids.length === 0) return
     const runs = ids.map(id => thread.remove(id))
-    for (const { attempt, aborted } of runs)
-      if (aborted !== undefined) this.#finish([attempt], aborted.ending, thread)
+    for (const run of runs)
+      if (run.aborted !== undefined) this.#finish([run.attempt], abortedEndOf(run)!, thread)
     const attemptsOf = (isRecalled: true | undefined): Attempt[] =>
       runs.filter(run => run.aborted === undefined && run.isRecalled === isRecalled).map(run => run.attempt)
     this.#finish(attemptsOf(true), RETURNED, thread)
@@ -287,8 +297,18 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     const running = runs.filter(run => run.isBegun && run.aborted === undefined).map(({ attempt }) => attempt)
     for (const { id } of running) thread.remove(id)
     this.#putBack(thread, [...thread.runs.keys()])
-    const { culprit, suspects, innocents } = blame({ running, isShared, crash, isBlocked, blocker })
+    const { culprit, ...others } = blame({ running, isShared, crash, isBlocked, blocker })
     if (culprit !== undefined) this.#finish([culprit], crash!.failure, thread)
+    // Jobs promise that the crash of one task fails no other.
+    const runsAgain = (attempt: Attempt): boolean =>
+      attempt.spec.queue === undefined || mayBeginAgain(attempt)
+    this.#finish(
+      running.filter(each => each !== culprit && !runsAgain(each)),
+      INTERRUPTED,
+      thread,
+    )
+    const suspects = others.suspects.map(group => group.filter(runsAgain)).filter(({ length }) => length > 0)
+    const innocents = others.innocents.filter(runsAgain)
     if (this.#state !== 'running') return this.#requeue([...suspects.flat(), ...innocents])
     for (const group of suspects) this.#threads.isolate(group, this.#nowMs)
     // Without new neighbours, even a long attempt comes to its end.
@@ -402,4 +422,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       threads: this.#threads.all.size,
     }
   }
+}
+
+function abortedEndOf({ aborted, isBegun, attempt }: Run): Ending | undefined {
+  return aborted?.ending === RETURNED && isBegun && !mayBeginAgain(attempt) ? INTERRUPTED : aborted?.ending
 }

@@ -8,7 +8,8 @@ const LOOK_MS = 50
 
 /** The session of a node. When it has expired, the leader gives the node's tasks to others. */
 export interface NodeSession {
-  /** For how long the session cannot expire. Not positive if it may have expired. */
+  timeoutMs(): number
+  /** For how long the node may rely on the session. Not positive if it may have expired, or soon may. */
   leftMs(): number
   /** Returns a function that removes the listener. */
   onExpired(listener: () => void): () => void

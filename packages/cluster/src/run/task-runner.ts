@@ -1,11 +1,19 @@
-import { ClosedError, deferred, MachineRunner, messageOf, uuid } from '@conclave/core'
-import type { Logger, Platform, Timer } from '@conclave/core'
+import {
+  ClosedError,
+  deferred,
+  MachineRunner,
+  messageOf,
+  uuid,
+  type Logger,
+  type Platform,
+  type Timer,
+} from '@conclave/core'
 import { AttemptRecorder } from '../tasks/attempt-log.ts'
 import { crashOf } from '../tasks/task-abort.ts'
 import { describeThrown, summaryOf } from '../tasks/task-error.ts'
 import { RetryLaterError } from '../tasks/retry-later.ts'
 import type { NodeValues } from '../values/node-values.ts'
-import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
+import type { RemoteValues, ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
 import type { JobResponder } from './job-questions.ts'
 import { LazyResults } from './lazy-results.ts'
@@ -49,7 +57,7 @@ export interface TaskRunnerOptions {
   readonly jobs: JobResponder
   readonly nodeSession?: NodeSession | undefined
   /** For large inputs and results. */
-  readonly values: Pick<NodeValues, 'folder' | 'share' | 'obtain'>
+  readonly values: Pick<NodeValues, 'folder' | 'share' | 'obtain'> | RemoteValues
 }
 
 export interface TaskRunnerHandler {
@@ -58,6 +66,8 @@ export interface TaskRunnerHandler {
   onBegun(starts: readonly AttemptStart[]): void
   onEvents(events: OwnedEvents): void
   onSteps(lines: readonly StepLine[]): void
+  /** An attempt at a queued task has called `progress`. */
+  onProgress(report: StepLine): void
   onWaits(waits: readonly AttemptWait[]): void
   /** Calls `onPong` when a leader has answered all earlier steps. */
   onPing(onPong: () => void): void
@@ -315,6 +325,10 @@ export class TaskRunner {
     if (attempt !== undefined)
       for (const event of owned.events) (attempt.recorder ??= new AttemptRecorder()).add(event)
     this.#handler.onEvents(owned)
+    const last = owned.events.findLast(event => event.type === 'progress')
+    if (attempt === undefined || last === undefined) return
+    const line = JSON.stringify([last.atMs, last.value])
+    this.#handler.onProgress({ id: attempt.id, backlogId: attempt.spec.ownerId, index: attempt.index, line })
   }
 
   #onSteps(thread: number, { ids, lines, hasPing }: StepMail): void {
@@ -346,8 +360,13 @@ export class TaskRunner {
   async #answer(question: ValueQuestion): Promise<ValueAnswer> {
     const { values } = this.#options
     try {
-      if (question.type === 'share') return { reference: await values.share(question.jobId, question.key) }
-      await values.obtain(question.jobId, question.reference)
+      if (values.folder === undefined) {
+        if (question.type === 'put') return { reference: await values.put(question.jobId, question.text) }
+        if (question.type === 'obtain') return { text: await values.get(question.jobId, question.reference) }
+      } else {
+        if (question.type === 'share') return { reference: await values.share(question.jobId, question.key) }
+        if (question.type === 'obtain') await values.obtain(question.jobId, question.reference)
+      }
       return {}
     } catch (error) {
       if (error instanceof RetryLaterError) return { failure: messageOf(error.cause), delayMs: error.delayMs }

@@ -19,8 +19,8 @@ export interface ThreadData {
   readonly isShared: boolean
   /** The memory of a `ThreadMemory`. */
   readonly memory: SharedArrayBuffer
-  /** Where large values are. */
-  readonly valuesFolder: string
+  /** Where large values are. Without a folder, they travel through the node. */
+  readonly valuesFolder: string | undefined
   /** With the id of an attempt, it marks the programs that the attempt starts. */
   readonly programMark: string
 }
@@ -28,6 +28,8 @@ export interface ThreadData {
 /** Attempts of one spec, as one array per field. Node.js copies a few arrays between threads much faster than many objects. */
 export interface ThreadChunk {
   readonly spec: AttemptSpec
+  /** The spec of each attempt. Absent if all have `spec`. */
+  readonly specs?: readonly AttemptSpec[] | undefined
   readonly firstTicket: number
   readonly ids: readonly number[]
   readonly indexes: readonly number[]

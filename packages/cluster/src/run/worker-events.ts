@@ -4,12 +4,17 @@ import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 
 /** The events of a worker. A backlog is known by the `ownerId` of its attempts. */
 export type WorkerEvent =
-  /** The attempts have the same `spec`. */
+  /** The attempts are alike: see `areAlike`. */
   | { readonly type: 'assigned'; readonly attempts: readonly Attempt[] }
   | { readonly type: 'begun'; readonly starts: readonly AttemptStart[] }
   | { readonly type: 'ended'; readonly outcomes: readonly AttemptOutcome[] }
-  | { readonly type: 'released'; readonly backlogId: string; readonly indexes: readonly number[] }
-  | { readonly type: 'dropped'; readonly backlogId: string }
+  | {
+      readonly type: 'released'
+      readonly backlogId: string
+      readonly indexes: readonly number[]
+      readonly isLost?: true | undefined
+    }
+  | { readonly type: 'dropped'; readonly backlogId: string; readonly isLost?: true | undefined }
   /** A leader is linked, and knows which tasks the worker holds. From now on, it gets every result. */
   | { readonly type: 'linked' }
   | { readonly type: 'unlinked' }
@@ -23,10 +28,15 @@ export type WorkerEvent =
 export type WorkerEffect =
   /** For the runner. `ended` follows. */
   | { readonly type: 'add'; readonly attempts: readonly Attempt[] }
-  | { readonly type: 'cancel'; readonly ids: readonly number[] }
+  | { readonly type: 'cancel'; readonly ids: readonly number[]; readonly isLost?: true | undefined }
   | { readonly type: 'recall'; readonly ownerIds: readonly string[]; readonly isStrict: true }
   | { readonly type: 'sendBegun'; readonly items: readonly BegunItem[] }
-  | { readonly type: 'send'; readonly backlogId: string; readonly results: readonly AttemptResult[] }
+  | {
+      readonly type: 'send'
+      readonly backlogId: string
+      readonly results: readonly AttemptResult[]
+      readonly hasMore?: true | undefined
+    }
   /** Tell the leader that the worker leaves. `dismissed` follows. */
   | { readonly type: 'sendLeaving' }
   /** The worker has nothing left to do or to report, or its time is up. */

@@ -56,9 +56,13 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
       case 'ended':
         return this.#ended(event.outcomes)
       case 'released':
-        return this.#release(event.backlogId, event.indexes)
+        return this.#release(event.backlogId, event.indexes, event.isLost)
       case 'dropped':
-        return this.#release(event.backlogId, [...(this.#held.get(event.backlogId)?.keys() ?? [])])
+        return this.#release(
+          event.backlogId,
+          [...(this.#held.get(event.backlogId)?.keys() ?? [])],
+          event.isLost,
+        )
       case 'linked':
       case 'unlinked':
         this.#linked = event.type === 'linked'
@@ -100,13 +104,11 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
   }
 
   #assigned(assigned: readonly Attempt[]): void {
-    const backlogId = assigned[0]?.spec.ownerId
-    if (backlogId === undefined) return
-    const tasks = this.#held.get(backlogId) ?? new YoungMap<number, HeldTask>()
-    this.#held.set(backlogId, tasks)
     // A new leader may assign tasks that its predecessor has already assigned.
-    const attempts = assigned.filter(({ index }) => !tasks.has(index))
-    for (const { id, index, number, spec } of attempts)
+    const attempts = assigned.filter(({ spec, index }) => !this.has(spec.ownerId, index))
+    for (const { id, index, number, spec } of attempts) {
+      let tasks = this.#held.get(spec.ownerId)
+      if (tasks === undefined) this.#held.set(spec.ownerId, (tasks = new YoungMap()))
       tasks.set(index, {
         id,
         attempt: number,
@@ -114,6 +116,7 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
         begunAtMs: undefined,
         result: undefined,
       })
+    }
     this.#unfinished += attempts.length
     if (attempts.length > 0) this.#effects.push({ type: 'add', attempts })
   }
@@ -163,10 +166,11 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
       if (results === undefined) byBacklog.set(spec.ownerId, [held.result])
       else results.push(held.result)
     }
-    for (const [backlogId, results] of byBacklog) this.#send(backlogId, results)
+    let left = byBacklog.size
+    for (const [backlogId, results] of byBacklog) this.#send(backlogId, results, --left > 0 || undefined)
   }
 
-  #release(backlogId: string, indexes: readonly number[]): void {
+  #release(backlogId: string, indexes: readonly number[], isLost?: true): void {
     const tasks = this.#held.get(backlogId)
     if (tasks === undefined) return
     const ids: number[] = []
@@ -177,7 +181,7 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
     }
     if (tasks.size === 0) this.#held.delete(backlogId)
     this.#unfinished -= ids.length
-    if (ids.length > 0) this.#effects.push({ type: 'cancel', ids })
+    if (ids.length > 0) this.#effects.push({ type: 'cancel', ids, isLost })
   }
 
   #leaveWhenDone(nowMs: number): void {
@@ -193,8 +197,8 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
     this.#effects.push({ type: 'left' })
   }
 
-  #send(backlogId: string, results: readonly AttemptResult[]): void {
-    if (this.#linked && results.length > 0) this.#effects.push({ type: 'send', backlogId, results })
+  #send(backlogId: string, results: readonly AttemptResult[], hasMore?: true): void {
+    if (this.#linked && results.length > 0) this.#effects.push({ type: 'send', backlogId, results, hasMore })
   }
 
   validate(): void {

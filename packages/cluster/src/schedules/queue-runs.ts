@@ -1,4 +1,5 @@
 import type { TransactionOp } from '@conclave/client'
+import { DirectRoute } from '../queues/client/direct-route.ts'
 import { inboxNameOf } from '../queues/model/inbox-frame.ts'
 import type { Frame, Request, TaskView } from '../queues/model/messages.ts'
 import type { QueueStats } from '../queues/model/views.ts'
@@ -54,7 +55,7 @@ export class QueueRuns {
   ): Promise<{ readonly taskId: string; readonly op: TransactionOp }> {
     if (this.#registration?.isUsable !== true) {
       this.#registration?.end()
-      this.#registration = await Registration.take(this.#source, signal)
+      this.#registration = await Registration.take(new DirectRoute(this.#source), signal)
     }
     const placing = placingOf({ ...keys, delayMs: options.delayMs })
     const frame: Frame = {

@@ -1,8 +1,8 @@
-import { ConclaveError, isCount, isRecord } from '@conclave/core'
+import { ConclaveError, definedOf, isCount, isRecord } from '@conclave/core'
 import type { ScheduleTimes } from '@conclave/recipes'
-import { hasJobOptions, type JobOptions } from '../jobs/job-options.ts'
+import { hasJobOptions, type JobOptions, toStored, fromStored } from '../jobs/job-options.ts'
 import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
-import { hasQueueTarget, type ScheduleKeys } from './queue-target.ts'
+import { hasQueueTarget, type StoredKeys } from './queue-target.ts'
 import { decodeValue, encodeValue } from '../tasks/value-encoding.ts'
 
 /**
@@ -33,7 +33,7 @@ export interface StoredSchedule {
   /** Present if each run is a task in this queue, instead of a job. */
   readonly queue?: string | undefined
   /** The keys of each task in the `queue`. */
-  readonly keys?: ScheduleKeys | undefined
+  readonly keys?: StoredKeys | undefined
   /** How many missed runs to make up for. */
   readonly maxMissed: number
   readonly isPaused: boolean
@@ -61,9 +61,10 @@ export class CorruptScheduleError extends ConclaveError {
   }
 }
 
-export function encodeSchedule(schedule: StoredSchedule): Buffer {
+export function encodeSchedule(given: StoredSchedule): Buffer {
+  const schedule = { ...given, options: toStored(given.options) }
   // Without `input`, a leader of format version 2 reports an error instead of submitting a wrong job.
-  const { input, ...rest } = schedule
+  const { input, ...rest } = withLimitsApart(schedule)
   const { encoding } = schedule.options
   if (schedule.queue !== undefined)
     return encodeRecord({ ...rest, queuedInput: encodeValue(input, 'input', encoding) }, RecordFormat.queues)
@@ -71,11 +72,25 @@ export function encodeSchedule(schedule: StoredSchedule): Buffer {
   return encodeRecord({ ...rest, richInput: encodeValue(input, 'input', 'rich') }, RecordFormat.richValues)
 }
 
+/** Releases before 0.5.0 refuse an unknown field among the `keys`, but ignore it beside them. */
+function withLimitsApart(
+  schedule: StoredSchedule,
+): StoredSchedule & Pick<StoredKeys, 'maxLosses' | 'retentionMs' | 'deadLetterMs'> {
+  const { maxLosses, retentionMs, deadLetterMs, ...keys } = schedule.keys ?? {}
+  return schedule.keys === undefined ? schedule : { ...schedule, keys, maxLosses, retentionMs, deadLetterMs }
+}
+
 /** Throws `CorruptScheduleError` and `NewerFormatError`. */
 export function decodeSchedule(data: Uint8Array | null, path: string): StoredSchedule {
   const value = decodeRecord(data, path)
   if (!isSchedule(value)) throw new CorruptScheduleError(path)
-  const { richInput, queuedInput, ...schedule } = value as StoredSchedule & EncodedInputs
+  const { richInput, queuedInput, maxLosses, retentionMs, deadLetterMs, ...stored } = value as ReturnType<
+    typeof withLimitsApart
+  > &
+    EncodedInputs
+  const rest = { ...stored, options: fromStored(stored.options) }
+  const limits = definedOf({ maxLosses, retentionMs, deadLetterMs })
+  const schedule = rest.keys === undefined ? rest : { ...rest, keys: { ...rest.keys, ...limits } }
   const encoded = queuedInput ?? richInput
   try {
     return encoded === undefined ? schedule : { ...schedule, input: decodeValue(encoded) }

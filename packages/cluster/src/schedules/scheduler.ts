@@ -2,12 +2,12 @@ import { MultiError, type TransactionOp } from '@conclave/client'
 import { deferred, messageOf, orAborted, type Logger, type Platform } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import { TreeCache, type CachedZnode } from '@conclave/recipes'
+import { JobUpload } from '../jobs/job-upload.ts'
 import { ignoring } from '../znodes/ignoring.ts'
 import type { Office } from '../znodes/office.ts'
 import { applyFenced } from '../znodes/apply-fenced.ts'
 import { examineLeaf, examineTree, replaceOps } from '../znodes/deletion.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isOver } from '../jobs/job-record.ts'
-import { wholeJobOps } from '../jobs/job-submission.ts'
 import { encodeInput } from '../tasks/job-input.ts'
 import type { ValueSource } from '../values/value-client.ts'
 import { ObsoleteRuns, STALL_MS } from './obsolete-runs.ts'
@@ -130,10 +130,9 @@ export class Scheduler {
       return logger.log('info', 'a scheduled task is added', { schedule: baseName(path), queue, taskId })
     }
     const jobId = `${baseName(path)}-${time.toISOString().replace('.000', '')}`
-    const { clock, random } = platform
-    const context = { zk, layout, network, clock, random, signal: undefined }
+    const context = { zk, layout, network, platform, signal: undefined }
     const inputs = [encodeInput(input, 0, options.encoding)]
-    await apply(wholeJobOps(context, jobId, { task, ...options }, inputs), jobId)
+    await apply(new JobUpload(context, { task, ...options }, jobId).wholeOps(inputs), jobId)
     logger.log('info', 'a scheduled job is submitted', { jobId })
   }
 

@@ -1,12 +1,15 @@
-import { MultiError, NodeExistsError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { MultiError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, UsageError, type Logger } from '@conclave/core'
-import { pathProblem } from '@conclave/protocol'
+import { pathProblem, baseName } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { JOB_RULES, resolveJobOptions, type JobOptions, type Optional } from '../jobs/job-options.ts'
-import { checkTaskName } from '../jobs/job-submission.ts'
+import { checkTaskName } from '../tasks/task-names.ts'
+import type { Queue } from '../queues/client/queue.ts'
 import { encodeInput } from '../tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../tasks/queue-options.ts'
+import { ignoring } from '../znodes/ignoring.ts'
+import { listPaths, isWritten } from '../znodes/requests.ts'
 import { deleteWithEntry } from '../znodes/roster.ts'
 import { MAX_VALUE_BYTES } from '../znodes/segment.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
@@ -44,6 +47,8 @@ export interface ScheduleTaskOptions extends Optional<JobOptions>, ScheduleKeys 
   readonly maxMissed?: number | undefined
 }
 
+const unlessNotFound = ignoring('SCHEDULE_NOT_FOUND')
+
 const SCHEDULE_RULES: Rules<ScheduleTaskOptions> = {
   ...JOB_RULES,
   orderKey: QUEUED_TASK_RULES.orderKey,
@@ -51,6 +56,8 @@ const SCHEDULE_RULES: Rules<ScheduleTaskOptions> = {
   dedupKey: QUEUED_TASK_RULES.dedupKey,
   dedupMs: QUEUED_TASK_RULES.dedupMs,
   debounceKey: QUEUED_TASK_RULES.debounceKey,
+  maxLosses: QUEUED_TASK_RULES.maxLosses,
+  deadLetterMs: QUEUED_TASK_RULES.deadLetterMs,
   queue: UNCHECKED,
   timeZone: UNCHECKED,
   maxMissed: {
@@ -76,6 +83,20 @@ export interface ScheduleInfo extends StoredSchedule {
   readonly next?: string | undefined
 }
 
+/** A run of `Schedules.runNow`. It has exactly one of the two ids. */
+export interface ScheduleRun {
+  /** For `Cluster.task`, if the schedule has a queue. */
+  readonly taskId?: string
+  /** For `Cluster.job`. */
+  readonly jobId?: string
+}
+
+/** The part of a `Cluster` that starts runs. */
+interface Starter {
+  submit(task: string, inputs: unknown[], options: Optional<JobOptions>): Promise<{ readonly id: string }>
+  queue(name: string): Pick<Queue, 'add'>
+}
+
 /** There is no schedule of that name. */
 export class ScheduleNotFoundError extends ConclaveError {
   override readonly name = 'ScheduleNotFoundError'
@@ -89,10 +110,22 @@ export class Schedules {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #parse: CronParser | undefined
+  /** Absent: that of this machine. */
+  readonly #defaultZone: string | undefined
   readonly #trail: AuditTrail
+  readonly #starter: Starter | undefined
 
   /** Use `Cluster.schedules` instead. */
-  constructor(zk: ZooKeeper, layout: ClusterLayout, parse: CronParser | undefined, logger?: Logger) {
+  constructor(
+    zk: ZooKeeper,
+    layout: ClusterLayout,
+    parse: CronParser | undefined,
+    logger?: Logger,
+    defaultZone?: string,
+    starter?: Starter,
+  ) {
+    this.#defaultZone = defaultZone
+    this.#starter = starter
     this.#zk = zk
     this.#layout = layout
     this.#parse = parse
@@ -107,7 +140,8 @@ export class Schedules {
     const { times, task, input = null, ...declaredOptions } = definition
     checkByRules('schedule', declaredOptions, SCHEDULE_RULES)
     const { maxMissed = 1, ...rest } = declaredOptions
-    const { timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone, ...given } = rest
+    const { timeZone = this.#defaultZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone, ...given } =
+      rest
     const path = this.#pathOf(name)
     checkTaskName(task)
     const parse = this.#parse
@@ -129,13 +163,9 @@ export class Schedules {
     const isChanged = await untilAnswered(this.#zk, async () => {
       await this.#zk.ensurePath(this.#layout.schedules)
       for (;;) {
-        try {
-          const after = new Date(this.#nowMs()).toISOString()
-          await this.#zk.create(path, encodeSchedule({ ...declared, isPaused: false, after }))
+        const after = new Date(this.#nowMs()).toISOString()
+        if (await isWritten(this.#zk.create(path, encodeSchedule({ ...declared, isPaused: false, after }))))
           return true
-        } catch (error) {
-          if (!(error instanceof NodeExistsError)) throw error
-        }
         try {
           return await this.#change(name, replace)
         } catch (error) {
@@ -150,20 +180,29 @@ export class Schedules {
 
   /** All schedules, by name. `Cluster.status` names those that are damaged. */
   async list(): Promise<readonly ScheduleInfo[]> {
-    const names = await this.#zk.getChildren(this.#layout.schedules).catch((error: unknown) => {
-      if (error instanceof NoNodeError) return { children: [] }
-      throw error
-    })
+    const paths = (await listPaths(this.#zk, this.#layout.schedules)).sort()
     const found = await Promise.all(
-      [...names.children].sort().map(name =>
-        this.#infoOf(name).catch((error: unknown) => {
-          if (error instanceof ScheduleNotFoundError || error instanceof CorruptScheduleError)
-            return undefined
-          throw error
-        }),
+      paths.map(path =>
+        this.#infoOf(baseName(path)).catch(ignoring('SCHEDULE_NOT_FOUND', 'CORRUPT_SCHEDULE')),
       ),
     )
     return found.filter(each => each !== undefined)
+  }
+
+  /**
+   * Starts a further run at once, even if the schedule is paused or its last run is active. The scheduled times
+   * stay. Throws `ScheduleNotFoundError`.
+   */
+  async runNow(name: string): Promise<ScheduleRun> {
+    if (this.#starter === undefined) throw new UsageError('only cluster.schedules can start a run')
+    const { task, input, options, queue, keys } = await untilAnswered(this.#zk, () => this.#infoOf(name))
+    const { delayMs: _, retentionMs, ...shared } = options
+    const run =
+      queue === undefined
+        ? { jobId: (await this.#starter.submit(task, [input], { ...shared, retentionMs })).id }
+        : { taskId: (await this.#starter.queue(queue).add(task, input, { ...shared, ...keys })).id }
+    await this.#trail.record('schedule.runNow', name, run)
+    return run
   }
 
   /** Runs nothing until `resume`. Throws `ScheduleNotFoundError`. */
@@ -260,8 +299,4 @@ async function plainly<T>(name: string, request: Promise<T>): Promise<T> {
     const plain = error instanceof MultiError ? error.cause : error
     throw plain instanceof NoNodeError ? new ScheduleNotFoundError(name) : plain
   }
-}
-
-function unlessNotFound(error: unknown): void {
-  if (!(error instanceof ScheduleNotFoundError)) throw error
 }

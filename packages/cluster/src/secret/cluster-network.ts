@@ -1,15 +1,17 @@
-import type { ZooKeeper } from '@conclave/client'
 import { KeyRing, messageOf, type Logger, type Network, type Platform } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { checkRuntime } from '../link/runtime.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { clusterKeys, decodeKeys } from './secret.ts'
 
-export interface ClusterNetworkOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface ClusterNetworkOptions extends ClusterZnodes {
   readonly platform: Platform
   readonly logger: Logger
+}
+
+/** What a process needs to reach the servers and the nodes. */
+export interface LinkSource extends ClusterNetworkOptions {
+  readonly network: ClusterNetwork
 }
 
 /** The network between the processes of a cluster. Its keys follow the secret of the cluster. */

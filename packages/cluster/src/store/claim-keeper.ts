@@ -1,7 +1,8 @@
-import { messageOf, orAborted } from '@conclave/core'
+import { messageOf } from '@conclave/core'
 import type { Term } from '../znodes/duty.ts'
 import { Chore } from './chore.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import { Limiter } from './limiter.ts'
 import { PlaceHistory, type Standing } from './place-history.ts'
 import { LOOK_MS } from './store-keeping.ts'
 import type { PresentSetting } from './store-setting.ts'
@@ -17,7 +18,8 @@ export class ClaimKeeper {
   readonly #term: Term
   readonly #history: PlaceHistory
   readonly #chore: Chore
-  #turn: Promise<unknown> = Promise.resolve()
+  /** Calls take turns, so that they share a claim, and prepare only one new place. */
+  readonly #limiter = new Limiter(1)
   #changes = 0
   #last = { changes: -1, version: -1, atMs: -Infinity }
 
@@ -55,7 +57,7 @@ export class ClaimKeeper {
 
   /** Resolves to `undefined` unless the place belongs to this history. The setting then changes. Throws the errors of the store. */
   verify(setting: PresentSetting, signal: AbortSignal): Promise<Standing | undefined> {
-    return this.#inTurn(() => this.#verify(setting, signal), signal)
+    return this.#limiter.run(signal, () => this.#verify(setting, signal))
   }
 
   /** Like `verify`, but it asks nothing after the first claim of the term. */
@@ -63,17 +65,7 @@ export class ClaimKeeper {
     const hasClaimed = (): boolean => this.firstAtMs < Infinity
     const claim = async (): Promise<boolean> =>
       hasClaimed() || (await this.#verify(setting, signal)) !== undefined
-    return hasClaimed() || this.#inTurn(claim, signal)
-  }
-
-  /** Calls take turns, so that they share a claim, and prepare only one new place. */
-  #inTurn<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const turn = this.#turn.then(() => {
-      signal.throwIfAborted()
-      return work()
-    })
-    this.#turn = turn.catch(() => {})
-    return orAborted(turn, signal)
+    return hasClaimed() || this.#limiter.run(signal, claim)
   }
 
   async #verify(setting: PresentSetting, signal: AbortSignal): Promise<Standing | undefined> {

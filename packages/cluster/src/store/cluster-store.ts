@@ -4,13 +4,14 @@
 
 import { setMaxListeners } from 'node:events'
 import { dirname } from 'node:path'
-import { MultiError, type TransactionOp, type Watcher, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp, type Watcher } from '@conclave/client'
 import { ClosedError, codeOf, orAborted, type Clock, type Platform } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { DeposedError } from '../znodes/deposed-error.ts'
 import { birthOf } from '../znodes/identity.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
+import { type Znode, putOp } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { CheckedStore, layered } from './checked-store.ts'
 import { FolderStore } from './folder-store.ts'
@@ -39,9 +40,7 @@ export const DELETES_PER_REQUEST = 1_000
 
 const ID_BYTES = 8
 
-export interface ClusterStoreOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface ClusterStoreOptions extends ClusterZnodes {
   readonly platform: Platform
   readonly openS3?: OpenS3 | undefined
   /** The default store in the data folder of the embedded server. */
@@ -111,12 +110,7 @@ export class ClusterStore {
       if (setting === undefined) return true
       const retired = setting.retired ?? present?.retired
       const data = encodeSetting({ ...setting, retired, birth, home: this.defaultUrl ?? present?.home })
-      const path = layout.store
-      const op: TransactionOp =
-        znode === undefined
-          ? { op: 'create', path, data }
-          : { op: 'setData', path, data, expectedVersion: znode.version }
-      const ops = [op, await spareOp(this.#options, data)]
+      const ops = [putOp(layout.store, data, znode?.stat.version), await spareOp(this.#options, data)]
       try {
         await zk.multi(fence === undefined ? ops : [fence, ...ops])
         return true
@@ -244,16 +238,14 @@ export class ClusterStore {
         // This process may have learned of an object from a process on another server.
         zk.sync(layout.root),
         watch && zk.exists(layout.store, { watch }),
-        zk
-          .getData(layout.store)
-          .then(({ data, stat }) => ({ data, version: stat.version }), ignoring('NO_NODE')),
+        zk.getData(layout.store).catch(ignoring('NO_NODE')),
         zk.exists(layout.root).then(root => (root === null ? undefined : birthOf(root))),
       ])
     const [, , znode, birth] = await untilAnswered(zk, load, signal)
     return { znode, birth }
   }
 
-  async #decode({ data, version }: Znode, birth: string | undefined): Promise<PresentSetting> {
+  async #decode({ data, stat: { version } }: Znode, birth: string | undefined): Promise<PresentSetting> {
     const setting = decodeSetting(data, this.#options.layout.store)
     const { place, home = this.defaultUrl } = setting
     // A copy of a data folder has its own copy of the default store.
@@ -263,9 +255,4 @@ export class ClusterStore {
       hasMoved && (await this.#options.platform.disk.list(dirname(home!)).catch(() => [])).length > 0
     return { ...setting, version, isCopied: place !== undefined && (setting.birth !== birth || hasOriginal) }
   }
-}
-
-interface Znode {
-  readonly data: Uint8Array | null
-  readonly version: number
 }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { messageOf } from '@conclave/core'
 import { CHANGED, MISSING, UNREADABLE } from '../znodes/damage.ts'
+import { readAhead } from '../znodes/in-parallel.ts'
 import { listAll } from './checked-store.ts'
 import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { decodeObject } from './object-frame.ts'
@@ -79,15 +80,7 @@ export class CommandObjects {
 
   /** Yields in the order of the names, while this many reads are in flight. */
   async *readAll(names: readonly string[], inFlight: number): AsyncGenerator<StoredObject> {
-    const reads: Promise<StoredObject>[] = []
-    for (let at = 0; at < names.length; at++) {
-      for (const next of names.slice(at + reads.length, at + inFlight)) {
-        reads.push(this.read(next))
-        // Only the first failure is reported.
-        reads.at(-1)!.catch(() => {})
-      }
-      yield await reads.shift()!
-    }
+    for (const [, read] of readAhead(names, inFlight, name => this.read(name))) yield await read
   }
 
   /** A large value can take as long as a list. */

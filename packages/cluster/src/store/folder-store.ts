@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path'
-import { codeOf, deferred, orAborted, uuid, type DiskFile, type Platform } from '@conclave/core'
+import { codeOf, orAborted, uuid, type DiskFile, type Platform } from '@conclave/core'
+import { Limiter } from './limiter.ts'
 import type { ObjectStore } from './object-store.ts'
 import { storeNotFound } from './store-errors.ts'
 
@@ -14,10 +15,9 @@ export class FolderStore implements ObjectStore {
   readonly #platform: Pick<Platform, 'disk' | 'clock' | 'random'>
   readonly #root: string
   /** Oldest first. */
-  readonly #waiting = new Set<() => void>()
+  readonly #limiter = new Limiter(MAX_IN_FLIGHT)
   /** The reads that the disk has not answered, by name. All attempts at a file that hangs take one turn together. */
   readonly #reads = new Map<string, Promise<unknown>>()
-  #inFlight = 0
 
   constructor(platform: Pick<Platform, 'disk' | 'clock' | 'random'>, folder: string) {
     this.#platform = platform
@@ -28,7 +28,7 @@ export class FolderStore implements ObjectStore {
     const { disk, clock, random } = this.#platform
     const path = join(this.#root, name)
     const unfinished = join(this.#root, UNFINISHED, `${Math.floor(clock.wallMs())}-${uuid(random)}`)
-    return this.#inTurn(signal, async () => {
+    return this.#limiter.run(signal, async () => {
       const file = await this.#withFolderOf(unfinished, () => disk.open(unfinished, 'create'))
       try {
         await writeAndClose(file, data)
@@ -55,7 +55,7 @@ export class FolderStore implements ObjectStore {
   async delete(names: readonly string[], signal: AbortSignal): Promise<void> {
     const { disk } = this.#platform
     for (const name of names)
-      await this.#inTurn(signal, () => this.#unlessAbsent(disk.remove(join(this.#root, name))))
+      await this.#limiter.run(signal, () => this.#unlessAbsent(disk.remove(join(this.#root, name))))
   }
 
   /** Also removes the unfinished files of dead processes. */
@@ -87,7 +87,7 @@ export class FolderStore implements ObjectStore {
       }
     }
     while (this.#reads.has(name)) await orAborted(this.#reads.get(name)!, signal)
-    return this.#inTurn(signal, () => {
+    return this.#limiter.run(signal, () => {
       const answer = read()
       this.#reads.set(
         name,
@@ -99,7 +99,9 @@ export class FolderStore implements ObjectStore {
 
   async #namesIn(folder: string, signal: AbortSignal): Promise<readonly string[]> {
     const { disk } = this.#platform
-    return (await this.#inTurn(signal, () => this.#unlessAbsent(disk.list(join(this.#root, folder))))) ?? []
+    return (
+      (await this.#limiter.run(signal, () => this.#unlessAbsent(disk.list(join(this.#root, folder))))) ?? []
+    )
   }
 
   async #withFolderOf<T>(path: string, use: () => Promise<T>): Promise<T> {
@@ -131,31 +133,6 @@ export class FolderStore implements ObjectStore {
     } catch (error) {
       throw isAbsence(error) ? storeNotFound(this.#root, error) : error
     }
-  }
-
-  /** A request keeps its turn until the disk has answered, even if its caller has given up. */
-  async #inTurn<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
-    signal.throwIfAborted()
-    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++
-    else {
-      const { promise, resolve } = deferred()
-      this.#waiting.add(resolve)
-      await orAborted(promise, signal).catch((error: unknown) => {
-        if (!this.#waiting.delete(resolve)) this.#passTurn()
-        throw error
-      })
-    }
-    return orAborted(
-      request().finally(() => this.#passTurn()),
-      signal,
-    )
-  }
-
-  #passTurn(): void {
-    const [next] = this.#waiting
-    if (next === undefined) return void this.#inFlight--
-    this.#waiting.delete(next)
-    next()
   }
 }
 

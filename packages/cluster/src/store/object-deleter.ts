@@ -1,6 +1,7 @@
 import { deferred, orAborted } from '@conclave/core'
 import { applyFenced } from '../znodes/apply-fenced.ts'
 import type { Term } from '../znodes/duty.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
 import { awaitBackups } from '../znodes/restoring.ts'
 import { Chore } from './chore.ts'
 import { ClaimKeeper } from './claim-keeper.ts'
@@ -176,17 +177,15 @@ export class ObjectDeleter {
     const rules = await readRules(term, store, place, signal)
     if (rules.hold !== undefined && unused.needsListing(rules.hold, rules.nowMs))
       unused.cover(rules.hold, await objectsAt(store, place, this.#parts.signal))
-    const queue = news.values()
-    const enter = async (): Promise<void> => {
-      for (const name of queue) {
-        const bytes = unused.inheritedBytesOf(name) ?? (await measure(store, place, name, signal))
-        signal.throwIfAborted()
-        if (book !== this.#book) return
-        unused.add(name, bytes, rules)
-        this.#unnamed.delete(name)
-      }
+    const enter = async (name: string): Promise<void> => {
+      if (book !== this.#book) return
+      const bytes = unused.inheritedBytesOf(name) ?? (await measure(store, place, name, signal))
+      signal.throwIfAborted()
+      if (book !== this.#book) return
+      unused.add(name, bytes, rules)
+      this.#unnamed.delete(name)
     }
-    await Promise.all(Array.from({ length: SIZES_IN_FLIGHT }, enter))
+    await inParallel(news, enter, SIZES_IN_FLIGHT)
   }
 
   /** Resolves to the deleted objects. */

@@ -1,4 +1,5 @@
 import { Backoff, deferred, messageOf, sleep, type Platform, type Timer } from '@conclave/core'
+import { Limiter } from './limiter.ts'
 import { BACKOFF, SLOW_MS } from './retries.ts'
 
 /** A failure counts once, and `SLOW_MS` of silence twice. A single failure may be the end of an outage. */
@@ -35,8 +36,7 @@ export class ObjectReads {
   readonly unreadable = new Map<string, string>()
   readonly #options: ObjectReadsOptions
   readonly #reads = new Map<string, Read>()
-  readonly #waiting: (() => void)[] = []
-  #retries = 0
+  readonly #retries = new Limiter(MAX_RETRIES_IN_FLIGHT)
   #checking: Promise<boolean> | undefined
 
   constructor(options: ObjectReadsOptions) {
@@ -65,11 +65,12 @@ export class ObjectReads {
   async #repeat(read: Read): Promise<Uint8Array | undefined> {
     const { platform, signal, onChange } = this.#options
     const { name } = read
+    const retry = (): Read['answer'] => this.#retries.run(signal, () => this.#options.get(name))
     const backoff = new Backoff(platform.random, BACKOFF)
     try {
       while (read.isNeeded || !this.unreadable.has(name)) {
         try {
-          const data = await (this.unreadable.has(name) ? this.#retry(name) : this.#attempt(read))
+          const data = await (this.unreadable.has(name) ? retry() : this.#attempt(read))
           this.#setTrouble(undefined)
           return data
         } catch (error) {
@@ -106,18 +107,6 @@ export class ObjectReads {
     } finally {
       isOver = true
       timer?.cancel()
-    }
-  }
-
-  async #retry(name: string): Promise<Uint8Array | undefined> {
-    if (this.#retries < MAX_RETRIES_IN_FLIGHT) this.#retries++
-    else await new Promise<void>(resolve => this.#waiting.push(resolve))
-    try {
-      return await this.#options.get(name)
-    } finally {
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#retries--
-      else next()
     }
   }
 

@@ -1,8 +1,8 @@
 import type { TransactionOp, ZooKeeper } from '@conclave/client'
-import { codeOf } from '@conclave/core'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
 import { decodeRecord, encodeRecord } from '../znodes/record-format.ts'
+import { putOp, isWritten } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { listAll } from './checked-store.ts'
 import {
@@ -42,10 +42,7 @@ export class PlaceHistory {
   readonly #store: ClusterStore
   #writer: string | undefined
 
-  constructor(
-    { zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
-    store: ClusterStore,
-  ) {
+  constructor({ zk, layout }: ClusterZnodes, store: ClusterStore) {
     this.#zk = zk
     this.#layout = layout
     this.#store = store
@@ -101,19 +98,12 @@ export class PlaceHistory {
       const standing = await this.look(setting, signal)
       if (standing.state !== 'own') return standing
       const claims = next(standing.claims)
-      const data = encodeRecord(claims)
       const ops: TransactionOp[] = [
         { op: 'check', path: this.#layout.store, expectedVersion: setting.version },
-        standing.version === undefined
-          ? { op: 'create', path, data }
-          : { op: 'setData', path, data, expectedVersion: standing.version },
+        putOp(path, encodeRecord(claims), standing.version),
       ]
-      try {
-        await untilAnswered(this.#zk, () => this.#zk.multi(ops), signal)
+      if (await isWritten(untilAnswered(this.#zk, () => this.#zk.multi(ops), signal)))
         return { ...standing, claims }
-      } catch (error) {
-        if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NODE_EXISTS') throw error
-      }
     }
   }
 

@@ -1,8 +1,8 @@
 // A restore and `store off` give up a whole place. Snapshots and copies of the servers may still need it, so it goes like an unused object.
 
-import type { ZooKeeper } from '@conclave/client'
 import type { Term } from '../znodes/duty.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { awaitBackups } from '../znodes/restoring.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { listAll } from './checked-store.ts'
@@ -22,7 +22,7 @@ const LAST_CLAIM = objectOfClaim({ number: Number.MAX_SAFE_INTEGER, writer: 'ret
 
 /** Resolves to `undefined` if the place belongs to another history. Throws the errors of the store. */
 export async function retire(
-  source: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
+  source: ClusterZnodes,
   store: ClusterStore,
   setting: PresentSetting,
   signal: AbortSignal | undefined,
@@ -30,15 +30,10 @@ export async function retire(
   const place = setting.place!
   const list = await store.request(REQUEST_MS, signal, limit => store.at(place).get(HELD, limit))
   const known = new Map(decodeUnused(list).map(each => [each.name, each.bytes]))
-  const names = (await objectsAt(store, place, signal)).values()
-  let bytes = 0
-  const count = async (): Promise<void> => {
-    for (const name of names) {
-      const size = known.get(name) ?? (await measure(store, place, name, signal))
-      bytes += size
-    }
-  }
-  await Promise.all(Array.from({ length: SIZES_IN_FLIGHT }, count))
+  const sizeOf = async (name: string): Promise<number> =>
+    known.get(name) ?? measure(store, place, name, signal)
+  const sizes = await inParallel(await objectsAt(store, place, signal), sizeOf, SIZES_IN_FLIGHT)
+  const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const hold = await untilAnswered(source.zk, () => readStoreHold(source), signal)
   const { state, claims } = await new PlaceHistory(source, store).claim(setting, signal)
   if (state !== 'own') return undefined

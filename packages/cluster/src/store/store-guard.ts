@@ -1,7 +1,6 @@
-import type { ZooKeeper } from '@conclave/client'
-import { Backoff, deferred, messageOf, orAborted, sleep, UsageError, type Logger } from '@conclave/core'
+import { Backoff, deferred, messageOf, orAborted, sleep, UsageError } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { isStoreNotFound } from './store-errors.ts'
 import { decodeSetting, NO_STORE, placesOf, type StorePlace, type StoreSetting } from './store-setting.ts'
@@ -13,10 +12,7 @@ const LOOK_AGAIN = { baseMs: 500, maxMs: 10_000 }
 const ADVICE =
   "make the store available here, or run 'conclave store set URL', with --abandon if its objects are lost"
 
-export interface StoreGuardOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly logger: Logger
+export interface StoreGuardOptions extends ClusterSource {
   readonly store: ClusterStore
   readonly canLead: boolean
 }

@@ -1,13 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
-import { codeOf } from '@conclave/core'
 import { decodeStoreHold, extendStoreHold } from '@conclave/protocol'
 import { ignoring } from '../znodes/ignoring.ts'
-import { ClusterLayout } from '../znodes/layout.ts'
-
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
+import { ClusterLayout, type ClusterZnodes } from '../znodes/layout.ts'
+import { isWritten } from '../znodes/requests.ts'
 
 export interface StoreHold {
   /** When somebody last asked for the hold, and when it ends. Both follow the clock of the servers. */
@@ -16,7 +11,7 @@ export interface StoreHold {
 }
 
 /** Resolves to `undefined` unless the store is held now. */
-export async function readStoreHold({ zk, layout }: Source): Promise<StoreHold | undefined> {
+export async function readStoreHold({ zk, layout }: ClusterZnodes): Promise<StoreHold | undefined> {
   const znode = await zk.getData(layout.storeHold).catch(ignoring('NO_NODE'))
   if (znode === undefined) return undefined
   const untilMs = decodeStoreHold(znode.data)
@@ -24,23 +19,19 @@ export async function readStoreHold({ zk, layout }: Source): Promise<StoreHold |
 }
 
 /** Holds the store for at least this time, and resolves to the end of the hold. With 0, it ends all holds. */
-export async function holdStore(source: Source, forMs: number): Promise<number> {
+export async function holdStore(source: ClusterZnodes, forMs: number): Promise<number> {
   const { zk, layout } = source
   for (;;) {
     await createStoreHold(source)
     const { data: present, stat } = await zk.getData(layout.storeHold)
     const data = forMs === 0 ? null : extendStoreHold(present, zk.platform.clock.wallMs() + forMs)
-    try {
-      await zk.setData(layout.storeHold, data, { expectedVersion: stat.version })
+    if (await isWritten(zk.setData(layout.storeHold, data, { expectedVersion: stat.version })))
       return decodeStoreHold(data)
-    } catch (error) {
-      if (codeOf(error) !== 'BAD_VERSION') throw error
-    }
   }
 }
 
 /** The embedded server holds a store for its snapshots only if this znode exists. */
-export async function createStoreHold({ zk, layout }: Source): Promise<void> {
+export async function createStoreHold({ zk, layout }: ClusterZnodes): Promise<void> {
   if ((await zk.exists(layout.storeHold)) !== null) return
   await zk.create(layout.storeHold).catch(ignoring('NODE_EXISTS'))
 }

@@ -1,7 +1,6 @@
-import type { ZooKeeper } from '@conclave/client'
 import { isCount, isRecord } from '@conclave/core'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { decodeRecord, encodeRecord } from '../znodes/record-format.ts'
 
 /** The leader looks this often for a rival, and for objects that are due. */
@@ -19,20 +18,15 @@ export interface StoreKeeping {
 
 const DEFAULT_KEEPING: StoreKeeping = { forMs: 86_400_000, maxBytes: 100 * 2 ** 30 }
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
-
 /** The record has a znode of its own, because release 0.4.0 drops unknown fields of the setting and the hold. */
-export async function readKeeping({ zk, layout }: Source): Promise<StoreKeeping> {
+export async function readKeeping({ zk, layout }: ClusterZnodes): Promise<StoreKeeping> {
   const znode = await zk.getData(layout.storeKeeping).catch(ignoring('NO_NODE'))
   const record = znode && decodeRecord(znode.data, layout.storeKeeping)
   const { forMs, maxBytes } = isRecord(record) ? record : {}
   return isCount(forMs) && isCount(maxBytes) ? { forMs, maxBytes } : DEFAULT_KEEPING
 }
 
-export async function writeKeeping({ zk, layout }: Source, keeping: StoreKeeping): Promise<void> {
+export async function writeKeeping({ zk, layout }: ClusterZnodes, keeping: StoreKeeping): Promise<void> {
   await zk.ensurePath(layout.storeKeeping)
   await zk.setData(layout.storeKeeping, encodeRecord(keeping))
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { messageOf, orAborted } from '@conclave/core'
-import { limited } from '@conclave/recipes'
+import { messageOf } from '@conclave/core'
+import { within } from '../znodes/within.ts'
 import { listAll } from './checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import type { ObjectStore } from './object-store.ts'
@@ -33,8 +33,8 @@ export async function probeStore(
 ): Promise<Failures> {
   const failures: Record<string, string> = {}
   const attempt = (what: string, send: (limit: AbortSignal) => Promise<unknown>): Promise<unknown> =>
-    limited(store.clock, 'a request to the store', { timeoutMs, signal: store.signal }, async limit =>
-      orAborted(send(limit), limit),
+    within(store.clock, 'a request to the store', { timeoutMs, signal: store.signal }, async limit =>
+      send(limit),
     ).catch((error: unknown) => (failures[what] = messageOf(error)))
   // Nothing may be written to an empty mount point.
   const target = () => (place.id === '' || isS3(place.url) ? store.at(place).unchecked : store.at(place))

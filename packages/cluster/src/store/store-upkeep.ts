@@ -1,5 +1,6 @@
 import { messageOf, sleep } from '@conclave/core'
 import type { Term } from '../znodes/duty.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
 import { listAll } from './checked-store.ts'
 import { LIST_MS, type ClusterStore, type SettingChange } from './cluster-store.ts'
 import { PAGES, VALUES } from './object-names.ts'
@@ -131,17 +132,15 @@ export class StoreUpkeep {
       const present = new Set(await send(limit => listAll(store.at(place), folder, limit)))
       for (const earlier of setting.earlier) {
         const names = await send(limit => listAll(store.at(earlier), folder, limit))
-        const missing = names.filter(name => !present.has(name)).values()
-        const copy = async (): Promise<void> => {
-          for (const name of missing) {
-            if (folder === PAGES && this.#parts.isUnused(name)) continue
-            const data = await send(limit => store.at(earlier).get(name, limit))
-            if (data === undefined) continue
-            await send(limit => store.at(place).put(name, data, limit))
-            present.add(name)
-          }
+        const missing = names.filter(name => !present.has(name))
+        const copy = async (name: string): Promise<void> => {
+          if (folder === PAGES && this.#parts.isUnused(name)) return
+          const data = await send(limit => store.at(earlier).get(name, limit))
+          if (data === undefined) return
+          await send(limit => store.at(place).put(name, data, limit))
+          present.add(name)
         }
-        await Promise.all(Array.from({ length: COPIES_IN_FLIGHT }, copy))
+        await inParallel(missing, copy, COPIES_IN_FLIGHT)
       }
     }
     const from = setting.earlier.map(each => store.locationOf(each)).join(', ')

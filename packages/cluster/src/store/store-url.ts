@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { UsageError } from '@conclave/core'
+import { expandHome, UsageError } from '@conclave/core'
 import type { ObjectStore, OpenS3 } from './object-store.ts'
 
 export function isS3(url: string): boolean {
@@ -29,7 +29,7 @@ function parseStoreUrl(text: string): string {
   const scheme = /^[a-z][a-z0-9+]+:(?=\/)/i.exec(text)?.[0]
   if (scheme !== undefined)
     throw new UsageError(`a store cannot be this URL with '${scheme}'; name a folder, or s3://bucket/prefix`)
-  return resolve(text)
+  return resolve(expandHome(text))
 }
 
 /** Appends to the path, and keeps the query of a URL. */

@@ -4,7 +4,7 @@ import { deferred, orAborted, sleep } from '@conclave/core'
 import { Candidates } from '../members/candidates.ts'
 import { CHANGED, MISSING } from '../znodes/damage.ts'
 import type { Duty, Term } from '../znodes/duty.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { untilAnswered, untilFound } from '../znodes/until-answered.ts'
 import { listAll } from './checked-store.ts'
 import { LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { ObjectDeleter } from './object-deleter.ts'
@@ -324,19 +324,7 @@ export class TermStore implements TermObjects, Duty {
 
   /** Calls `look` now, and again whenever the watcher that it has set on `path` fires. */
   #follow(path: string, look: (watch: Watcher) => Promise<void>): void {
-    this.#run(async () => {
-      let change = deferred()
-      const watch = (): void => change.resolve()
-      try {
-        for (;;) {
-          await look(watch)
-          await orAborted(change.promise, this.#closing.signal)
-          change = deferred()
-        }
-      } finally {
-        this.#options.zk.forgetWatcher(path, watch)
-      }
-    })
+    this.#run(() => untilFound(this.#options.zk, [path], look, this.#closing.signal))
   }
 
   #run(work: () => Promise<void>, signal: AbortSignal = this.#closing.signal): void {

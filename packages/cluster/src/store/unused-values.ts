@@ -1,7 +1,8 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NoNodeError } from '@conclave/client'
 import { isRecord } from '@conclave/core'
 import { guardSweep, type SweepGuard } from '../znodes/deletion.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { decodeRecord } from '../znodes/record-format.ts'
 import { hasOtherStamp } from '../tasks/job-stamp.ts'
 import { isQueuedOwner } from '../tasks/value-owner.ts'
@@ -20,9 +21,7 @@ export interface Verdict<Value> extends SweepGuard {
   readonly unused: readonly Value[]
 }
 
-export interface UnusedValuesOptions<Value> {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface UnusedValuesOptions<Value> extends ClusterZnodes {
   /** Asks the leader which of these owners the queues no longer know. */
   readonly unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>
   /** Reads a value, or at least its stamp. */
@@ -54,10 +53,7 @@ export class UnusedValues<Value extends ListedValue> {
     const owners = [...new Set(values.map(({ owner }) => owner))]
     const states = await this.#askQueues(owners.filter(isQueuedOwner))
     const jobIds = owners.filter(owner => !isQueuedOwner(owner))
-    while (jobIds.length > 0)
-      await Promise.all(
-        jobIds.splice(0, READS_IN_FLIGHT).map(async id => states.set(id, await this.#readJob(id))),
-      )
+    await inParallel(jobIds, async id => states.set(id, await this.#readJob(id)), READS_IN_FLIGHT)
     const [used, unused]: [Value[], Value[]] = [[], []]
     const findings = new Map<string, Finding>()
     for (const value of values) {
@@ -99,6 +95,6 @@ export class UnusedValues<Value extends ListedValue> {
   }
 }
 
-function keyOf({ owner, hash }: ListedValue): string {
+export function keyOf({ owner, hash }: ListedValue): string {
   return `${owner}.${hash}`
 }

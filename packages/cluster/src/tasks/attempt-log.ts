@@ -27,11 +27,10 @@ export class AttemptRecorder {
   }
 
   toLog(): AttemptLog {
-    const fits = Buffer.byteLength(JSON.stringify(this.#progress ?? null)) <= MAX_PROGRESS_BYTES
     return {
       lines: [...this.#head, ...this.#tail],
       dropped: this.#dropped || undefined,
-      progress: fits ? this.#progress : undefined,
+      progress: durableProgressOf(this.#progress),
     }
   }
 
@@ -47,6 +46,11 @@ export class AttemptRecorder {
     for (; this.#tail.length > TAIL.lines || this.#tailBytes > TAIL.bytes; this.#dropped++)
       this.#tailBytes -= bytesOf(this.#tail.shift()!)
   }
+}
+
+/** Returns `undefined` for a value that is too large for a history. */
+export function durableProgressOf(progress: AttemptLog['progress']): AttemptLog['progress'] {
+  return progress && Buffer.byteLength(JSON.stringify(progress)) <= MAX_PROGRESS_BYTES ? progress : undefined
 }
 
 /** Whether the leader wants the log of an attempt. A flow that parks for the backoff of a step has had a failure, too. */

@@ -11,7 +11,6 @@ export interface FailureCauses {
 
 /** The causes travel in the error, so that a worker keeps both until they are durable. */
 export function withCauses(ending: Ending, causes: FailureCauses): Ending {
-  if (causes.unhandled.length + causes.others.length === 0) return ending
   return { end: ending.end, json: JSON.stringify({ ...(JSON.parse(ending.json) as TaskError), causes }) }
 }
 

@@ -37,10 +37,11 @@ export const TASK_RULES = {
   attempts: AMOUNT,
   backoff: {
     isValid: value =>
-      hasOnly(value, ['delayMs', 'maxDelayMs']) &&
+      hasOnly(value, ['delayMs', 'maxDelayMs', 'jitter']) &&
+      (value['jitter'] === undefined || FLAG.isValid(value['jitter'])) &&
       isPositive(value['delayMs']) &&
       (value['maxDelayMs'] === undefined || isPositive(value['maxDelayMs'])),
-    mustBe: '{ delayMs, maxDelayMs }, with whole numbers of milliseconds from 1',
+    mustBe: '{ delayMs, maxDelayMs }, with whole numbers of milliseconds from 1, and perhaps jitter: false',
   },
   timeoutMs: DURATION,
   priority: { isValid: Number.isSafeInteger, mustBe: 'a whole number' },

@@ -22,6 +22,12 @@ export function splitAddress(address: TaskAddress): [queue: string, ownId: strin
   return [address.slice(0, at), address.slice(at + 1)]
 }
 
+/** `Queue.task` may have got a whole address. Returns that address, which counts if no task has it as its own id. */
+export function innerAddressOf(address: TaskAddress): TaskAddress | undefined {
+  const [queue, ownId] = splitAddress(address)
+  return ownId.startsWith(`${queue}/`) ? parseAddress(ownId) : undefined
+}
+
 /** Returns `undefined` if no task can have this address. */
 export function parseAddress(text: string): TaskAddress | undefined {
   const address = text as TaskAddress

@@ -8,7 +8,7 @@ export interface QueueDiagnostics {
     readonly queue: string
     /** Absent for `addMany`. */
     readonly task: string | undefined
-    /** The W3C `traceparent` that the tasks keep. */
+    /** The W3C `traceparent` that the tasks keep. Further parts may follow, each behind a semicolon. */
     trace?: string | undefined
     /** Gets the ids of the added tasks. */
     onAdded?: (taskIds: readonly string[]) => void

@@ -6,11 +6,17 @@ import { DEFAULT_ATTEMPTS } from './retry-rules.ts'
 import type { TaskKind, TaskPlacing } from './step-request.ts'
 import type { TaskBackoff } from './task-options.ts'
 import type { ValueEncoding } from './value-encoding.ts'
+import { checkTaskName, taskNameError } from './task-names.ts'
 
 /** How and when a task of a queue runs. */
 export interface QueuedTaskOptions {
   /** How often the task is tried before it becomes a dead letter. Default 3. See `UnrecoverableError`. */
   readonly attempts?: number | undefined
+  /**
+   * How often the task may be lost with its worker without using an attempt. Default 0. Above 0, a task with one attempt can run
+   * more than once.
+   */
+  readonly maxLosses?: number | undefined
   /** How long the task waits after a failed attempt. Default: not at all. */
   readonly backoff?: TaskBackoff | undefined
   /** How long an attempt may take, in milliseconds. Default: no limit. */
@@ -36,6 +42,16 @@ export interface QueuedTaskOptions {
   readonly dedupMs?: number | undefined
   /** The task replaces a waiting task with this key, and waits behind a task that has begun. Use it with `delayMs`. */
   readonly debounceKey?: string | undefined
+  /**
+   * How long the outcome and the own id stay, in milliseconds. With 0, the task is gone at its end, and only a waiting
+   * `result()` gets the outcome. Default: the setting of the queue.
+   */
+  readonly retentionMs?: number | undefined
+  /**
+   * How long the task stays as a dead letter, in milliseconds. With 0, it is gone when it has failed for good.
+   * Default: the setting of the queue.
+   */
+  readonly deadLetterMs?: number | undefined
   /** How the input and the result travel. See `JobOptions.encoding`. Default `json`. */
   readonly encoding?: ValueEncoding | undefined
 }
@@ -59,6 +75,7 @@ export const QUEUED_TASK_RULES: Rules<QueuedTaskOptions> = {
     isValid: value => TASK_RULES.needs.isValid(value) && String(value).length <= MAX_NEEDS_CHARS,
     mustBe: `a list of labels, with up to ${MAX_NEEDS_CHARS} characters`,
   },
+  maxLosses: { isValid: isCount, mustBe: 'a whole number from 0' },
   delayMs: PERIOD,
   at: {
     isValid: isStartTime,
@@ -69,6 +86,12 @@ export const QUEUED_TASK_RULES: Rules<QueuedTaskOptions> = {
   dedupKey: KEY,
   dedupMs: PERIOD,
   debounceKey: KEY,
+  // A short task may end before its producer asks for the result. With 0, the leader allows for that.
+  retentionMs: {
+    isValid: value => isCount(value) && (value === 0 || value >= 1_000),
+    mustBe: 'a whole number of milliseconds from 1000, or 0',
+  },
+  deadLetterMs: PERIOD,
 }
 
 const NO_OTHERS: readonly string[] = []
@@ -113,8 +136,8 @@ export function checkTaskOptions(
 
 /** Throws `UsageError` if no task can have this name. */
 export function kindOf(queue: string, task: string, options: QueuedTaskOptions): TaskKind {
-  if (typeof task !== 'string' || task.length > MAX_NAME_CHARS || !/^([^#/]+#)?[^#/]+$/.test(task))
-    throw new UsageError(`'${task}' cannot be the name of a task; write function or module#function`)
+  if (typeof task !== 'string' || task.length > MAX_NAME_CHARS) throw taskNameError(task)
+  checkTaskName(task)
   const { attempts = DEFAULT_ATTEMPTS, priority, timeoutMs, needs, backoff } = options
   return {
     queue,
@@ -129,8 +152,11 @@ export function kindOf(queue: string, task: string, options: QueuedTaskOptions):
 
 /** Returns `undefined` for a task that may start at once. */
 export function placingOf(options: QueuedTaskOptions): TaskPlacing | undefined {
-  const { delayMs, at, orderKey, key, dedupKey, dedupMs, debounceKey } = options
-  if ((delayMs ?? at ?? orderKey ?? key ?? dedupKey ?? debounceKey) === undefined) return undefined
+  const { delayMs, at, orderKey, key, dedupKey, dedupMs, debounceKey, maxLosses } = options
+  const { retentionMs, deadLetterMs } = options
+  const anyLimit = maxLosses ?? retentionMs ?? deadLetterMs
+  if ((delayMs ?? at ?? orderKey ?? key ?? dedupKey ?? debounceKey ?? anyLimit) === undefined)
+    return undefined
   return {
     delayMs,
     atMs: startMsOf(at),
@@ -139,5 +165,8 @@ export function placingOf(options: QueuedTaskOptions): TaskPlacing | undefined {
     dedupKey,
     dedupMs: dedupKey === undefined ? undefined : dedupMs,
     debounceKey,
+    maxLosses,
+    retentionMs,
+    deadLetterMs,
   }
 }

@@ -23,7 +23,7 @@ export type Handler<Tasks = AnyTaskModule> = (
  * Later workers may repeat them or leave them out.
  */
 export interface WorkOptions {
-  /** How many handlers of this worker run at a time. Default 1. */
+  /** How many handlers of this worker run at a time. Plain calls have as many slots of their own, and at least 4. Default 1. */
   readonly concurrency?: number | undefined
   /** Runs around each handler. The first one is the outermost. Default none. */
   readonly middleware?: TaskMiddleware<HandlerContext> | readonly TaskMiddleware<HandlerContext>[] | undefined
@@ -74,7 +74,10 @@ export interface QueueWorkerEvents {
   interrupted: AttemptEvent & { readonly reason: 'parked' | 'postponed' | 'aborted' }
   /** The worker gets no tasks, because it has no leader. Without a listener and a `logger`, this is a warning of the process. */
   warning: { readonly message: string }
-  /** The worker has ended by itself, for example because its cluster was removed. Without a listener, this is an uncaught exception. */
+  /**
+   * The worker has ended by itself, for example because its cluster was removed. Without a listener, this is an uncaught exception.
+   * With the code `LISTENER_FAILED`, a listener of another event has thrown `cause`, and the worker goes on.
+   */
   error: Error
 }
 
@@ -83,7 +86,7 @@ export interface CloseWorkerOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** Runs the tasks of one queue in this process. */
+/** Runs the tasks of one queue in this process, and the jobs and calls that name its handlers. */
 export interface QueueWorker {
   /** The id of the node, a slash, and the name of the queue. Tasks find it as `workerId`. */
   readonly id: string
@@ -101,9 +104,10 @@ export interface QueueWorker {
   ): () => void
   /**
    * Takes no more tasks, and resolves when the running ones have finished and are recorded. After `timeoutMs`, their signals
-   * abort, and they return to the queue without losing an attempt. Default: no limit.
+   * abort, and they return to the queue without losing an attempt. Default: no limit. `true` means `{ timeoutMs: 0 }`.
+   * Inside a handler, it waits only for the other handlers.
    */
-  close(options?: CloseWorkerOptions): Promise<void>
+  close(options?: CloseWorkerOptions | boolean): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 

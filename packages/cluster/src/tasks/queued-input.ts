@@ -20,6 +20,8 @@ export interface QueuedExtras {
   readonly inlineBytes?: number | undefined
   /** The leader wants the log of each attempt. */
   readonly keepsLog?: true | undefined
+  /** The task has `maxLosses`, so it may begin again even if it has one attempt. */
+  readonly mayBeLost?: true | undefined
 }
 
 /** The line that a leader sends for a task of a queue. */

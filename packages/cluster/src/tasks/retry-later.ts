@@ -40,7 +40,8 @@ export class RetryLaterError extends ConclaveError {
       )
     if (!SCOPES.includes(scope))
       throw new UsageError(`scope is ${scope}; it must be 'task', 'key' or 'queue'`)
-    super(`the task asks to run again in ${delayMs} ms`, {
+    // `endWaits` finds the postponed tasks by the pattern of this message.
+    super(`the task asks to run again in ${Math.ceil(delayMs)} ms`, {
       code: 'RETRY_LATER' satisfies typeof CODE,
       retryable: true,
       cause,

@@ -20,6 +20,9 @@ export interface AttemptHistory {
   readonly attempts?: number | undefined
   /** Set once the task was lost with a worker, which it may have killed: how many of these losses did not count. */
   readonly doubts?: number | undefined
+  /** The option of a queued task, and how many losses it has excused. */
+  readonly maxLosses?: number | undefined
+  readonly losses?: number | undefined
 }
 
 /** How a task was lost with its worker. */
@@ -40,6 +43,8 @@ export type FailureCause = 'thrown' | 'final' | Loss
 export interface PlannedRetry {
   readonly attempts: number
   readonly doubts: number | undefined
+  /** Present if `maxLosses` has excused this loss. */
+  readonly losses?: number
   /** A whole number. */
   readonly waitMs: number
 }
@@ -47,10 +52,13 @@ export interface PlannedRetry {
 /** Returns `undefined` if the task has failed for good. `random` returns a number from 0 to 1. */
 export function planRetry(
   policy: RetryPolicy,
-  { attempts = 0, doubts }: AttemptHistory,
+  history: AttemptHistory,
   cause: FailureCause,
   random: () => number,
 ): PlannedRetry | undefined {
+  const { attempts = 0, doubts, losses = 0 } = history
+  const isLost = cause !== 'final' && cause !== 'thrown' && cause !== 'lostWaiting'
+  if (isLost && mayBeLost(history)) return { attempts, doubts, losses: losses + 1, waitMs: 0 }
   if (cause === 'final' || isAtMostOnce(policy)) return undefined
   if (cause === 'lostWaiting') return { attempts, doubts, waitMs: 0 }
   const attempt = attempts + 1
@@ -62,6 +70,11 @@ export function planRetry(
   // A last attempt does not count if it may not have begun, or if another suspect may have killed the worker.
   const isInDoubt = cause === 'lostInDoubt' || (cause === 'lostAmongOthers' && doubts !== undefined)
   return isInDoubt ? { attempts, doubts: (doubts ?? 0) + 1, waitMs: 0 } : undefined
+}
+
+/** Whether the next loss of the task uses no attempt. */
+export function mayBeLost({ losses = 0, maxLosses = 0 }: AttemptHistory): boolean {
+  return losses < maxLosses
 }
 
 /** Such a task must not begin again, even if nobody knows whether a lost attempt had begun. */
@@ -81,5 +94,6 @@ export function workerLostError(attempt: number): TaskError {
 /** How long a task waits after this many failed attempts. `random` is from 0 to 1. */
 export function backoffMs(backoff: TaskBackoff | undefined, attempts: number, random: number): number {
   const { delayMs = 0, maxDelayMs = Math.max(DEFAULT_MAX_DELAY_MS, delayMs) } = backoff ?? {}
-  return Math.min(maxDelayMs, MAX_WAIT_MS, delayMs * 2 ** Math.min(attempts - 1, 30)) * (0.5 + random / 2)
+  const share = backoff?.jitter === false ? 1 : 0.5 + random / 2
+  return Math.min(maxDelayMs, MAX_WAIT_MS, delayMs * 2 ** Math.min(attempts - 1, 30)) * share
 }

@@ -27,6 +27,11 @@ export interface TaskPlacing {
   readonly dedupKey?: string | undefined
   readonly dedupMs?: number | undefined
   readonly debounceKey?: string | undefined
+  /** It is no part of the kind, because leaders before 0.5.0 must compute the same ids of kinds. They ignore it. */
+  readonly maxLosses?: number | undefined
+  /** Leaders before 0.5.0 ignore these two as well. */
+  readonly retentionMs?: number | undefined
+  readonly deadLetterMs?: number | undefined
   /** The option `id`. Leaders of 0.3.0 would ignore it, so they must never get it. */
   readonly ownId?: string | undefined
   /** The W3C `traceparent` of the add. */

@@ -10,15 +10,25 @@ export const PROGRAM_GRACE_MS = 500
 export const PROGRAM_VARIABLE = 'CONCLAVE_ATTEMPT'
 
 /**
- * Why the signal of a task aborts. `timeout`: the attempt takes longer than its job allows. `unneeded`: the job was
- * cancelled or removed, or another worker was faster. `leaving`: the node leaves the cluster. `crashed`: its code has thrown an
- * error that nothing caught.
+ * Why the signal of a task aborts. `timeout`: the attempt takes longer than its job allows. `unneeded`: the task was cancelled or
+ * removed. See `TaskAbortedError.abortCode` for the others.
  */
-export type AbortReason = 'timeout' | 'unneeded' | 'leaving' | 'crashed'
+export type AbortReason = 'timeout' | 'unneeded' | 'lost' | 'leaving' | 'crashed' | 'cutOff' | 'ended'
+
+const CAUSES = {
+  unneeded: ['TASK_CANCELLED', 'its result is not needed any more'],
+  lost: ['TASK_LOST', 'its result is not needed any more'],
+  ended: ['ATTEMPT_ENDED', 'its result is not needed any more'],
+  leaving: ['WORKER_CLOSING', 'its node leaves the cluster'],
+  crashed: ['TASK_CRASHED', 'it has thrown an error that nothing caught'],
+  cutOff: ['WORKER_CUT_OFF', 'its node has lost contact with the cluster'],
+} as const
 
 /** An attempt at a task took longer than the `timeoutMs` of its job. */
 export class TaskTimeoutError extends ConclaveError {
   override readonly name = 'TaskTimeoutError'
+  /** Like `TaskAbortedError.abortCode`, so that one field tells all reasons of a task's signal apart. */
+  readonly abortCode = 'TASK_TIMEOUT'
   constructor(timeoutMs: number) {
     super(`the task ran for longer than ${timeoutMs} ms`, { code: 'TASK_TIMEOUT' })
   }
@@ -27,13 +37,22 @@ export class TaskTimeoutError extends ConclaveError {
 /** Nobody waits for the result of this attempt any more. */
 export class TaskAbortedError extends ConclaveError {
   override readonly name = 'TaskAbortedError'
+  /**
+   * The cause. `code` is `TASK_ABORTED` for all of them.
+   *
+   * - `TASK_CANCELLED`: the task, its job or its call was cancelled, removed or given up.
+   * - `WORKER_CLOSING`: the worker or its node shuts down.
+   * - `WORKER_CUT_OFF`: the worker has lost contact with the cluster, and may soon lose the task.
+   * - `TASK_LOST`: the task has moved or ended while the worker was cut off or blocked.
+   * - `TASK_CRASHED`: the task's code has thrown an error that nothing caught.
+   * - `ATTEMPT_ENDED`: only for the signal of a step, whose task has not waited for it.
+   */
+  readonly abortCode:
+    'TASK_CANCELLED' | 'WORKER_CLOSING' | 'WORKER_CUT_OFF' | 'TASK_LOST' | 'TASK_CRASHED' | 'ATTEMPT_ENDED'
   constructor(reason: Exclude<AbortReason, 'timeout'>) {
-    const why = {
-      leaving: 'its node leaves the cluster',
-      unneeded: 'its result is not needed any more',
-      crashed: 'it has thrown an error that nothing caught',
-    }[reason]
+    const [abortCode, why] = CAUSES[reason]
     super(`the task must end: ${why}`, { code: 'TASK_ABORTED' })
+    this.abortCode = abortCode
   }
 }
 

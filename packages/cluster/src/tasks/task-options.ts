@@ -4,6 +4,8 @@ export interface TaskBackoff {
   readonly delayMs: number
   /** The upper limit of the delay. Default one hour, or `delayMs` if that is longer. */
   readonly maxDelayMs?: number | undefined
+  /** With `false`, each delay is exact. Default `true`. */
+  readonly jitter?: boolean | undefined
 }
 
 /** At most `max` tasks start in any period of `durationMs`. */

@@ -9,6 +9,11 @@ export interface TaskContext extends Omissible<
     readonly task: string
     /** How often the task has called `restart`. Put it into the idempotency keys of a task that does. */
     readonly restarts: number
+    /**
+     * Whether an error that the task throws now fails it for good. Call it where you catch the error. After it has returned
+     * `true`, that holds even if further steps succeed. In a job and in a plain call, it throws `UsageError`.
+     */
+    readonly isLastAttempt: () => boolean
   }
 > {
   /** The id of the job, of the call, or of the task in its queue. It is the same in every attempt. */
@@ -24,7 +29,7 @@ export interface TaskContext extends Omissible<
    * should be idempotent.
    */
   readonly attempt: number
-  /** How many attempts the task has. Absent in a job and in a plain call. */
+  /** The option `attempts`. A recorded step resets the count, so see `isLastAttempt`. Absent in a job and in a plain call. */
   readonly maxAttempts?: number | undefined
   /** When the task was added, in milliseconds since 1970 by the servers' clock. Absent in a job and in a plain call. */
   readonly addedAtMs?: number | undefined
@@ -54,6 +59,7 @@ export interface TaskContext extends Omissible<
    * Aborts when the attempt takes longer than the job's `timeoutMs`, when nobody needs its result any more, and when
    * its node must leave. Pass the signal to everything that the task waits for. If the task still runs one second
    * later, its thread is terminated. A handler cannot be terminated, so its attempt ends without it.
+   * `signal.reason.abortCode` names the cause.
    */
   readonly signal: AbortSignal
   /** Reports the task's progress as an event of the job or of the queued task. `value` can be any JSON of up to 8,192 characters. */
@@ -62,7 +68,10 @@ export interface TaskContext extends Omissible<
   readonly log: (...values: readonly unknown[]) => void
 }
 
-/** The context of a handler of `queue.work`. Its task always belongs to a queue. */
+/**
+ * The context of a handler of `queue.work`. In a job, a `map` and a plain call, `queue`, `taskId`, `maxAttempts` and
+ * `addedAtMs` are absent. So give a handler for those the type `TaskContext`.
+ */
 export interface HandlerContext extends TaskContext {
   readonly task: string
   readonly queue: string
@@ -105,9 +114,6 @@ export type TaskOutput<
 /** A module of any shape, for submitters that do not have the types. */
 // oxlint-disable-next-line typescript/no-explicit-any -- the point is that nothing is known
 export type AnyTaskModule = Record<string, (input: any, context: TaskContext) => any>
-
-/** The name of a handler that takes all tasks of its queue. */
-export const ANY_TASK = '*'
 
 /** Returns the name of a task without its module. */
 export function functionNameOf(task: string): string {

@@ -1,7 +1,6 @@
-import type { ZooKeeper } from '@conclave/client'
-import { MachineRunner, messageOf, shuffle, type Logger } from '@conclave/core'
-import { UnusedValues } from '../store/unused-values.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import { MachineRunner, messageOf, shuffle } from '@conclave/core'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
+import { UnusedValues, keyOf } from '../store/unused-values.ts'
 import { CopiesMachine, type CopiesEffect, type CopiesEvent } from './copies-machine.ts'
 import type { FolderMarks } from './folder-marks.ts'
 import type { StoredValues } from './stored-values.ts'
@@ -11,10 +10,7 @@ import { watchNodes } from './value-nodes.ts'
 import type { ValuePlace } from './value-reference.ts'
 import type { ValueStore } from './value-store.ts'
 
-export interface CopyKeeperOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly logger: Logger
+export interface CopyKeeperOptions extends ClusterSource {
   readonly files: ValueFiles
   readonly marks: FolderMarks
   readonly client: ValueClient
@@ -47,13 +43,11 @@ export class CopyKeeper {
   #isClosed = false
 
   constructor(options: CopyKeeperOptions) {
-    const { zk, layout, files } = options
     this.#options = options
     this.#unusedFiles = new UnusedValues({
-      zk,
-      layout,
+      ...options,
       unusedOwners: this.#unusedOwners,
-      readTail: file => files.readTail(file),
+      readTail: file => options.files.readTail(file),
     })
     this.#runner = new MachineRunner(new CopiesMachine(), options.zk.platform.clock, {
       run: effect => void this.#perform(effect),
@@ -123,7 +117,7 @@ export class CopyKeeper {
     const foreign = await marks.neededByOthers(verdict.unused, () => files.files())
     const unused = verdict.unused.filter(file => !foreign.has(file))
     await files.sweep({ ...verdict, unused }, async key => store?.delete(key))
-    return new Set(Array.from(foreign, ({ owner, hash }) => `${owner}.${hash}`))
+    return new Set(Array.from(foreign, keyOf))
   }
 
   /** Returns the node that has the copy now. */

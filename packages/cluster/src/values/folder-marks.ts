@@ -2,11 +2,10 @@
 // includes its hash, so only a sweep can do harm there. Each node keeps a mark beside the folder, and renews it under a new name, which
 // the servers record first. A mark that the servers do not know comes from another history, and lists the files that it can do without.
 
-import type { ZooKeeper } from '@conclave/client'
-import { parseJson, uuid, type Logger } from '@conclave/core'
-import type { ListedValue } from '../store/unused-values.ts'
+import { parseJson, uuid } from '@conclave/core'
+import type { ClusterSource } from '../members/cluster-nodes.ts'
+import { type ListedValue, keyOf } from '../store/unused-values.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
 import { LOOK_MS } from './copies-machine.ts'
 
 /** A running node renews its mark within this time. */
@@ -19,12 +18,6 @@ const ENDED = '.ended'
 /** The suffix of the list of the files that were there when a mark had fallen silent. */
 const COVERS = '.covers'
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly logger: Logger
-}
-
 interface Mark {
   readonly name: string
   readonly file: string
@@ -33,7 +26,7 @@ interface Mark {
 
 /** Keeps the sweep of a host from removing the large values of a copy of the cluster, or of its original. */
 export class FolderMarks {
-  readonly #source: Source
+  readonly #source: ClusterSource
   readonly #folder: string
   #own: string | undefined
   /** The marks at the first look. The servers of a fresh copy know those of the original, whose nodes may still run. */
@@ -44,7 +37,7 @@ export class FolderMarks {
   #hasEnded = false
   #hasWarned = false
 
-  constructor(source: Source, valuesFolder: string) {
+  constructor(source: ClusterSource, valuesFolder: string) {
     this.#source = source
     this.#folder = `${valuesFolder}-marks`
   }
@@ -195,8 +188,4 @@ export class FolderMarks {
       advice: `if that cluster is gone for good, delete ${this.#folder}`,
     })
   }
-}
-
-function keyOf({ owner, hash }: ListedValue): string {
-  return `${owner}.${hash}`
 }

@@ -1,7 +1,6 @@
-import type { ZooKeeper } from '@conclave/client'
 import { shuffle } from '@conclave/core'
 import { limited } from '@conclave/recipes'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterZnodes } from '../znodes/layout.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import type { ValueClient } from './value-client.ts'
@@ -13,9 +12,7 @@ const COPIES = 2
 /** A node that is cut off from the servers must still be able to leave. */
 const LISTING_MS = 5_000
 
-export interface HandOverOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface HandOverOptions extends ClusterZnodes {
   readonly files: ValueFiles
   readonly client: ValueClient
   readonly self: ValuePlace

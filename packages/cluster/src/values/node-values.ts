@@ -1,11 +1,11 @@
 import { messageOf, orAborted, sleep, type Logger } from '@conclave/core'
-import { limited } from '@conclave/recipes'
 import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import type { ClusterStore } from '../store/cluster-store.ts'
 import { probeStore } from '../store/store-probe.ts'
 import { StoreMeter } from '../store/store-meter.ts'
 import type { SweptValues } from '../store/value-sweep.ts'
+import { within } from '../znodes/within.ts'
 import { CopyKeeper, type CopyKeeperOptions } from './copy-keeper.ts'
 import { FolderMarks } from './folder-marks.ts'
 import { handOver } from './hand-over.ts'
@@ -232,8 +232,8 @@ export class NodeValues implements SweptValues {
       const names = await orAborted(onDisks, signal)
       const options = { zk, layout, files: this.#files, client: this.#client, self: self() }
       const limits = { timeoutMs: MAX_HAND_OVER_MS, signal }
-      const { length } = await limited(zk.platform.clock, 'the hand-over', limits, limit =>
-        orAborted(handOver({ ...options, signal: limit }, names), limit),
+      const { length } = await within(zk.platform.clock, 'the hand-over', limits, limit =>
+        handOver({ ...options, signal: limit }, names),
       )
       return length === 0
         ? undefined

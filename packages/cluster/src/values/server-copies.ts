@@ -1,14 +1,16 @@
-import { createHash } from 'node:crypto'
 import { unescape } from 'node:querystring'
 import { promisify } from 'node:util'
 import { deflateRaw, inflateRaw } from 'node:zlib'
 import type { ZooKeeper } from '@conclave/client'
+import { baseName } from '@conclave/protocol'
 import { UnusedValues, type UnusedValuesOptions } from '../store/unused-values.ts'
 import { deleteTree } from '../znodes/deletion.ts'
 import { CHANGED, type Damage } from '../znodes/damage.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
+import { listPaths } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
+import { concat, hashOf } from './stored-values.ts'
 import type { ValueKey } from './value-reference.ts'
 
 /** What all copies may take of the servers' memory. */
@@ -38,7 +40,7 @@ export class ServerCopies {
   readonly #folder: string
   #unused: UnusedValues<Copy> | undefined
 
-  constructor({ zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout }) {
+  constructor({ zk, layout }: ClusterZnodes) {
     this.#zk = zk
     this.#layout = layout
     this.#folder = layout.valueCopies
@@ -55,15 +57,13 @@ export class ServerCopies {
     }: { maxBytes?: number; signal?: AbortSignal | undefined } = {},
   ): Promise<CopyOutcome> {
     if (bytes > MAX_RAW_BYTES) return 'tooLarge'
-    if (bytesOf(await this.#list(signal)) + MIN_COUNTED_BYTES > maxBytes) return 'full'
-    const all: Uint8Array[] = []
-    for await (const chunk of chunks) all.push(chunk)
-    const data = await promisify(deflateRaw)(Buffer.concat(all), { level: 1 })
+    if (bytesOf(await this.list(signal)) + MIN_COUNTED_BYTES > maxBytes) return 'full'
+    const data = await promisify(deflateRaw)(await concat(chunks), { level: 1 })
     if (data.length > maxBytes) return 'tooLarge'
     const path = `${this.#folder}/${encodeURIComponent(owner)}.${hash}.${data.length}`
     // The name reserves the room, so writers that count at the same time see each other.
     await untilAnswered(this.#zk, () => this.#zk.ensurePath(path), signal)
-    const copies = await this.#list(signal)
+    const copies = await this.list(signal)
     const isBegun = (await untilAnswered(this.#zk, () => this.#zk.exists(path), signal))?.numChildren !== 0
     if (!isBegun && bytesOf(copies) > maxBytes) {
       // Another writer of the same value may have begun meanwhile.
@@ -84,7 +84,7 @@ export class ServerCopies {
     { hash }: Pick<ValueKey, 'hash'>,
     signal?: AbortSignal,
   ): Promise<Buffer | undefined> {
-    const copy = (await this.#list(signal)).find(each => each.owner === owner && each.hash === hash)
+    const copy = (await this.list(signal)).find(each => each.owner === owner && each.hash === hash)
     if (copy === undefined) return undefined
     const parts: Buffer[] = []
     for (let at = 0; at < copy.storedBytes; at += PART_BYTES) {
@@ -96,13 +96,13 @@ export class ServerCopies {
     const value = await promisify(inflateRaw)(Buffer.concat(parts), { maxOutputLength: MAX_RAW_BYTES }).catch(
       () => undefined,
     )
-    return value && createHash('sha256').update(value).digest('hex') === hash ? value : undefined
+    return value && hashOf(value) === hash ? value : undefined
   }
 
   /** Reads all copies. A copy that is being written lacks parts too, but nobody has deleted one of them. */
   async findDamage(signal: AbortSignal | undefined): Promise<Damage[]> {
     const found: Damage[] = []
-    for (const { path, owner, hash, storedBytes } of await this.#list(signal)) {
+    for (const { path, owner, hash, storedBytes } of await this.list(signal)) {
       const stat = await this.#zk.exists(path)
       if (stat === null) continue
       const isWhole = stat.numChildren >= storedBytes / PART_BYTES
@@ -116,14 +116,10 @@ export class ServerCopies {
     return found
   }
 
-  async list(): Promise<readonly Pick<Copy, 'owner' | 'hash'>[]> {
-    return this.#list(undefined)
-  }
-
   /** Removes the copies whose owners are gone. Resolves to whether it has removed any. */
   async sweep(unusedOwners: UnusedValuesOptions<Copy>['unusedOwners']): Promise<boolean> {
     const [zk, layout] = [this.#zk, this.#layout]
-    const copies = await this.#list(undefined)
+    const copies = await this.list()
     if (copies.length === 0) return false
     this.#unused ??= new UnusedValues({
       zk,
@@ -139,13 +135,11 @@ export class ServerCopies {
     return true
   }
 
-  async #list(signal: AbortSignal | undefined): Promise<Copy[]> {
-    const list = (): ReturnType<ZooKeeper['getChildren']> => this.#zk.getChildren(this.#folder)
-    const { children = [] } = (await untilAnswered(this.#zk, list, signal).catch(ignoring('NO_NODE'))) ?? {}
-    return children.flatMap(name => {
-      const [, owner, hash, storedBytes] = /^(.+)\.([\da-f]{64})\.(\d+)$/.exec(name) ?? []
+  async list(signal?: AbortSignal): Promise<Copy[]> {
+    const paths = await untilAnswered(this.#zk, () => listPaths(this.#zk, this.#folder), signal)
+    return paths.flatMap(path => {
+      const [, owner, hash, storedBytes] = /^(.+)\.([\da-f]{64})\.(\d+)$/.exec(baseName(path)) ?? []
       if (owner === undefined) return []
-      const path = `${this.#folder}/${name}`
       return { path, owner: unescape(owner), hash: hash!, storedBytes: Number(storedBytes) }
     })
   }

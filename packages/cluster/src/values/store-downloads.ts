@@ -1,6 +1,6 @@
-import { orAborted, TimeoutError, type Clock } from '@conclave/core'
-import { limited } from '@conclave/recipes'
+import { TimeoutError, type Clock } from '@conclave/core'
 import { RetryLaterError } from '../tasks/retry-later.ts'
+import { within } from '../znodes/within.ts'
 
 /** A task waits this long for its value, and longer for a large value. */
 const PATIENCE_MS = 3_000
@@ -34,7 +34,7 @@ export class StoreDownloads {
     if (this.#failed.delete(name)) return void (await work)
     const timeoutMs = PATIENCE_MS + bytes / BYTES_PER_MS
     try {
-      await limited(this.#clock, 'the download', { timeoutMs }, limit => orAborted(work, limit))
+      await within(this.#clock, 'the download', { timeoutMs }, () => work)
     } catch (error) {
       if (!(error instanceof TimeoutError)) throw error
       this.#overdue.add(name)

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, orAborted } from '@conclave/core'
-import { limited } from '@conclave/recipes'
 import { Candidates } from '../members/candidates.ts'
 import { listAll } from '../store/checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from '../store/cluster-store.ts'
@@ -11,6 +10,7 @@ import type { PresentSetting } from '../store/store-setting.ts'
 import { below } from '../store/store-url.ts'
 import { CHANGED, MISSING } from '../znodes/damage.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
+import { within } from '../znodes/within.ts'
 import { splitName, type ValueFiles } from './value-files.ts'
 import type { ValueKey, ValueReference } from './value-reference.ts'
 
@@ -196,12 +196,7 @@ export class StoredValues {
 
   /** The disks of the nodes may work while the servers do not. */
   #soon<T>(ask: (limit: AbortSignal) => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-    return limited(
-      this.#zk.platform.clock,
-      'a request to the servers',
-      { timeoutMs: PUT_MS, signal },
-      limit => orAborted(ask(limit), limit),
-    )
+    return within(this.#zk.platform.clock, 'a request to the servers', { timeoutMs: PUT_MS, signal }, ask)
   }
 }
 

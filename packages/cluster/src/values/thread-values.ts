@@ -10,10 +10,20 @@ export type ValueQuestion =
   | { readonly type: 'share'; readonly jobId: string; readonly key: ValueKey }
   /** The thread needs a value in the folder. */
   | { readonly type: 'obtain'; readonly jobId: string; readonly reference: ValueReference }
+  /** A thread without a folder hands over the text itself. It gets the text for `obtain`. */
+  | { readonly type: 'put'; readonly jobId: string; readonly text: string }
+
+/** The large values of a node without a folder. */
+export interface RemoteValues {
+  readonly folder: undefined
+  put(owner: string, text: string): Promise<ValueReference>
+  get(owner: string, reference: ValueReference): Promise<string>
+}
 
 /** `failure` is the message of the error. */
 export interface ValueAnswer {
   readonly reference?: ValueReference
+  readonly text?: string
   readonly failure?: string
   /** The task must run again after this time, without losing an attempt. */
   readonly delayMs?: number
@@ -24,14 +34,14 @@ export interface ValueAnswer {
  * only moves them between hosts.
  */
 export class ThreadValues {
-  readonly #files: ValueFiles
+  readonly #files: ValueFiles | undefined
   readonly #ask: (number: number, question: ValueQuestion) => void
   /** The open questions by number. */
   readonly #asked = new Map<number, Deferred<ValueAnswer>>()
   #lastNumber = 0
 
-  constructor(folder: string, ask: (number: number, question: ValueQuestion) => void) {
-    this.#files = new ValueFiles(nodeDisk, folder)
+  constructor(folder: string | undefined, ask: (number: number, question: ValueQuestion) => void) {
+    this.#files = folder === undefined ? undefined : new ValueFiles(nodeDisk, folder)
     this.#ask = ask
   }
 
@@ -42,8 +52,10 @@ export class ThreadValues {
 
   /** Writes a large result, and returns the reference to report instead. */
   async store(jobId: string, text: string): Promise<string> {
-    const key = await this.#files.write(jobId, chunksOf(text))
-    const { reference } = await this.#question({ type: 'share', jobId, key })
+    const key = await this.#files?.write(jobId, chunksOf(text))
+    const { reference } = await this.#question(
+      key === undefined ? { type: 'put', jobId, text } : { type: 'share', jobId, key },
+    )
     return encodeReference({ ...reference!, owner: isQueuedOwner(jobId) ? jobId : undefined })
   }
 
@@ -51,7 +63,8 @@ export class ThreadValues {
   async load(ownerId: string, text: string): Promise<string> {
     const reference = decodeReference(text)
     const jobId = reference.owner ?? ownerId
-    await this.#question({ type: 'obtain', jobId, reference })
+    const answer = await this.#question({ type: 'obtain', jobId, reference })
+    if (this.#files === undefined) return answer.text!
     const chunks: Uint8Array[] = []
     for await (const chunk of this.#files.chunks(jobId, reference.hash)) chunks.push(chunk)
     return Buffer.concat(chunks).toString()

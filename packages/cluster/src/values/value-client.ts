@@ -4,7 +4,7 @@ import { LinkError } from '../link/link.ts'
 import type { Probe } from '../store/store-probe.ts'
 import type { StorePlace } from '../store/store-setting.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
 import { Patience, REPLACEMENT_MS } from './patience.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
@@ -47,9 +47,7 @@ export class ValueLostError extends ConclaveError {
   }
 }
 
-export interface ValueSource {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface ValueSource extends ClusterZnodes {
   readonly network: ClusterNetwork
   /** If set, values go to this store instead of the cluster's store or other hosts. */
   readonly valueStore?: ValueStore | undefined

@@ -255,8 +255,8 @@ function emptyIfAbsent(error: unknown): readonly string[] {
   throw error
 }
 
-/** Splits a text into chunks of UTF-8. */
-export function* chunksOf(text: string): Generator<Uint8Array> {
-  const bytes = Buffer.from(text)
+/** Splits bytes, or a text as UTF-8, into chunks. */
+export function* chunksOf(value: string | Uint8Array): Generator<Uint8Array> {
+  const bytes = typeof value === 'string' ? Buffer.from(value) : value
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES)
 }

@@ -4,6 +4,7 @@ import { ServiceRegistry } from '@conclave/discovery'
 import { currentLeader } from '../members/observe-leader.ts'
 import { isWorkerPayload } from '../members/worker-payload.ts'
 import { decodeSettings } from '../znodes/fleet-records.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
 import type { ValuePlace } from './value-reference.ts'
 
@@ -43,10 +44,10 @@ export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<r
 /** Calls the watcher once, when a node has joined, left or been drained. A new leader leaves the workers, too. */
 export async function watchNodes(zk: ZooKeeper, layout: ClusterLayout, watch: () => void): Promise<void> {
   const [workers] = await Promise.all([
-    zk.getChildren(layout.workers, { watch }).catch(nullIfAbsent),
+    zk.getChildren(layout.workers, { watch }).catch(ignoring('NO_NODE')),
     zk.exists(layout.fleet, { watch }),
   ])
-  if (workers === null && (await zk.exists(layout.workers, { watch })) !== null) watch()
+  if (workers === undefined && (await zk.exists(layout.workers, { watch })) !== null) watch()
 }
 
 async function readDrained(zk: ZooKeeper, layout: ClusterLayout): Promise<readonly string[]> {
@@ -57,9 +58,4 @@ async function readDrained(zk: ZooKeeper, layout: ClusterLayout): Promise<readon
     if (error instanceof NoNodeError || error instanceof NewerFormatError) return []
     throw error
   }
-}
-
-function nullIfAbsent(error: unknown): null {
-  if (error instanceof NoNodeError) return null
-  throw error
 }

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { messageOf, UsageError, type Disk } from '@conclave/core'
+import { expandHome, messageOf, UsageError, type Disk } from '@conclave/core'
 
 /** Unlike `/tmp`, this folder is never in memory. Some systems and containers do not have it, or protect it. */
 const ON_DISK = '/var/tmp'
@@ -22,16 +22,17 @@ export async function usableFolder(disk: Disk, given: string | undefined): Promi
       () => tmpdir(),
     )
   }
+  const folder = expandHome(given)
   try {
-    await disk.makeFolder(given)
-    await tryToWrite(disk, given)
+    await disk.makeFolder(folder)
+    await tryToWrite(disk, folder)
   } catch (error) {
     throw new UsageError(
       `large values cannot be kept in ${given}, choose another folder: ${messageOf(error)}`,
       error,
     )
   }
-  return given
+  return folder
 }
 
 /** Also removes the probes of nodes that were killed in the middle of this. */

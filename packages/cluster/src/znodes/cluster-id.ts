@@ -1,21 +1,17 @@
 // Each cluster removes the large values that it does not need, so two clusters must never share a folder. The znode `values` names
 // that folder. The znode `identity` repeats it with a checksum, and with the birth of the root, which tells a copy from its original.
 
-import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import type { TransactionOp } from '@conclave/client'
 import { isRecord } from '@conclave/core'
 import { CHANGED, type Damage } from './damage.ts'
 import { birthOf } from './identity.ts'
 import { ignoring } from './ignoring.ts'
-import type { ClusterLayout } from './layout.ts'
+import type { ClusterLayout, ClusterZnodes } from './layout.ts'
 import { decodeRecord, encodeRecord } from './record-format.ts'
+import { type Znode, putOp, isWritten } from './requests.ts'
 
 /** As random as a UUID. */
 const ID_BYTES = 16
-
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
 
 export interface Identity {
   /** Names the cluster's folder of large values on each host. */
@@ -28,7 +24,7 @@ export interface Identity {
  * Returns the identity of a cluster whose root exists. A new cluster and a copy get one here. A node whose servers have lost their
  * data passes `ownId`, so that its cluster keeps that id.
  */
-export async function settleIdentity(source: Source, ownId?: Uint8Array): Promise<Identity> {
+export async function settleIdentity(source: ClusterZnodes, ownId?: Uint8Array): Promise<Identity> {
   const { zk, layout } = source
   for (;;) {
     const [root, { values, record, stored }] = await Promise.all([zk.getData(layout.root), read(source)])
@@ -39,24 +35,19 @@ export async function settleIdentity(source: Source, ownId?: Uint8Array): Promis
     const identity = isCopy
       ? { id: newId(), originalId: ownId === undefined ? stored.id : stored.originalId }
       : (stored ?? { id: values === undefined ? newId() : (values.data ?? Buffer.alloc(0)) })
-    try {
-      await zk.multi(writeOps(layout, { ...identity, birth }, { values, record }))
+    if (await isWritten(zk.multi(writeOps(layout, { ...identity, birth }, { values, record }))))
       return identity
-    } catch (error) {
-      // Another node was faster.
-      if (!(error instanceof MultiError) || !['NODE_EXISTS', 'BAD_VERSION'].includes(error.code)) throw error
-    }
   }
 }
 
 /** Returns the id without writing anything, or `undefined` if no node has ever run. */
-export async function readClusterId(source: Source): Promise<Buffer | undefined> {
+export async function readClusterId(source: ClusterZnodes): Promise<Buffer | undefined> {
   const { values, stored } = await read(source)
   return stored?.id ?? values?.data ?? undefined
 }
 
 /** Gives the cluster this id. Without one, writes the present id to the znode `values` again. */
-export async function writeClusterId(source: Source, id?: Uint8Array): Promise<void> {
+export async function writeClusterId(source: ClusterZnodes, id?: Uint8Array): Promise<void> {
   const { zk, layout } = source
   const [root, znodes] = await Promise.all([zk.getData(layout.root), read(source)])
   const identity = id === undefined ? znodes.stored : { id: Buffer.from(id), birth: birthOf(root.stat) }
@@ -64,7 +55,7 @@ export async function writeClusterId(source: Source, id?: Uint8Array): Promise<v
 }
 
 /** Nodes of release 0.3.0 read only the znode `values`, so after a change they use an empty folder. */
-export async function identityDamage(source: Source): Promise<Damage[]> {
+export async function identityDamage(source: ClusterZnodes): Promise<Damage[]> {
   const { values, stored } = await read(source)
   if (stored === undefined || values === undefined || values.data?.equals(stored.id) === true) return []
   // The two reads may be on both sides of a write.
@@ -72,7 +63,6 @@ export async function identityDamage(source: Source): Promise<Damage[]> {
   return [{ path: source.layout.values, problem: CHANGED, lost: 'nothing, because the cluster has a copy' }]
 }
 
-type Znode = Awaited<ReturnType<ZooKeeper['getData']>>
 type StoredIdentity = Identity & { readonly birth: string }
 
 interface Znodes {
@@ -81,7 +71,7 @@ interface Znodes {
 }
 
 /** A damaged record counts as absent. */
-async function read({ zk, layout }: Source): Promise<Znodes & { readonly stored?: StoredIdentity }> {
+async function read({ zk, layout }: ClusterZnodes): Promise<Znodes & { readonly stored?: StoredIdentity }> {
   const [values, record] = await Promise.all(
     [layout.values, layout.identity].map(path => zk.getData(path).catch(ignoring('NO_NODE'))),
   )
@@ -97,10 +87,9 @@ function writeOps(
   { id, originalId, birth }: StoredIdentity,
   { values, record }: Znodes,
 ): TransactionOp[] {
-  const put = (path: string, data: Buffer, present: Znode | undefined): TransactionOp =>
-    present === undefined
-      ? { op: 'create', path, data }
-      : { op: 'setData', path, data, expectedVersion: present.stat.version }
   const fields = { id: id.toString('hex'), originalId: originalId?.toString('hex'), birth }
-  return [put(layout.values, id, values), put(layout.identity, encodeRecord(fields), record)]
+  return [
+    putOp(layout.values, id, values?.stat.version),
+    putOp(layout.identity, encodeRecord(fields), record?.stat.version),
+  ]
 }

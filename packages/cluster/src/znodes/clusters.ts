@@ -1,11 +1,12 @@
 import type { ZooKeeper } from '@conclave/client'
+import { baseName } from '@conclave/protocol'
 import { checkAccess, checkClusterFormat } from './access.ts'
 import { CLUSTERS_PATH, ClusterLayout } from './layout.ts'
+import { listPaths, haveChildren } from './requests.ts'
 
 /** Returns the names of all clusters on these servers, sorted. */
 export async function clusterNames(zk: ZooKeeper): Promise<string[]> {
-  if ((await zk.exists(CLUSTERS_PATH)) === null) return []
-  return [...(await zk.getChildren(CLUSTERS_PATH)).children].sort()
+  return (await listPaths(zk, CLUSTERS_PATH)).map(baseName).sort()
 }
 
 /** Throws `UsageError` if the cluster belongs to other identities. @internal */
@@ -21,11 +22,7 @@ export function checkClusterAccess(zk: ZooKeeper, cluster: string): Promise<void
  */
 export async function hasMembers(zk: ZooKeeper, cluster: string): Promise<boolean> {
   const { agents, election, workers } = new ClusterLayout(cluster)
-  for (const path of [agents, election, workers]) {
-    const stat = await zk.exists(path)
-    if (stat !== null && stat.numChildren > 0) return true
-  }
-  return false
+  return haveChildren(zk, [agents, election, workers])
 }
 
 /** Deletes a cluster with all its jobs. Call this only after its members have left. Throws `NewerFormatError`. */

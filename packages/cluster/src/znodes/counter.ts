@@ -2,6 +2,7 @@ import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client
 import { Backoff, isCount, parseJson, sleep } from '@conclave/core'
 import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
+import { putOp } from './requests.ts'
 
 /** Numbers stay below 10^15 until 2056. Nodes of release 0.3.0 cannot parse the id of a child with more digits. */
 const EPOCH_MS = Date.UTC(2025, 0, 1)
@@ -37,13 +38,8 @@ export async function reserveNumbers(
   for (;;) {
     const { next, version } = await readCounter(zk, layout)
     const first = Math.max(next, floor)
-    const data = String(first + count)
-    const raise: TransactionOp =
-      version === undefined
-        ? { op: 'create', path, data }
-        : { op: 'setData', path, data, expectedVersion: version }
     try {
-      await zk.multi([raise, ...(alongWith?.(first) ?? [])])
+      await zk.multi([putOp(path, String(first + count), version), ...(alongWith?.(first) ?? [])])
       return first
     } catch (error) {
       const wasOvertaken = error instanceof MultiError && error.index === 0 && OVERTAKEN.includes(error.code)

@@ -1,7 +1,6 @@
-import type { ZooKeeper } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
 import { ignoring } from './ignoring.ts'
-import type { ClusterLayout } from './layout.ts'
+import type { ClusterLayout, ClusterZnodes } from './layout.ts'
 import { untilAnswered } from './until-answered.ts'
 
 /** A stored record of a cluster that is damaged or missing. */
@@ -74,7 +73,7 @@ export function isZnodeOf({ root }: ClusterLayout, path: string): boolean {
 
 /** Copies a damaged znode into the folder `set-aside`, unless it is gone, may not be read, or is an object of the store. */
 export async function keepCopy(
-  { zk, layout }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
+  { zk, layout }: ClusterZnodes,
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {

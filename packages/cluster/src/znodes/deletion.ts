@@ -9,20 +9,16 @@
 //    then asks for their owners. Only a restore brings names back, so a sweep also needs `guardSweep`.
 // 4. Only an answer proves that a thing is unused. An error or a timeout proves nothing.
 
-import { MultiError, NoNodeError, type Stat, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf, uuid } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
 import type { ClusterLayout } from './layout.ts'
+import type { Znode } from './requests.ts'
 import { decodeLastRestore } from './restoring.ts'
 
 const MARK_PREFIX = 'mark-'
 /** A removal takes few round trips, and each request stays far below the server's limit. */
 const DELETES_PER_WRITE = 500
-
-export interface Znode {
-  readonly data: Buffer | null
-  readonly stat: Stat
-}
 
 /** A znode as it was read. */
 export interface Examined extends Znode {

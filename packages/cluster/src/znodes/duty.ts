@@ -1,6 +1,5 @@
-import type { ZooKeeper } from '@conclave/client'
 import type { Logger, Platform } from '@conclave/core'
-import type { ClusterLayout } from './layout.ts'
+import type { ClusterZnodes } from './layout.ts'
 import type { Office } from './office.ts'
 
 /** Something that a leader does during its term. */
@@ -12,11 +11,9 @@ export interface Duty {
 }
 
 /** What the duties of one term have in common. */
-export interface Term {
+export interface Term extends ClusterZnodes {
   readonly platform: Platform
   readonly logger: Logger
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
   readonly lease: Office
   readonly nodeId: string
   /** The duty cannot continue, so the term must end. */

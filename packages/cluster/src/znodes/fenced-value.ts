@@ -1,6 +1,7 @@
 import type { TransactionOp, ZooKeeper } from '@conclave/client'
 import { messageOf, type Logger } from '@conclave/core'
-import { applyOnce } from './apply-once.ts'
+import { applyFenced } from './apply-fenced.ts'
+import { coalesced } from './in-parallel.ts'
 
 export interface FencedValueOptions {
   readonly zk: ZooKeeper
@@ -13,33 +14,25 @@ export interface FencedValueOptions {
 /** A znode that only the present leader writes. If values come faster than the servers store them, only the newest counts. */
 export class FencedValue {
   readonly #options: FencedValueOptions
-  #next: string | undefined
-  #isWriting = false
+  #data = ''
 
   constructor(options: FencedValueOptions) {
     this.#options = options
   }
 
   publish(value: unknown): void {
-    this.#next = JSON.stringify(value)
-    if (!this.#isWriting) void this.#writeAll()
+    this.#data = JSON.stringify(value)
+    void this.#write()
   }
 
-  async #writeAll(): Promise<void> {
+  readonly #write = coalesced(async () => {
     const { zk, logger, path, fence } = this.#options
-    this.#isWriting = true
     try {
-      while (this.#next !== undefined) {
-        const data = this.#next
-        this.#next = undefined
-        await zk.ensurePath(path)
-        await applyOnce(zk, [fence, { op: 'setData', path, data }], { isFence: index => index === 0 })
-      }
+      await zk.ensurePath(path)
+      await applyFenced(zk, fence, [{ op: 'setData', path, data: this.#data }])
     } catch (error) {
       // The jobs do not depend on this znode, so the term goes on.
       logger.log('info', `${path} could not be written`, { reason: messageOf(error) })
-    } finally {
-      this.#isWriting = false
     }
-  }
+  })
 }

@@ -1,3 +1,4 @@
+import type { ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { pathProblem, STORE_HOLD_NAME } from '@conclave/protocol'
 
@@ -6,10 +7,16 @@ const SEGMENT_DIGITS = 10
 /** The parent of all clusters. */
 export const CLUSTERS_PATH = '/conclave'
 
-/** Whether the znode contains the keys of a cluster. Whoever knows a key can run code on the nodes. @internal */
+/** The key and the secrets of a hub. They are outside its cluster, so that no restore brings a revoked secret back. @internal */
+export const HUB_ACCESS_PATH = '/conclave-hub'
+
+/** The id of the node that leads in a hub. @internal */
+export const HUB_NODE_ID = 'hub'
+
+/** Whether the znode contains the keys of a cluster or a hub. Whoever knows a key can run code on the nodes. @internal */
 export function isClusterSecret(path: string): boolean {
   // The cluster may be below a chroot that this client does not use.
-  return /\/conclave\/[^/]+\/secret$/.test(path)
+  return /\/conclave\/[^/]+\/secret$/.test(path) || path.endsWith(HUB_ACCESS_PATH)
 }
 
 /** Returns the number of a job's page of failed attempts, or `undefined` for any other child of the job. */
@@ -42,7 +49,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /leader-token        the fencing token of the elected leader
  *                        /old-nodes           when a node up to 0.3.0 has last joined or left, or that one will join
  *                        /audit/<n>           an audit line that no leader has logged yet
- *                        /backups             one ephemeral per backup that is being written
+ *                        /backups             one ephemeral per backup that is being written; each whole backup touches the parent
  *                        /value-copies/<name> a large value that only one host has, in parts
  *                        /damage              the damaged records of the queues that the leader has found
  *                        /repair              ephemeral, while a command waits for the leader to set them aside
@@ -241,4 +248,10 @@ export class QueueLayout {
   producer(name: number | string): string {
     return `${this.producers}/${name}`
   }
+}
+
+/** A session, and the cluster that it works on. */
+export interface ClusterZnodes {
+  readonly zk: ZooKeeper
+  readonly layout: ClusterLayout
 }

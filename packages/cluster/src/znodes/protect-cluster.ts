@@ -3,6 +3,7 @@ import { sleep, UsageError } from '@conclave/core'
 import { checkAccess, isOpen } from './access.ts'
 import { ClusterLayout } from './layout.ts'
 import { encodeProtectionMark, finishProtection, isMarkedForProtection } from './protection.ts'
+import { haveChildren } from './requests.ts'
 import { decodeLastRestore, restoringError } from './restoring.ts'
 import { untilAnswered } from './until-answered.ts'
 
@@ -24,7 +25,8 @@ export async function protectCluster(zk: ZooKeeper, cluster: string, signal?: Ab
   if (!(await untilAnswered(zk, () => mark(zk, layout), signal))) return false
   const { clock } = zk.platform
   const endMs = clock.nowMs() + MAX_WAIT_MS
-  while (clock.nowMs() < endMs && (await untilAnswered(zk, () => hasNodes(zk, layout), signal))) {
+  const hasNodes = (): Promise<boolean> => haveChildren(zk, [layout.election, layout.workers])
+  while (clock.nowMs() < endMs && (await untilAnswered(zk, hasNodes, signal))) {
     await sleep(clock, POLL_MS, signal)
   }
   await untilAnswered(zk, () => finishProtection(zk, layout), signal)
@@ -42,9 +44,4 @@ async function mark(zk: ZooKeeper, layout: ClusterLayout): Promise<boolean> {
   if (isRestoring) throw restoringError(layout)
   await zk.setData(root, encodeProtectionMark(restoreId), { expectedVersion: stat.version })
   return true
-}
-
-async function hasNodes(zk: ZooKeeper, { election, workers }: ClusterLayout): Promise<boolean> {
-  const stats = await Promise.all([zk.exists(election), zk.exists(workers)])
-  return stats.some(stat => stat !== null && stat.numChildren > 0)
 }

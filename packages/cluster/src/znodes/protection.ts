@@ -1,6 +1,8 @@
-import { BadVersionError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { isRecord, UsageError } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
+import { ignoring } from './ignoring.ts'
+import { inParallel } from './in-parallel.ts'
 import type { ClusterLayout } from './layout.ts'
 import { decodeRecord, encodeRecord, RecordFormat } from './record-format.ts'
 import { decodeLastRestore, encodeLastRestore } from './restoring.ts'
@@ -32,7 +34,8 @@ export async function finishProtection(zk: ZooKeeper, layout: ClusterLayout): Pr
   const { data, stat } = await zk.getData(root)
   if (!isMarkedForProtection(data, root)) return
   const unmarked = encodeLastRestore(decodeLastRestore(data, root))
-  await zk.setData(root, unmarked, { expectedVersion: stat.version }).catch(unlessOvertaken)
+  // Another process with the credentials may have done the same step.
+  await zk.setData(root, unmarked, { expectedVersion: stat.version }).catch(ignoring('BAD_VERSION'))
 }
 
 /**
@@ -56,20 +59,12 @@ async function replaceSecret(zk: ZooKeeper, path: string): Promise<void> {
   const stat = await zk.exists(path)
   if (stat === null) return
   const secret = zk.platform.random.bytes(stat.dataLength)
-  await zk.setData(path, secret, { expectedVersion: stat.version }).catch(unlessOvertaken)
-}
-
-/** Another process with the credentials has done the same step. */
-function unlessOvertaken(error: unknown): void {
-  if (!(error instanceof BadVersionError)) throw error
+  await zk.setData(path, secret, { expectedVersion: stat.version }).catch(ignoring('BAD_VERSION'))
 }
 
 async function protectChildren(zk: ZooKeeper, path: string): Promise<void> {
   const { children } = await zk.getChildren(path)
-  for (let at = 0; at < children.length; at += CHILDREN_AT_A_TIME) {
-    const names = children.slice(at, at + CHILDREN_AT_A_TIME)
-    await Promise.all(names.map(name => protectTree(zk, childPath(path, name))))
-  }
+  await inParallel(children, name => protectTree(zk, childPath(path, name)), CHILDREN_AT_A_TIME)
 }
 
 /** Protects a znode before it lists the children, so that nobody can add a child unnoticed. */

@@ -2,7 +2,7 @@ import { acceptFormat, isRecord, parseJson } from '@conclave/core'
 import { failsChecksum, withChecksum } from './checksum.ts'
 
 /**
- * The format versions of a cluster's records. docs/guides/upgrading.md lists them. A record names the oldest version that
+ * The format versions of a cluster's records. docs/reference/rules/formats.md lists them. A record names the oldest version that
  * can represent it, so that older nodes keep working during an upgrade. A record without a version has version 1 or 2.
  */
 export const RecordFormat = { plain: 2, richValues: 3, queues: 4, restoring: 5, protecting: 5 } as const

@@ -1,9 +1,9 @@
 import type { Watcher, ZooKeeper } from '@conclave/client'
-import { ConclaveError, deferred, isRecord, orAborted, type Logger } from '@conclave/core'
-import { ignoring } from './ignoring.ts'
-import type { ClusterLayout } from './layout.ts'
+import { ConclaveError, isRecord, type Logger } from '@conclave/core'
+import type { ClusterLayout, ClusterZnodes } from './layout.ts'
 import { decodeRecord, encodeRecord, RecordFormat } from './record-format.ts'
-import { untilAnswered } from './until-answered.ts'
+import { listPaths } from './requests.ts'
+import { untilFound } from './until-answered.ts'
 
 /** What the root of a cluster says about its last restore. */
 export interface LastRestore {
@@ -36,45 +36,28 @@ export function restoringError({ cluster }: ClusterLayout): ConclaveError {
 }
 
 /** Resolves at once unless the cluster is only partly restored. Rejects when the signal aborts. */
-export function awaitRestore(
-  { zk, layout, logger }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout; readonly logger: Logger },
+export async function awaitRestore(
+  { zk, layout, logger }: ClusterZnodes & { readonly logger: Logger },
   signal: AbortSignal,
 ): Promise<void> {
-  const isWhole = async (watch: Watcher): Promise<boolean> => {
+  const isWhole = async (watch: Watcher): Promise<true | undefined> => {
     const { isRestoring } = decodeLastRestore((await zk.getData(layout.root, { watch })).data, layout.root)
     if (isRestoring) logger.log('warn', 'the leader runs nothing', { reason: restoringError(layout).message })
-    return !isRestoring
+    return !isRestoring || undefined
   }
-  return awaitCondition(zk, layout.root, isWhole, signal)
+  await untilFound(zk, [layout.root], isWhole, signal)
 }
 
 /**
  * Resolves when no backup is being written. Call this between the decision to remove something and the removal. A backup that
  * begins later no longer needs it. Rejects when the signal aborts.
  */
-export function awaitBackups(zk: ZooKeeper, { backups }: ClusterLayout, signal: AbortSignal): Promise<void> {
-  const hasNone = async (watch: Watcher): Promise<boolean> => {
-    const listing = await zk.getChildren(backups, { watch }).catch(ignoring('NO_NODE'))
-    return listing === undefined || listing.children.length === 0
-  }
-  return awaitCondition(zk, backups, hasNone, signal)
-}
-
-/** `isMet` sets its watcher on `path`. */
-async function awaitCondition(
+export async function awaitBackups(
   zk: ZooKeeper,
-  path: string,
-  isMet: (watch: Watcher) => Promise<boolean>,
+  { backups }: ClusterLayout,
   signal: AbortSignal,
 ): Promise<void> {
-  let change = deferred()
-  const watch = (): void => change.resolve()
-  try {
-    while (!(await untilAnswered(zk, () => isMet(watch), signal))) {
-      await orAborted(change.promise, signal)
-      change = deferred()
-    }
-  } finally {
-    zk.forgetWatcher(path, watch)
-  }
+  const hasNone = async (watch: Watcher): Promise<true | undefined> =>
+    (await listPaths(zk, backups, watch)).length === 0 || undefined
+  await untilFound(zk, [backups], hasNone, signal)
 }

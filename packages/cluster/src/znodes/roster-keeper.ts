@@ -3,6 +3,7 @@ import { messageOf, type Timer } from '@conclave/core'
 import { MAX_LISTED, type Damage } from './damage.ts'
 import type { Duty, Term } from './duty.ts'
 import { ignoring } from './ignoring.ts'
+import { listPaths } from './requests.ts'
 import { untilAnswered } from './until-answered.ts'
 import { identityDamage } from './cluster-id.ts'
 import { sealSecret, secretDamage } from './secret-seal.ts'
@@ -41,7 +42,7 @@ export class RosterKeeper implements Duty {
   start(): void {
     const { zk, layout } = this.#term
     this.#enqueue(async () => {
-      const [entries, jobs] = await Promise.all([readRoster(this.#term), this.#list(layout.jobs)])
+      const [entries, jobs] = await Promise.all([readRoster(this.#term), listPaths(zk, layout.jobs)])
       for (const path of entries) this.#entered.add(path)
       const found = new Set(jobs)
       const wasPublished = ((await zk.exists(layout.roster))?.dataLength ?? 0) > 0
@@ -118,8 +119,8 @@ export class RosterKeeper implements Duty {
     const [records, singleEntries, schedules, entries] = await Promise.all([
       Promise.all(singles.map(path => zk.exists(path, { watch: this.#onSettings }))),
       Promise.all(singles.map(path => zk.exists(layout.entryOf(path)))),
-      this.#list(layout.schedules, this.#onSettings),
-      this.#list(layout.entryOf(layout.schedules)),
+      listPaths(zk, layout.schedules, this.#onSettings),
+      listPaths(zk, layout.entryOf(layout.schedules)),
     ])
     const found = new Set([...schedules, ...singles.filter((_, at) => records[at] !== null)])
     const entered = new Set(entries.map(entry => layout.root + entry.slice(layout.roster.length)))
@@ -209,11 +210,6 @@ export class RosterKeeper implements Duty {
     for (const path of [layout.roster, layout.entryOf(layout.jobs), layout.entryOf(layout.schedules)]) {
       await zk.create(path).catch(ignoring('NODE_EXISTS'))
     }
-  }
-
-  async #list(folder: string, watch?: Watcher): Promise<string[]> {
-    const listing = await this.#term.zk.getChildren(folder, { watch }).catch(ignoring('NO_NODE'))
-    return listing?.children.map(name => `${folder}/${name}`) ?? []
   }
 
   #enqueue(step: () => Promise<void>): void {

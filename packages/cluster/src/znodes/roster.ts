@@ -1,17 +1,12 @@
 // A job, a schedule, the settings of the fleet and the folder of the queues leave no trace when they are gone. So the leader gives
 // each an empty znode in the roster, and whoever removes one removes that entry first. An entry without its record shows a loss.
 
-import { MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { MultiError, type TransactionOp } from '@conclave/client'
 import { baseName, parentPath, type Stat } from '@conclave/protocol'
 import { LOST_SETTINGS, MISSING, type Damage } from './damage.ts'
 import { deleteLeafOps, type Examined } from './deletion.ts'
 import { ignoring } from './ignoring.ts'
-import type { ClusterLayout } from './layout.ts'
-
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
+import type { ClusterLayout, ClusterZnodes } from './layout.ts'
 
 /** The records of which a cluster has at most one. */
 export function singlesOf(layout: ClusterLayout): readonly string[] {
@@ -19,7 +14,7 @@ export function singlesOf(layout: ClusterLayout): readonly string[] {
 }
 
 /** Returns the paths of the records that have entries. */
-export async function readRoster({ zk, layout }: Source): Promise<string[]> {
+export async function readRoster({ zk, layout }: ClusterZnodes): Promise<string[]> {
   const listed = await Promise.all(
     [layout.jobs, layout.schedules].map(async folder => {
       const listing = await zk.getChildren(layout.entryOf(folder)).catch(ignoring('NO_NODE'))
@@ -32,7 +27,7 @@ export async function readRoster({ zk, layout }: Source): Promise<string[]> {
 }
 
 /** The entry goes first, so it is read last. */
-export async function isLost({ zk, layout }: Source, path: string): Promise<boolean> {
+export async function isLost({ zk, layout }: ClusterZnodes, path: string): Promise<boolean> {
   const [record, entry] = await Promise.all([zk.exists(path), zk.exists(layout.entryOf(path))])
   if (entry === null) return false
   // Any use of a queue creates their folder again.
@@ -54,12 +49,16 @@ export function lossOf(layout: ClusterLayout, path: string): Damage {
 }
 
 /** Call this before a job is deleted, once its record has the state `removing` or is unreadable. */
-export async function removeEntry({ zk, layout }: Source, path: string, signal?: AbortSignal): Promise<void> {
+export async function removeEntry(
+  { zk, layout }: ClusterZnodes,
+  path: string,
+  signal?: AbortSignal,
+): Promise<void> {
   await zk.delete(layout.entryOf(path), { signal }).catch(ignoring('NO_NODE'))
 }
 
 /** Deletes a znode without children and its entry in one step, even if the leader is creating the entry. */
-export async function deleteWithEntry({ zk, layout }: Source, leaf: Examined): Promise<void> {
+export async function deleteWithEntry({ zk, layout }: ClusterZnodes, leaf: Examined): Promise<void> {
   const entry = layout.entryOf(leaf.path)
   const deletion = deleteLeafOps(leaf)
   for (;;) {

@@ -2,24 +2,20 @@
 // Conclave has put there.
 
 import { createHash } from 'node:crypto'
-import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
-import { codeOf, isRecord } from '@conclave/core'
+import { NoAuthError, NoNodeError } from '@conclave/client'
+import { isRecord } from '@conclave/core'
 import { CHANGED, type Damage } from './damage.ts'
 import { birthOf } from './identity.ts'
-import type { ClusterLayout } from './layout.ts'
+import type { ClusterZnodes } from './layout.ts'
 import { decodeRecord, encodeRecord } from './record-format.ts'
+import { putOp, isWritten } from './requests.ts'
 
 export const KEY_BYTES = 32
 /** Several rotations may run at the same time. */
 const MAX_FINGERPRINTS = 16
 
-interface Source {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-}
-
 /** Seals the present keys, unless the secret has a seal. Pass a new key before it enters the secret. */
-export async function sealSecret(source: Source, newKey?: Uint8Array): Promise<void> {
+export async function sealSecret(source: ClusterZnodes, newKey?: Uint8Array): Promise<void> {
   const { zk, layout } = source
   const path = layout.entryOf(layout.secret)
   for (;;) {
@@ -30,17 +26,13 @@ export async function sealSecret(source: Source, newKey?: Uint8Array): Promise<v
       birth,
       keys: [...sealed, ...fingerprintsOf(newKey)].slice(-MAX_FINGERPRINTS),
     })
-    try {
-      if (version !== undefined) return void (await zk.setData(path, data, { expectedVersion: version }))
-      if ((await zk.exists(layout.roster)) === null) await zk.create(layout.roster)
-      return void (await zk.create(path, data))
-    } catch (error) {
-      if (codeOf(error) !== 'NODE_EXISTS' && codeOf(error) !== 'BAD_VERSION') throw error
-    }
+    if (version === undefined && (await zk.exists(layout.roster)) === null)
+      await isWritten(zk.create(layout.roster))
+    if (await isWritten(zk.multi([putOp(path, data, version)]))) return
   }
 }
 
-export async function secretDamage(source: Source): Promise<Damage[]> {
+export async function secretDamage(source: ClusterZnodes): Promise<Damage[]> {
   const found = await readSealed(source)
   if (found === undefined) return []
   const { present, sealed = present, isWellFormed } = found
@@ -50,7 +42,7 @@ export async function secretDamage(source: Source): Promise<Damage[]> {
 }
 
 /** The nodes follow, and end the links that use another key. */
-export async function replaceSecret(source: Source): Promise<void> {
+export async function replaceSecret(source: ClusterZnodes): Promise<void> {
   const key = source.zk.platform.random.bytes(KEY_BYTES)
   await sealSecret(source, key)
   await source.zk.setData(source.layout.secret, key)
@@ -66,7 +58,7 @@ interface Sealed {
 }
 
 /** A key is sealed first, so the seal is read last. Resolves to `undefined` without a secret that this client may read. */
-async function readSealed({ zk, layout }: Source): Promise<Sealed | undefined> {
+async function readSealed({ zk, layout }: ClusterZnodes): Promise<Sealed | undefined> {
   const path = layout.entryOf(layout.secret)
   const [secret, seal] = await Promise.all(
     [layout.secret, path].map(each =>

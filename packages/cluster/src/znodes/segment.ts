@@ -143,15 +143,10 @@ export function peekResult(line: string, path: string): { index: number; end: Ta
 }
 
 /** A result with its parsed value. */
-export interface ParsedResult {
-  readonly index: number
-  readonly end: TaskEnd
-  readonly attempt: number
-  readonly workerId: string
+export interface ParsedResult extends Omit<RecordedResult, 'json'> {
   /** The value, or a `ValueReference` if `isReference`. */
   readonly value: unknown
   readonly isReference: boolean
-  readonly codeVersion: string | undefined
 }
 
 /** The value of such a line begins with a space (see `encodeReference`). */

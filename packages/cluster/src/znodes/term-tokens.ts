@@ -3,7 +3,7 @@ import { isRecord, parseJson } from '@conclave/core'
 import { DeposedError } from './apply-fenced.ts'
 import { numberAt, reserveNumbers } from './counter.ts'
 import { ignoring } from './ignoring.ts'
-import type { ClusterLayout } from './layout.ts'
+import type { ClusterLayout, ClusterZnodes } from './layout.ts'
 import type { Office } from './office.ts'
 import { untilAnswered } from './until-answered.ts'
 
@@ -60,9 +60,7 @@ export async function keepsZxids(
   return isMixed && published?.token === published?.zxid
 }
 
-export interface TokenOptions {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
+export interface TokenOptions extends ClusterZnodes {
   readonly lease: Office
   readonly hasOldNode: () => Promise<boolean>
   /** Whether the term begins with an election. Other processes then observe its token. */

@@ -1,5 +1,5 @@
 import { BadVersionError, isTransient, type ZooKeeper } from '@conclave/client'
-import { Backoff, orAborted, sleep } from '@conclave/core'
+import { Backoff, orAborted, sleep, deferred } from '@conclave/core'
 
 /**
  * Repeats an action until a server has answered it: after a lost reply, while no server can be reached, and if another
@@ -19,5 +19,25 @@ export async function untilAnswered<T>(
       if (!canRepeat || zk.state === 'closed') throw error
     }
     await sleep(zk.platform.clock, backoff.nextDelayMs(), signal)
+  }
+}
+
+/** Looks again after each change of these znodes, until `look` returns a value. It leaves no watcher behind. */
+export async function untilFound<T>(
+  zk: ZooKeeper,
+  paths: readonly string[],
+  look: (watch: () => void) => Promise<T | undefined>,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  let change = deferred()
+  const watch = (): void => change.resolve()
+  try {
+    for (; ; change = deferred()) {
+      const found = await untilAnswered(zk, () => look(watch), signal)
+      if (found !== undefined) return found
+      await orAborted(change.promise, signal)
+    }
+  } finally {
+    for (const path of paths) zk.forgetWatcher(path, watch)
   }
 }

@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest'
-import { checkBackup } from '../../src/backup/backup-reader.ts'
+import { checkBackup } from '../../src/backup/check-backup.ts'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { DAY_MS, layout, refusalOf } from '../support/applications.ts'
 import { MEMORY_URL } from '../support/memory-store.ts'

@@ -35,6 +35,7 @@ class Scene {
         onConnectFailed: () => {},
         onLinked: id => this.told.push(`${id} linked`),
         onUnlinked: id => this.told.push(`${id} unlinked`),
+        onAbsent: (id, isSuspected) => this.told.push(`${id} ${isSuspected ? 'suspected' : 'absent'}`),
         onGone: id => this.told.push(`${id} gone`),
         onMessage: () => {},
         onUnreachable: workers => {
@@ -69,7 +70,7 @@ test('worker links - a broken link is connected again, and the worker keeps its 
   expect(await scene.news()).toEqual([])
 })
 
-test('worker links - an unreachable worker is reported as gone once, and linked when it returns', async () => {
+test('worker links - an unreachable worker is absent, then gone, and linked when it returns', async () => {
   const scene = new Scene()
   await scene.link()
   // A process listens there, so the worker is not proven to be dead.
@@ -81,9 +82,11 @@ test('worker links - an unreachable worker is reported as gone once, and linked 
   await scene.clock.advance(LINK_GRACE_MS - 1)
   expect(await scene.news()).toEqual(['w unlinked'])
   await scene.clock.advance(1)
-  expect(await scene.news()).toEqual(['w gone', 'unreachable: w (it does not answer)'])
-  await scene.clock.advance(10_000)
+  expect(await scene.news()).toEqual(['w absent', 'unreachable: w (it does not answer)'])
+  await scene.clock.advance(88_999)
   expect(await scene.news()).toEqual([])
+  await scene.clock.advance(1)
+  expect(await scene.news()).toEqual(['w gone'])
   await scene.worker.listen(scene)
   await scene.clock.advance(1_000)
   expect(await scene.news()).toEqual(['w linked', 'unreachable: '])
@@ -97,7 +100,7 @@ test('worker links - a worker that cannot be reached at first is reported, and l
   const scene = new Scene()
   scene.links.add('w', scene.worker.endpoint)
   await scene.clock.advance(10_000)
-  expect(await scene.news()).toEqual(['unreachable: w (refused)'])
+  expect(await scene.news()).toEqual(['w absent', 'unreachable: w (refused)'])
   await scene.worker.listen(scene)
   await scene.clock.advance(1_000)
   expect(await scene.news()).toEqual(['w linked', 'unreachable: '])
@@ -108,9 +111,9 @@ test('worker links - a host that drops every packet is reported until its worker
   scene.network.serve('w', 'silent')
   scene.links.add('w', scene.worker.endpoint)
   await scene.clock.advance(LINK_GRACE_MS)
-  expect(await scene.news()).toEqual(['unreachable: w (it does not answer)'])
+  expect(await scene.news()).toEqual(['w absent', 'unreachable: w (it does not answer)'])
   scene.links.remove('w')
-  expect(await scene.news()).toEqual(['unreachable: '])
+  expect(await scene.news()).toEqual(['w gone', 'unreachable: '])
 })
 
 test('worker links - a dead worker is gone at once, and its session ends', async () => {
@@ -126,13 +129,13 @@ test('worker links - a dead worker is gone at once, and its session ends', async
   expect(await scene.news()).toEqual(['unreachable: w (refused)', 'unreachable: '])
 })
 
-test('worker links - a worker that refuses connections loses its tasks at once, but keeps its session', async () => {
+test('worker links - a worker that refuses connections is suspected at once, but keeps its session', async () => {
   const scene = new Scene()
   await scene.link()
   scene.network.stop('w')
-  expect(await scene.news()).toEqual(['w unlinked', 'w gone'])
+  expect(await scene.news()).toEqual(['w unlinked', 'w suspected'])
   await scene.clock.advance(10_000)
-  expect(await scene.news()).toEqual(['unreachable: w (refused)'])
+  expect(await scene.news()).toEqual(['w absent', 'unreachable: w (refused)'])
 })
 
 test('worker links - a worker that moves is linked at its new address only', async () => {
@@ -156,7 +159,7 @@ test('worker links - no link is attempted to a worker that has left the registry
   scene.links.remove('w')
   scene.network.dialed.length = 0
   await scene.clock.advance(10_000)
-  expect([await scene.news(), scene.network.dialed]).toEqual([[], []])
+  expect([await scene.news(), scene.network.dialed]).toEqual([['w gone'], []])
 })
 
 test('worker links - do nothing after close', async () => {

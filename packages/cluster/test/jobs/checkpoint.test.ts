@@ -45,7 +45,7 @@ async function abandonedJob(coordination: SimulatedCoordination) {
   await storeJob(zk, layout, 'j', record)
   await zk.create(layout.inputSegment('j', 0))
   const lease = await coordination.passing(new LeaderElection(zk, layout.election).campaign())
-  const writer = new ResultWriter(zk, layout, zk.platform.clock, lease.check)
+  const writer = new ResultWriter({ zk, layout, lease })
   const written = leadUntil(ENDED)
   for (const write of written) await writer.write([write], () => ({ record, identity: [] }))
   const summarized = written.findLast(({ checkpoint }) => checkpoint !== undefined)!.checkpoint!.segments

@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest'
-import { ConnectedCluster } from '../../src/connect/cluster.ts'
+import { ConnectedCluster } from '../../src/connect/connected-cluster.ts'
 import { HandlerWorkers } from '../../src/node/handlers/handler-workers.ts'
 import { startNode } from '../../src/node/node.ts'
 import { resolveConnection } from '../../src/connect/options.ts'

@@ -18,11 +18,14 @@ interface Watched extends SimulatedClient {
 async function watched(coordination: SimulatedCoordination): Promise<Watched> {
   const client = await coordination.connect()
   const told: string[] = []
-  const watcher = new JobWatcher(client.zk, coordination.layout, silentLogger, {
-    onRecord: (jobId, job) => told.push(`${jobId} ${job.record.state}`),
-    onRemoved: jobId => told.push(`${jobId} removed`),
-    onFailure: () => told.push('failure'),
-  })
+  const watcher = new JobWatcher(
+    { zk: client.zk, layout: coordination.layout, logger: silentLogger },
+    {
+      onRecord: (jobId, job) => told.push(`${jobId} ${job.record.state}`),
+      onRemoved: jobId => told.push(`${jobId} removed`),
+      onFailure: () => told.push('failure'),
+    },
+  )
   return { ...client, watcher, told }
 }
 

@@ -22,7 +22,7 @@ async function elect(coordination: SimulatedCoordination): Promise<Leader> {
   const { layout } = coordination
   const client = await coordination.connect()
   const lease = await coordination.passing(new LeaderElection(client.zk, layout.election).campaign())
-  const writer = new ResultWriter(client.zk, layout, client.process.platform.clock, lease.check)
+  const writer = new ResultWriter({ zk: client.zk, layout, lease })
   return { ...client, lease, writer }
 }
 

@@ -39,6 +39,25 @@ test('leader - a finished job is kept for its retention, even if the leader chan
   await second.leader.close()
 })
 
+test("leader - a job's long rate limit counts the starts under an earlier leader", async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const job = await submit(coordination, 5, { rateLimit: { max: 1, durationMs: 60_001 } })
+  const first = await electLeader(coordination)
+  await first.leader.start()
+  await coordination.advance(2_000)
+  first.self.finish(job.id, 0)
+  await coordination.advance(20_000)
+  await first.leader.close()
+  await first.lease.release()
+  const second = await electLeader(coordination)
+  await second.leader.start()
+  await coordination.advance(39_000)
+  expect(second.self.assigned).toEqual([])
+  await coordination.advance(4_000)
+  expect(second.self.assigned).toEqual([1])
+  await second.leader.close()
+})
+
 test('leader - removes a job whose submitter dies before it is complete', async () => {
   await using coordination = await SimulatedCoordination.start()
   const { layout } = coordination

@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest'
-import {
-  checkSameNode,
-  closeTimeoutOf,
-  HandlerTable,
-  resolveWork,
-} from '../../src/node/handlers/work-options.ts'
+import { checkSameNode, closeTimeoutOf, resolveWork } from '../../src/node/handlers/work-options.ts'
+import { HandlerTable } from '../../src/node/handlers/handler-table.ts'
 
 test('work - has defaults, and takes each option at its limit', () => {
   expect(resolveWork({})).toEqual({
@@ -81,17 +77,23 @@ test.each([
   ['send', 'work takes a function'],
   [[String], 'work takes a function'],
   [{ send: 1 }, "the handler 'send' is not a function"],
-  [{ 'mails#send': String }, "name it 'send'"],
+  [{ '': String }, 'cannot be the name of a task'],
 ])('work - refuses the handlers %o', (handlers, message) => {
-  expect(() => new HandlerTable(handlers)).toThrow(message)
+  expect(() => new HandlerTable('q', handlers)).toThrow(message)
 })
 
 test('work - takes the functions of a module, and finds each by its name and by itself', () => {
-  const table = new HandlerTable({ [Symbol.toStringTag]: 'Module', limit: 3, text: String, count: Number })
-  expect([table.names, table.find('other#count')('7', {} as never)]).toEqual([['text', 'count'], 7])
-  expect([table.nameOf(Number), table.nameOf(Date), new HandlerTable(String).nameOf(undefined)]).toEqual([
-    'count',
-    undefined,
-    undefined,
-  ])
+  const table = new HandlerTable('q', {
+    [Symbol.toStringTag]: 'Module',
+    limit: 3,
+    text: String,
+    count: Number,
+  })
+  expect([
+    table.names,
+    table.find(table.nameIn({ task: 'other#count', queue: 'q' }))('7', {} as never),
+  ]).toEqual([['text', 'count'], 7])
+  expect([table.nameOf(Number), table.nameOf(Date), new HandlerTable('q', String).nameOf(undefined)]).toEqual(
+    ['count', undefined, undefined],
+  )
 })

@@ -96,3 +96,19 @@ test('observer - receives the reports of a node, and learns of its end', async (
   expect([reports[0]!.nodeId, lost]).toEqual([self.id, [self.id]])
   await coordination.passing(observer.close())
 })
+
+test('reports - an idle node in a crowd announces its pauses, and reports a change at once', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const { clock } = coordination.simulated
+  const reporter = new NodeReporter(clock, () => state)
+  const reports: string[] = []
+  const leave = reporter.observe(
+    ({ uptimeMs, nextReportMs = 1_000 }) => reports.push(`${uptimeMs / 1_000}+${nextReportMs / 1_000}`),
+    true,
+  )
+  await clock.advance(20_000)
+  reporter.count(0, [{ ...outcome, end: 'succeeded' }])
+  await clock.advance(5_000)
+  leave()
+  expect(reports).toEqual(['0+1', '1+1', '2+15', '17+15', '21+1', '22+15'])
+})

@@ -33,7 +33,8 @@ describe.each<[string, QueueChanges]>([
     ['another name and the same key', { task: 'a', key: 'x' }, { task: 'b', key: 'x' }],
     ['another name and no key', { task: 'a' }, { task: 'b' }],
   ])('a task with %s does not wait for 200 others', (_what, first, other) => {
-    const rig = limited(limits)
+    const namesTakeTurns = (first.key ?? first.orderKey) === (other.key ?? other.orderKey)
+    const rig = limited({ ...limits, namesTakeTurns })
     rig.add(many(200, () => first))
     const before = rig.started.length
     rig.add([other])
@@ -57,9 +58,9 @@ describe.each<[string, QueueChanges]>([
 })
 
 test.each<QueueChanges>([{ keyConcurrency: 1 }, { keyRateLimit: { max: 1, durationMs: 1_000 } }])(
-  'turns under %j - the names of a key take turns, after its priorities',
+  'turns under %j - the names of a key can take turns, after its priorities',
   limits => {
-    const rig = limited(limits)
+    const rig = limited({ ...limits, namesTakeTurns: true })
     const tasks = ['a', 'a', 'a', 'b', 'b', 'c'].map(task => ({ task, key: 'x' }))
     rig.add([...tasks, { task: 'c', key: 'x', priority: 1 }])
     expect(runAll(rig, 7)).toEqual([6, 0, 3, 5, 1, 4, 2])

@@ -50,6 +50,15 @@ describe('a held task', () => {
     ])
   })
 
+  test('does not go to workers whose tasks have turned out long', async () => {
+    await using scene = await start([1, 1, 1])
+    for (let count = 0; count < 3; count++) await scene.untilBegun(scene.addMany(1, { runMs: 15_000 })[0]!)
+    await scene.world.advance(100)
+    scene.addMany(1)
+    await scene.world.advance(20)
+    expect(scene.isHolding()).toBe(false)
+  })
+
   test('keeps its attempts and its place when its worker dies', async () => {
     await using scene = await startBlocked({ attempts: 2 }, { failures: 1 })
     const { world, held, long, runsOf } = scene

@@ -43,7 +43,7 @@ test('history - has each attempt of a dead letter, and its retry by a person', (
     ...{ workerId: 'w', codeVersion: 'v1', error: { name: 'Error', message: '500 after charging' } },
     ...{ logs: [{ type: 'log', atMs: 0, text: 'before 500 after charging' }], progress: { done: 1 } },
   })
-  machine.sweepDeadLetters({ type: 'retry', queue: 'q', id, by: 'ann' })
+  machine.applyToDeadLetter(id!, { type: 'retry', queue: 'q', id, by: 'ann' })
   flush()
   start()!()
   expect(briefly(info(id!).history)).toEqual([
@@ -56,12 +56,12 @@ test('history - has each attempt of a dead letter, and its retry by a person', (
   expect(audits).toEqual([{ by: 'ann', action: 'task.retry', subject: formatTaskId(id!), queue: 'q' }])
 })
 
-test('history - a task that succeeds at once writes and keeps nothing for it', () => {
+test('history - a task that succeeds at once writes and keeps only its run time', () => {
   const { add, start, info, lines, ledger, clock } = bareMachine()
   const [id] = add([0])
   lines.length = 0
   start()!()
-  expect(lines).toEqual([`["end",${id},"succeeded"]\t1`])
+  expect(lines).toEqual([`["end",${id},"succeeded",5]\t1`])
   expect(ledger.outcomes.get(id!)!.flow).toBeUndefined()
   expect(info(id!).history).toEqual([
     { type: 'attempt', attempt: 1, state: 'succeeded', endedAtMs: clock.nowMs, logs: [] },
@@ -107,7 +107,7 @@ test.for(['x', '\u0000', '😀'])('history - bounds huge errors and logs of %j, 
   for (const entry of [entries[0], entries.at(-1)])
     expect(entry).toMatchObject({ logs: { length: log.lines.length }, error: { stack: expect.any(String) } })
   expect(entries).toHaveLength(MAX_NOTES_PER_TYPE + 1)
-  machine.sweepDeadLetters({ type: 'discard', queue: 'q' })
+  machine.applyToDeadLetter(id!, { type: 'discard', queue: 'q' })
   flush()
   expect(ledger.catalogue.queue('q').bytes).toBe(0)
 })
@@ -163,19 +163,19 @@ test('audit - logs each command once, also if it is repeated, and nothing for a 
     machine.addFromInbox({ producer: 2, number: 1, firstId: 1 as never, kinds: [], items }, [''], 0)
   configure({ isPaused: null })
   configure({ concurrency: 3 })
-  const [, , last] = add([0, 0, 0], [{ ...KIND, attempts: 1 }])
+  const [first, , last] = add([0, 0, 0], [{ ...KIND, attempts: 1 }])
   for (let times = 0; times < 2; times++) {
     start()!(failure('no'))
     machine.cancel(last!, 'ann')
   }
-  for (let times = 0; times < 2; times++) machine.sweepDeadLetters({ type: 'discard', queue: 'q' })
+  for (let times = 0; times < 2; times++) machine.applyToDeadLetter(first!, { type: 'discard', queue: 'q' })
   flush()
   expect(audits).toEqual([
     { by: 'bob', action: 'queue.pause', subject: 'q' },
     { by: 'ann', action: 'queue.resume', subject: 'q' },
     { by: 'ann', action: 'queue.configure', subject: 'q', changes: { concurrency: 3 } },
     { by: 'ann', action: 'task.cancel', subject: formatTaskId(last!), queue: 'q' },
-    { by: 'unknown', action: 'dead-letters.discard', subject: 'q', count: 2 },
+    { by: 'unknown', action: 'task.discard', subject: formatTaskId(first!), queue: 'q' },
   ])
 })
 

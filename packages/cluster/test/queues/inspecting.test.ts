@@ -134,6 +134,7 @@ test('info - has the keys, the input, the error and the times of a task in each 
     task: 'work',
     addedAtMs,
     orderKey: 'o',
+    options: { attempts: 2, backoff },
     key: 'k',
     steps: [],
     history: expect.any(Array),
@@ -144,14 +145,17 @@ test('info - has the keys, the input, the error and the times of a task in each 
     state: 'delayed',
     attempts: 0,
     dueAtMs: addedAtMs + 3_000,
+    waits: [{ reason: 'delay', message: 'the task is not due', untilMs: addedAtMs + 3_000 }],
   })
   await scene.untilBegun(add)
-  expect(await pass(task.info())).toEqual({ ...kept, state: 'running', attempts: 0 })
+  const startedAtMs = addedAtMs + 3_000
+  expect(await pass(task.info())).toEqual({ ...kept, state: 'running', attempts: 0, startedAtMs })
 
   await world.advance(600)
   const error = { name: 'Error', message: 'scripted' }
-  const { dueAtMs, ...delayed } = await pass(task.info())
-  expect(delayed).toEqual({ ...kept, state: 'delayed', attempts: 1, error })
+  const { dueAtMs, waits, ...delayed } = await pass(task.info())
+  expect(waits).toMatchObject([{ reason: 'backoff', untilMs: dueAtMs }])
+  expect(delayed).toEqual({ ...kept, state: 'delayed', attempts: 1, error, startedAtMs })
   expect(dueAtMs! - (addedAtMs + 3_500)).toSatisfy((ms: number) => ms >= 1_000 && ms <= 2_000)
 
   await scene.untilOver(add)
@@ -160,6 +164,7 @@ test('info - has the keys, the input, the error and the times of a task in each 
     ...kept,
     state: 'dead',
     attempts: 2,
+    startedAtMs: dueAtMs,
     error,
     endedAtMs,
     dueAtMs: endedAtMs + 14 * 24 * HOUR_MS,
@@ -180,6 +185,7 @@ test('info - has the keys, the input, the error and the times of a task in each 
     ...common,
     state: 'cancelled',
     attempts: 0,
+    startedAtMs: cancelledAtMs,
     endedAtMs: cancelledAtMs,
   })
   await expect(pass(task.result())).rejects.toMatchObject({
@@ -312,15 +318,18 @@ test('drained - waits for waiting and running tasks, but not for delayed tasks',
   expect(world.history.runs.map(({ endTick }) => endTick !== undefined)).toEqual([true])
 })
 
-test('failures - are no longer sent when the follower leaves its loop', async () => {
+test('failures - are no longer kept when the follower leaves its loop', async () => {
   await using scene = await startScene(2)
   const { world, queue } = scene
   const failures = queue.failures()
   await scene.untilOver(await scene.add({ failures: 1 }))
   for await (const { attempt } of failures) if (attempt === 1) break
   await world.advance(100)
-  const { subscribers } = world.leader!.leader!.queues!.machine
-  expect(subscribers.reportFailure({ queue: 'q' } as never, '{}')).toEqual([])
+  const { feeds } = world.leader!.leader!.queues!.machine
+  const topic = { queue: 'q', onlyFailures: true }
+  const feed = feeds.open(topic)
+  await world.advance(301_000)
+  expect(feeds.open(topic)).not.toBe(feed)
 })
 
 test('pause - keeps the order of the tasks', async () => {

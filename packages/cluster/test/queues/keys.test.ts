@@ -85,15 +85,51 @@ test.for([false, true])('debounce key - a retried task is never replaced; new le
   const { queue, does, add, begun } = scene
   const dead = await scene.addDead({ debounceKey: 'k' })
   await does(queue.pause())
-  const waiting = await add({ name: 'waiting' }, { debounceKey: 'k', delayMs: HOUR_MS })
   scene.fix()
   await does(dead.retry())
+  const waiting = await add({ name: 'waiting' }, { debounceKey: 'k', delayMs: HOUR_MS })
   if (restarts) await scene.restart()
   await add({ name: 'last' }, { debounceKey: 'k' })
   await does(queue.resume())
   expect(await does(waiting.result())).toBe('last')
   expect(begun).toEqual(['dead', 'dead', 'last'])
 })
+
+test.for([
+  ['waits', ['dead', 'last']],
+  ['has succeeded', ['dead', 'last']],
+  ['was cancelled', ['dead', 'dead']],
+] as const)('debounce key - the last change wins against retryDead() if it %s', async ([state, expected]) => {
+  await using scene = await start()
+  const { queue, does, add, begun } = scene
+  const dead = await scene.addDead({ debounceKey: 'k' })
+  scene.fix()
+  const last = await add({ name: 'last' }, { debounceKey: 'k', delayMs: 20_000 })
+  if (state === 'has succeeded') await does(last.result())
+  if (state === 'was cancelled') await does(last.cancel())
+  await scene.restart()
+  expect(await does(queue.retryDead())).toBe(1)
+  expect(await does(dead.result())).toBe(expected[1])
+  await does(queue.drained())
+  expect(begun).toEqual(expected)
+})
+
+test.for([false, true])(
+  'debounce key - shares nothing with an equal order key; new leader: %s',
+  async restarts => {
+    await using scene = await start()
+    const { queue, does, add } = scene
+    await does(queue.configure({ keyRateLimit: { max: 1, durationMs: HOUR_MS } }))
+    const debounced = await add({ name: 'debounced' }, { debounceKey: 'k', delayMs: HOUR_MS })
+    if (restarts) await scene.restart()
+    expect(await does((await add({ name: 'ordered' }, { orderKey: 'k' })).result())).toBe('ordered')
+    await add({}, { orderKey: 'k', delayMs: HOUR_MS })
+    await does(debounced.runNow())
+    expect(await does(debounced.result())).toBe('debounced')
+    const { tasks } = await does(queue.list({ state: 'succeeded', key: 'k' }))
+    expect(tasks.filter(({ orderKey }) => orderKey === undefined)).toMatchObject([{ debounceKey: 'k' }])
+  },
+)
 
 /** A schema that answers for an input when the test says so. */
 function slowSchema() {

@@ -149,7 +149,7 @@ test('loans - a question to a new leader waits for the input of its task', async
   for (let count = 0; count < 2; count++) world.addNode()
   await world.until(() => world.store.pages().length < 3 && 'nothing moves to the store')
   await world.advance(500)
-  await world.passing(adds.at(-1)!.task!.cancel())
+  await world.passing(adds.at(-1)!.task!.change({ priority: 1 }))
   world.store.delayMs = 1_500
   replaceNode(world, world.leader!)
   const loans = () => world.leader?.leader?.queues?.machine.shelving.loans

@@ -4,10 +4,10 @@ import { test } from 'vitest'
 import { CASES, checkModel } from '../support/model/check.ts'
 import { play } from '../support/model/play.ts'
 
-for (const [kind, mode] of CASES) {
+for (const [kind, mode, slots] of CASES) {
   const tags = kind === 'crashes' && mode === 'one leader' ? ['smoke'] : []
-  test(`model of the guides - agrees on histories of ${kind} with ${mode}`, { tags }, () =>
-    checkModel(kind, mode, 1, mode.startsWith('shelves') ? 1 : 4),
+  test(`model of the guides - agrees on histories of ${kind} with ${mode}, slots: ${slots}`, { tags }, () =>
+    checkModel([kind, mode, slots], 1, mode.startsWith('shelves') ? 1 : 2),
   )
 }
 

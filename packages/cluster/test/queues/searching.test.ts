@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { FEED_LENGTH } from '../../src/queues/state/change-feeds.ts'
+import { FEED_LENGTH } from '../../src/queues/model/change-feed.ts'
 import { RowSource, SLICE_ROWS } from '../../src/queues/admin/search/row-source.ts'
 import { MAX_CANDIDATES } from '../../src/queues/admin/search/aggregate.ts'
 import { errorPatternOf } from '../../src/queues/model/error-pattern.ts'
@@ -246,8 +246,8 @@ test('events - yields the changes of a queue in order, and tells of a takeover',
 
 test.for([FEED_LENGTH, FEED_LENGTH + 1])('events - a reader that is %i changes behind', count => {
   const { add, machine } = bareMachine()
-  const from = machine.feeds.read('q', undefined)
+  const from = machine.feeds.open({ queue: 'q' }).read(undefined)
   const ids = add(Array(count).fill(0))
-  const { hasMissed, changes } = machine.feeds.read('q', from)
+  const { hasMissed, changes } = machine.feeds.open({ queue: 'q' }).read(from)
   expect([hasMissed, changes[0]![1]]).toEqual([count > FEED_LENGTH, ids.at(-FEED_LENGTH)])
 })

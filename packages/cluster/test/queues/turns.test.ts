@@ -20,7 +20,10 @@ function open(settings: Partial<QueueSettings>) {
 test('turns - a key with many tasks delays no other key', () => {
   const { turns, kindQueue } = open({})
   const keys = [...new Array<string>(100).fill('large'), 'small', 'tiny', 'small']
-  for (const [row, key] of keys.entries()) turns.push(kindQueue, key, row)
+  for (const [row, key] of keys.entries()) {
+    turns.positions.set(row, row)
+    turns.push(kindQueue, key, row)
+  }
   const order = Array.from({ length: 6 }, () => {
     const row = turns.next(kindQueue, 1)
     turns.assign(kindQueue, keys[row], row)

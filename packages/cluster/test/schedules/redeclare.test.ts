@@ -55,6 +55,18 @@ test.each([
   expect(await daily.plan()).toBe(plan)
 })
 
+test('a schedule - stores maxLosses where older releases ignore it', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  await using scene = await declared(coordination, { queue: 'q', key: 'k', maxLosses: 2 })
+  await scene.set({})
+  expect(await scene.version()).toBe(0)
+  expect(await scene.schedules.list()).toMatchObject([{ keys: { key: 'k', maxLosses: 2 } }])
+  const { zk } = await coordination.connect()
+  expect(String((await zk.getData(coordination.layout.schedule('daily'))).data)).toContain(
+    '"keys":{"key":"k"}',
+  )
+})
+
 test('same declaration - writes nothing', async () => {
   await using coordination = await SimulatedCoordination.start()
   await using daily = await declared(coordination, { input: { at: new Date(0) }, priority: 1 })

@@ -1,7 +1,7 @@
 import { MessagePort } from 'node:worker_threads'
 import { ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf, onNextTurn } from '@conclave/core'
-import { ConnectedCluster } from '../../src/connect/cluster.ts'
+import { ConnectedCluster } from '../../src/connect/connected-cluster.ts'
 import { resolveConnection, type ClusterOptions } from '../../src/connect/options.ts'
 import { HandlerWorkers } from '../../src/node/handlers/handler-workers.ts'
 import { startNode } from '../../src/node/node.ts'

@@ -75,7 +75,7 @@ export async function submit(
   const { zk } = submitter
   const { layout } = coordination
   const source = sourceOf(zk, layout)
-  const context = { ...source, clock: zk.platform.clock, random: zk.platform.random, signal: undefined }
+  const context = { ...source, platform: zk.platform, signal: undefined }
   const inputs = typeof tasks === 'number' ? Array.from({ length: tasks }, (_, index) => index) : tasks
   const specification = { task: 'work', ...resolveJobOptions(jobOptions) }
   return new StoredJob(source, await submitJob(context, specification, inputs, jobId))

@@ -4,7 +4,7 @@ import type { JobOptions } from '../../src/jobs/job-options.ts'
 import type { ActiveJobState } from '../../src/jobs/job-record.ts'
 import { parseResult, withBegun, type Begun } from '../../src/znodes/segment.ts'
 import type { LoadedJob } from '../../src/jobs/job-backlog.ts'
-import type { JobEndCounts, JobWrite } from '../../src/jobs/job-write.ts'
+import type { JobWrite } from '../../src/jobs/job-write.ts'
 
 export const JOB = 'job'
 
@@ -12,7 +12,7 @@ export const JOB = 'job'
 export class SimulatedJobStore {
   readonly recorded = new Map<number, ReturnType<typeof parseResult>>()
   state: ActiveJobState = 'submitted'
-  end: JobEndCounts | undefined
+  end: JobWrite['end']
   #begun: readonly Begun[] = []
   /** The token of the only leader that may write. */
   fencingToken = 0

@@ -1,12 +1,11 @@
 import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
-import type { EventsSource } from '../../src/jobs/job-events.ts'
 import { encodeJobRecord, type JobRecord } from '../../src/jobs/job-record.ts'
 import type { ClusterLayout } from '../../src/znodes/layout.ts'
 import { ClusterNetwork } from '../../src/secret/cluster-network.ts'
 
 /** What a job needs to read from the servers. */
-export function sourceOf(zk: ZooKeeper, layout: ClusterLayout): EventsSource {
+export function sourceOf(zk: ZooKeeper, layout: ClusterLayout) {
   const source = { zk, layout, platform: zk.platform, logger: silentLogger }
   return { ...source, network: new ClusterNetwork(source) }
 }

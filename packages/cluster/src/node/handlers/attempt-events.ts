@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import type { TypedEmitter } from '@conclave/core'
+import { INTERRUPTED } from '../../run/interruptions.ts'
 import type { ThreadOutcome } from '../../run/run-events.ts'
 import type { AttemptObserver } from '../../run/thread/attempt-host.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
@@ -7,7 +8,7 @@ import type { AttemptEvent, QueueWorkerEvents } from '../../tasks/queue-worker.t
 import { postponementOf } from '../../tasks/retry-later.ts'
 import { reviveError } from '../../tasks/step-errors.ts'
 import { TaskTimeoutError, type AbortReason } from '../../tasks/task-abort.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
+import { describeThrown, type TaskError } from '../../tasks/task-error.ts'
 import type { HandlerContext } from '../../tasks/task.ts'
 
 /** Turns what happens to attempts into the events of their worker. */
@@ -24,6 +25,7 @@ export class AttemptEvents implements AttemptObserver {
 
   onAborted(attempt: RunningAttempt, reason: AbortReason): void {
     if (reason === 'timeout') this.#fail(attempt, new TaskTimeoutError(attempt.spec.timeoutMs))
+    else if (attempt.failsByAbort) this.#fail(attempt, reviveError(JSON.parse(INTERRUPTED.json) as TaskError))
     else this.#events.emit('interrupted', { ...eventOf(attempt), reason: 'aborted' })
   }
 
@@ -34,9 +36,12 @@ export class AttemptEvents implements AttemptObserver {
     if (runMs > spec.timeoutMs) return this.onAborted(attempt, 'timeout')
     if (end === 'succeeded') {
       // Fields behind a spread would give each event a hidden class of its own, in the old generation of the heap.
-      const { input, context } = eventOf(attempt)
-      return this.#events.emit(end, { input, context, result: settledWith, runMs })
+      const { input, context, toJSON } = eventOf(attempt)
+      const event = { input, context, toJSON, result: settledWith, runMs }
+      return this.#events.emit(end, event)
     }
+    if (end === 'returned')
+      return this.#events.emit('interrupted', { ...eventOf(attempt), reason: 'aborted' })
     if (end === 'parked') return this.#events.emit('interrupted', { ...eventOf(attempt), reason: end })
     if (postponementOf({ end, json }) !== undefined)
       return this.#events.emit('interrupted', { ...eventOf(attempt), reason: 'postponed' })
@@ -46,11 +51,21 @@ export class AttemptEvents implements AttemptObserver {
 
   #fail(attempt: RunningAttempt, error: Error, isUnrecoverable = false): void {
     const event = eventOf(attempt)
-    const isFinal = isUnrecoverable || event.context.attempt >= event.context.maxAttempts
+    const isFinal = isUnrecoverable || attempt.isLast
     this.#events.emit('failed', { ...event, error, isFinal, runMs: attempt.runMs })
   }
 }
 
-function eventOf({ calledWith, context }: RunningAttempt): AttemptEvent {
-  return { input: calledWith, context: context as HandlerContext }
+function eventOf({ calledWith, context }: RunningAttempt): AttemptEvent & { readonly toJSON: () => unknown } {
+  return { input: calledWith, context: context as HandlerContext, toJSON: eventToJson }
+}
+
+/** JSON would drop the message of an error, and throw for its cycles, or for a big integer in a rich value. */
+function eventToJson(this: { readonly error?: unknown }): unknown {
+  const error = types.isNativeError(this.error) ? describeThrown(this.error) : this.error
+  return JSON.parse(
+    JSON.stringify({ ...this, error, toJSON: undefined }, (_name, value: unknown) =>
+      typeof value === 'bigint' ? String(value) : value,
+    ),
+  )
 }

@@ -1,10 +1,13 @@
-import type { MessagePort } from 'node:worker_threads'
+import { isHubUrl } from '@conclave/client'
 import { deferred } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { poolIdOf } from '../../link/messages.ts'
+import type { Port } from '../../run/borrowed-thread.ts'
+import type { StartGate } from '../../run/thread/attempt-host.ts'
 import { resolveJoin, type ResolvedJoin } from '../options.ts'
 import type { Pool, PoolSpec } from '../pool.ts'
 import type { Pools } from '../pools.ts'
+import type { Watchdog } from '../watchdog/watchdog.ts'
 import { BlockWatch } from './block-watch.ts'
 import type { ApplicationCalls, NodeCalls, NodeSettings, StartedNode } from './node-calls.ts'
 import { PortCalls, sendError } from './port-calls.ts'
@@ -16,7 +19,10 @@ const ACCEPT_MS = 2_000
 export interface PoolNode {
   readonly id: string
   readonly pools: Pools
-  readonly valuesFolder: string
+  /** Resolves when the registry shows the present pools, so that callers can find them. */
+  readonly published: Promise<void>
+  readonly valuesFolder: string | undefined
+  readonly watchdog?: Watchdog | undefined
   readonly closed: Promise<void>
   close(): Promise<void>
 }
@@ -24,7 +30,7 @@ export interface PoolNode {
 export type StartNode = (options: ResolvedJoin) => Promise<PoolNode>
 
 export interface HandlerNodeOptions {
-  readonly port: MessagePort
+  readonly port: Port
   readonly connection: (application: PortCalls<ApplicationCalls>) => Promise<ResolvedConnection>
   readonly startNode: StartNode
 }
@@ -61,21 +67,26 @@ export class HandlerNode implements NodeCalls {
         isLive: () => this.#pools.size === 0 || this.#hasPool(({ hasLostTasks }) => !hasLostTasks),
         isReady: () => this.#hasPool(({ hasLostTasks, isLeaving }) => !hasLostTasks && !isLeaving),
       },
-      onLeaderless: lead ? undefined : reason => this.#application.tell('onLeaderless', reason),
+      onLeaderless:
+        lead && !isHubUrl(connect) ? undefined : reason => this.#application.tell('onLeaderless', reason),
     })
     node.closed.catch((error: unknown) => this.#application.tell('onFailure', sendError(error)))
     this.#connection = connection
     this.#node = node
-    this.#watch = new BlockWatch({
-      clock: platform.clock,
-      ping: () => this.#application.call('ping', []),
-      isBusy: () => this.#hasPool(({ pool }) => pool.assignments.isHolding),
-      onBlocked: forMs => this.#onBlocked(forMs),
-    })
+    if (node.watchdog !== undefined)
+      node.watchdog.onBlocked = forMs => (this.#onBlocked(forMs), this.#onBlocked(0))
+    else
+      this.#watch = new BlockWatch({
+        clock: platform.clock,
+        ping: () => this.#application.call('ping', []),
+        isBusy: () => this.#hasPool(({ pool }) => pool.assignments.isHolding),
+        onBlocked: forMs => this.#onBlocked(forMs),
+      })
     return { nodeId: node.id, valuesFolder: node.valuesFolder }
   }
 
-  async open(spec: PoolSpec, maxBlockedMs: number): Promise<void> {
+  async open(spec: PoolSpec, maxBlockedMs: number): Promise<StartGate | undefined> {
+    const claim = this.#node!.watchdog?.watchPool(spec.name, maxBlockedMs)
     const pool = await this.#node!.pools.open(spec)
     this.#pools.set(pool.name, { pool, maxBlockedMs, hasLostTasks: false })
     pool.onAssigned = () => this.#watch?.wake()
@@ -83,8 +94,9 @@ export class HandlerNode implements NodeCalls {
     if (this.#isBlocked) pool.change({ isBlocked: true })
     const waited = deferred<void>()
     const timer = this.#connection!.platform.clock.setTimer(ACCEPT_MS, waited.resolve)
-    await Promise.race([pool.accepted, waited.promise])
+    await Promise.race([Promise.all([pool.accepted, this.#node!.published]), waited.promise])
     timer.cancel()
+    return claim
   }
 
   change(name: string, change: Parameters<NodeCalls['change']>[1]): void {

@@ -1,15 +1,22 @@
-import { MessageChannel, type MessagePort } from 'node:worker_threads'
-import { sendToAgent, ClosedError, TypedEmitter, UsageError } from '@conclave/core'
+import { sendToAgent, ClosedError, ConclaveError, messageOf, TypedEmitter, UsageError } from '@conclave/core'
+import type { ResolvedConnection } from '../../connect/options.ts'
 import { poolIdOf } from '../../link/messages.ts'
+import type { Port } from '../../run/borrowed-thread.ts'
 import { ThreadMemory } from '../../run/thread-memory.ts'
 import type { ThreadCommand } from '../../run/thread-messages.ts'
 import { AttemptHost } from '../../run/thread/attempt-host.ts'
+import type { RunningAttempt } from '../../run/thread/attempt.ts'
+import { attemptScope } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../tasks/queue-worker.ts'
+import { warn } from '../../tasks/warn.ts'
 import { AttemptEvents } from './attempt-events.ts'
+import type { HandlerTable } from './handler-table.ts'
+import { withoutOwnAttempt } from './inner-close.ts'
+import { channelFor } from './local-port.ts'
 import type { NodeCalls, StartedNode } from './node-calls.ts'
 import type { PortCalls } from './port-calls.ts'
-import { checkConcurrency, closeTimeoutOf, type HandlerTable, type ResolvedWork } from './work-options.ts'
+import { checkConcurrency, closeTimeoutOf, type ResolvedWork } from './work-options.ts'
 
 const EVENTS: readonly (keyof QueueWorkerEvents)[] = [
   'started',
@@ -21,6 +28,7 @@ const EVENTS: readonly (keyof QueueWorkerEvents)[] = [
 ]
 
 export interface HandlerWorkerOptions extends ResolvedWork, StartedNode {
+  readonly connection: ResolvedConnection
   readonly queue: string
   /** The name of the worker's pool. */
   readonly name: string
@@ -38,7 +46,12 @@ export class HandlerWorker implements QueueWorker {
   isOpen = false
   readonly #options: HandlerWorkerOptions
   readonly #events = new TypedEmitter<QueueWorkerEvents>()
-  #port: MessagePort | undefined
+  /** A listener that is added twice runs once. */
+  readonly #guards = new Map<string, WeakMap<object, (event: never) => void>>(
+    EVENTS.map(name => [name, new WeakMap()]),
+  )
+  #host: AttemptHost | undefined
+  #port: Port | undefined
   #concurrency: number
   #isPaused = false
   #closing: Promise<void> | undefined
@@ -64,10 +77,14 @@ export class HandlerWorker implements QueueWorker {
     return this.#isPaused
   }
 
+  get running(): readonly RunningAttempt[] {
+    return this.#host?.running ?? []
+  }
+
   async open(): Promise<void> {
     const { name, queue, labels, handlers, node, middleware, resources, valuesFolder, maxBlockedMs } =
       this.#options
-    const { port1: own, port2: port } = new MessageChannel()
+    const { port1: own, port2: port } = channelFor(this.#options.connection)
     const memory = new ThreadMemory().shared
     this.#port = own
     const spec = {
@@ -79,15 +96,18 @@ export class HandlerWorker implements QueueWorker {
       handlers: { names: handlers.names, host: { port, memory } },
     }
     sendToAgent({ type: 'mayBlock', forMs: Math.min(maxBlockedMs, Number.MAX_SAFE_INTEGER) })
-    await node.call('open', [spec, maxBlockedMs], [port])
+    const claim = await node.call('open', [spec, maxBlockedMs], [port])
     const host = new AttemptHost({
       ...{ workerId: this.id, isShared: true, memory, valuesFolder, middleware, resources },
       tasks: handlers,
+      handlers,
+      claim,
       send: message => own.postMessage(message),
       observer: new AttemptEvents(this.#events),
     })
     // The first command comes in a later turn, so the caller of `work` can add listeners before the first attempt.
     own.on('message', (command: ThreadCommand) => host.perform(command))
+    this.#host = host
     this.isOpen = true
   }
 
@@ -105,7 +125,27 @@ export class HandlerWorker implements QueueWorker {
   ): () => void {
     if (!EVENTS.includes(name))
       throw new UsageError(`a worker has no event '${name}'; it has ${EVENTS.join(', ')}`)
-    return this.#events.on(name, listener)
+    if (name === 'error') return this.#events.on(name, listener)
+    const guards = this.#guards.get(name)!
+    if (!guards.has(listener)) guards.set(listener, this.#guard(name, listener))
+    return this.#events.on(name, guards.get(listener) as typeof listener)
+  }
+
+  /** A listener is no part of its attempt. If its error ended the process, a finished task would run again. */
+  #guard<Event>(name: string, listener: (event: Event) => unknown): (event: Event) => void {
+    const report = (cause: unknown): void => {
+      const message = `a listener of '${name}' has thrown: ${messageOf(cause)}`
+      if (!this.emit('error', new ConclaveError(message, { code: 'LISTENER_FAILED', cause })))
+        warn(this.#options.connection.logger, message, { workerId: this.id })
+    }
+    return event => {
+      try {
+        const returned = attemptScope.run(undefined, listener, event)
+        if (returned !== undefined) Promise.resolve(returned).catch(report)
+      } catch (error) {
+        report(error)
+      }
+    }
   }
 
   /** Returns whether somebody listens. */
@@ -114,8 +154,13 @@ export class HandlerWorker implements QueueWorker {
     return this.#events.hasListeners(name)
   }
 
-  async close(options: CloseWorkerOptions = {}): Promise<void> {
-    const timeoutMs = closeTimeoutOf(options) ?? Infinity
+  async close(options: CloseWorkerOptions | boolean = {}): Promise<void> {
+    const closing = this.stop(closeTimeoutOf(options) ?? Infinity)
+    return withoutOwnAttempt(closing, () => this.running, this.#options.connection.platform.clock)
+  }
+
+  /** Unlike `close`, it also waits for a handler that calls it. */
+  async stop(timeoutMs: number): Promise<void> {
     const { node, name, onClosed } = this.#options
     // Another worker may have the name of a closed pool by now.
     if (this.#port === undefined) return this.#closing

@@ -1,3 +1,4 @@
+import { isHubUrl } from '@conclave/client'
 import { ClosedError, onNextTurn, silentLogger } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { checkRuntime } from '../../link/runtime.ts'
@@ -6,10 +7,12 @@ import type { CloseWorkerOptions, QueueWorker, WorkOptions } from '../../tasks/q
 import { summaryOf } from '../../tasks/task-error.ts'
 import { DRAIN_TIMEOUT_MS } from '../options.ts'
 import type { StartNode } from './handler-node.ts'
+import { HandlerTable } from './handler-table.ts'
 import { HandlerWorker } from './handler-worker.ts'
+import { withoutOwnAttempt } from './inner-close.ts'
 import type { NodeSettings, StartedNode } from './node-calls.ts'
 import { NodeHandle } from './node-handle.ts'
-import { checkSameNode, closeTimeoutOf, HandlerTable, resolveWork } from './work-options.ts'
+import { checkSameNode, closeTimeoutOf, resolveWork } from './work-options.ts'
 
 /** Resources belong to a thread. They close after its last worker, whichever connection that has. */
 const thread = { resources: new ThreadResources(), workers: 0 }
@@ -42,8 +45,8 @@ export class HandlerWorkers {
   }
 
   async work(queue: string, given: unknown, options: WorkOptions): Promise<QueueWorker> {
-    checkRuntime()
-    const handlers = new HandlerTable(given)
+    if (!isHubUrl(this.#connection.connect)) checkRuntime()
+    const handlers = new HandlerTable(queue, given)
     const work = resolveWork(options)
     this.#assertOpen()
     const { handle, settings, started } = (this.#node ??= this.#start(work.settings))
@@ -57,6 +60,7 @@ export class HandlerWorkers {
     const worker = new HandlerWorker({
       ...work,
       ...node,
+      connection: this.#connection,
       queue,
       name,
       handlers,
@@ -70,7 +74,7 @@ export class HandlerWorkers {
       await worker.open()
       this.#assertOpen()
     } catch (error) {
-      await worker.close({ timeoutMs: 0 })
+      await worker.stop(0)
       throw error
     }
     // The caller can add its listener first.
@@ -78,8 +82,23 @@ export class HandlerWorkers {
     return worker
   }
 
-  async close(options: CloseWorkerOptions): Promise<void> {
-    const timeoutMs = closeTimeoutOf(options) ?? DRAIN_TIMEOUT_MS
+  /** Starts the node before any worker. */
+  async lead(settings: NodeSettings): Promise<void> {
+    checkRuntime()
+    await (this.#node ??= this.#start(settings)).started
+  }
+
+  async close(options: CloseWorkerOptions | boolean, disconnect?: () => Promise<void>): Promise<void> {
+    const closing = this.#close(closeTimeoutOf(options) ?? DRAIN_TIMEOUT_MS).then(disconnect)
+    const workers = [...this.#workers.values()]
+    return withoutOwnAttempt(
+      closing,
+      () => workers.flatMap(({ running }) => running),
+      this.#connection.platform.clock,
+    )
+  }
+
+  async #close(timeoutMs: number): Promise<void> {
     this.#isClosed = true
     await this.#node?.started.catch(() => {})
     await this.#stop(timeoutMs)
@@ -108,7 +127,7 @@ export class HandlerWorkers {
   }
 
   async #stop(timeoutMs: number): Promise<void> {
-    await Promise.all([...this.#workers.values()].map(worker => worker.close({ timeoutMs })))
+    await Promise.all([...this.#workers.values()].map(worker => worker.stop(timeoutMs)))
     const node = this.#node
     this.#node = undefined
     if (node !== undefined) this.#nodeClosed = node.handle.close()

@@ -1,10 +1,12 @@
 // `queue.work` runs handlers in the application's thread, and everything else in a node with a thread of its own. So a handler
 // that blocks costs neither the session nor the leader's office. `HandlerWorkers` is the application's side, and `HandlerNode`
 // the node's. They call each other as this file describes. Attempts take another way: each worker has a port to its pool.
+// With a hub, the node shares the application's thread, and a `Watchdog` stands by for blocks.
 
 import type { MessagePort } from 'node:worker_threads'
 import type { ConnectOptions } from '@conclave/client'
 import type { Endpoint, LogFields, LogLevel, TlsOptions } from '@conclave/core'
+import type { StartGate } from '../../run/thread/attempt-host.ts'
 import type { WorkOptions } from '../../tasks/queue-worker.ts'
 import type { PoolSpec } from '../pool.ts'
 import type { SentError } from './port-calls.ts'
@@ -24,15 +26,15 @@ export type NodeSettings = Pick<WorkOptions, (typeof NODE_SETTINGS)[number]>
 
 export interface StartedNode {
   readonly nodeId: string
-  /** The folder of this cluster's large values. */
-  readonly valuesFolder: string
+  /** The folder of this cluster's large values. Absent with a hub. */
+  readonly valuesFolder: string | undefined
 }
 
 /** What the node serves. */
 export interface NodeCalls {
   start(settings: NodeSettings): Promise<StartedNode>
   /** Resolves when a leader knows the pool, or when none has answered for a while. */
-  open(spec: PoolSpec, maxBlockedMs: number): Promise<void>
+  open(spec: PoolSpec, maxBlockedMs: number): Promise<StartGate | undefined>
   change(pool: string, change: { readonly slots?: number; readonly isPaused?: boolean }): void
   /** Resolves when the pool is closed. */
   leave(pool: string, withinMs: number): Promise<void>

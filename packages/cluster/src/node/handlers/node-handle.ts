@@ -1,15 +1,16 @@
-import { MessageChannel, Worker, type MessagePort } from 'node:worker_threads'
+import { Worker, MessagePort } from 'node:worker_threads'
 import type { HostProvider } from '@conclave/client'
 import { shippedFile, silentLogger, UsageError, type TlsOptions } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { HandlerNode, type StartNode } from './handler-node.ts'
+import { channelFor } from './local-port.ts'
 import type { ApplicationCalls, NodeCalls, NodeSettings, NodeThreadData } from './node-calls.ts'
 import { PortCalls, receiveError } from './port-calls.ts'
 
 export interface NodeHandleOptions {
   readonly connection: ResolvedConnection
   readonly settings: NodeSettings
-  /** For a connection with a `platform` of its own, which no other thread can use. Its node shares the application's thread. */
+  /** For a hub, and for a `platform` that no other thread can use. The node then shares the application's thread. */
   readonly startNode: StartNode
   readonly onLeaderless: (reason: string | undefined) => void
   readonly onFailure: (error: Error) => void
@@ -26,8 +27,9 @@ export class NodeHandle {
   constructor(options: NodeHandleOptions) {
     this.#options = options
     const { connection, startNode } = options
-    const { port1, port2: port } = new MessageChannel()
-    if (connection.session.platform === undefined) this.#thread = this.#startThread(port)
+    const { port1, port2: port } = channelFor(connection)
+    if (connection.session.platform === undefined && port instanceof MessagePort)
+      this.#thread = this.#startThread(port)
     else {
       const own = { ...connection, signal: undefined, session: { ...connection.session, signal: undefined } }
       new HandlerNode({ port, startNode, connection: () => Promise.resolve(own) })

@@ -1,4 +1,3 @@
-import type { MessagePort, TransferListItem } from 'node:worker_threads'
 import {
   ClosedError,
   codeOf,
@@ -8,6 +7,7 @@ import {
   UsageError,
   type Deferred,
 } from '@conclave/core'
+import type { Port } from '../../run/borrowed-thread.ts'
 
 /** An error on its way to another thread. Cloning would drop its class and its code. */
 export interface SentError {
@@ -30,12 +30,12 @@ type Functions<Api> = { readonly [Name in keyof Api]: (...parameters: never[]) =
 
 /** Calls the functions that the other end of a port serves, and serves functions to it. */
 export class PortCalls<Remote extends Functions<Remote>> {
-  readonly #port: MessagePort
+  readonly #port: Port
   readonly #open = new Map<number, Deferred<unknown>>()
   #lastNumber = 0
   #failure: Error | undefined
 
-  constructor(port: MessagePort, served: object) {
+  constructor(port: Port, served: object) {
     this.#port = port
     port.on('message', (message: Message) => {
       if (message.name !== undefined) return void this.#serve(served, message)
@@ -49,7 +49,7 @@ export class PortCalls<Remote extends Functions<Remote>> {
   async call<Name extends keyof Remote>(
     name: Name,
     parameters: Parameters<Remote[Name]>,
-    transfer?: readonly TransferListItem[],
+    transfer?: readonly object[],
   ): Promise<Awaited<ReturnType<Remote[Name]>>> {
     if (this.#failure !== undefined) throw this.#failure
     const open = deferred<unknown>()

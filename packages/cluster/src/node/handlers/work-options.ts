@@ -1,12 +1,10 @@
-import { checkOptions, unknownOptionError, UsageError } from '@conclave/core'
-import { checkTaskName } from '../../jobs/job-submission.ts'
+import { unknownOptionError, UsageError } from '@conclave/core'
 import { CODE_VERSION } from '../../link/messages.ts'
-import type { AnyTask } from '../../run/thread/load-tasks.ts'
 import type { TaskMiddleware } from '../../tasks/middleware.ts'
 import type { CloseWorkerOptions, WorkOptions } from '../../tasks/queue-worker.ts'
 import { isLabels } from '../../tasks/task-options.ts'
-import { ANY_TASK, functionNameOf } from '../../tasks/task.ts'
 import { NODE_SETTINGS, type NodeSettings } from './node-calls.ts'
+import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
 
 const OPTIONS: readonly string[] = [
   'concurrency',
@@ -16,6 +14,7 @@ const OPTIONS: readonly string[] = [
   'maxBlockedMs',
   ...NODE_SETTINGS,
 ]
+const MAX_EXIT_CODE = 255
 const MIN_BLOCKED_MS = 1_000
 
 export interface ResolvedWork {
@@ -73,9 +72,11 @@ export function checkConcurrency(concurrency: number): void {
 }
 
 /** Throws `UsageError`. `close` is often a listener, and then gets the name of a signal or a similar argument. */
-export function closeTimeoutOf(options: CloseWorkerOptions): number | undefined {
+export function closeTimeoutOf(options: CloseWorkerOptions | boolean): number | undefined {
+  if (options === true) return 0
+  if (typeof options === 'number' && options > MAX_EXIT_CODE) warnOfIgnored('close', options)
   if (typeof options !== 'object' || options === null) return undefined
-  checkOptions('close', options, { timeoutMs: true })
+  reviewOptions('close', options, { timeoutMs: true })
   const { timeoutMs } = options
   if (timeoutMs === undefined || (typeof timeoutMs === 'number' && timeoutMs >= 0)) return timeoutMs
   throw new UsageError(`timeoutMs is ${timeoutMs}; it must be a number of milliseconds from 0`)
@@ -89,48 +90,5 @@ export function checkSameNode(first: NodeSettings, later: NodeSettings): void {
     throw new UsageError(
       `${name} is ${later[name]}, but the first worker of this connection has ${used ?? 'the default'}; give the option to that worker`,
     )
-  }
-}
-
-/** The handlers of a worker, by name. */
-export class HandlerTable {
-  readonly #handlers = new Map<string, { readonly given: unknown; readonly run: AnyTask }>()
-
-  /** Throws `UsageError`. */
-  constructor(handlers: unknown) {
-    if (typeof handlers === 'function')
-      this.#handlers.set(ANY_TASK, { given: undefined, run: handlers as AnyTask })
-    else if (typeof handlers === 'object' && handlers !== null && !Array.isArray(handlers)) {
-      // A module may export other things beside its tasks.
-      const isModule = Reflect.get(handlers, Symbol.toStringTag) === 'Module'
-      for (const [name, given] of Object.entries(handlers)) {
-        if (typeof given === 'function') this.#add(name, given as AnyTask, handlers)
-        else if (!isModule) throw new UsageError(`the handler '${name}' is not a function`)
-      }
-    }
-    if (this.#handlers.size === 0)
-      throw new UsageError(
-        'work takes a function, or an object whose own properties are functions: { send: mail => mailer.send(mail) }',
-      )
-  }
-
-  get names(): string[] {
-    return [...this.#handlers.keys()]
-  }
-
-  /** The leader assigns only tasks that have a handler. */
-  find(task: string): AnyTask {
-    return (this.#handlers.get(functionNameOf(task)) ?? this.#handlers.get(ANY_TASK))!.run
-  }
-
-  nameOf(run: unknown): string | undefined {
-    return this.names.find(name => name !== ANY_TASK && this.#handlers.get(name)!.given === run)
-  }
-
-  #add(name: string, given: AnyTask, owner: object): void {
-    checkTaskName(name)
-    if (name.includes('#'))
-      throw new UsageError(`a handler belongs to no module; name it '${functionNameOf(name)}'`)
-    this.#handlers.set(name, { given, run: given.bind(owner) })
   }
 }

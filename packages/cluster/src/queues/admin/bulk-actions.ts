@@ -1,7 +1,7 @@
 // An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices.
 // The leader keeps nothing between two requests. So each request is short, and the next leader can go on.
 
-import type { TaskId } from '../../tasks/task-id.ts'
+import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type {
@@ -15,16 +15,20 @@ import type {
   Target,
 } from '../model/control.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
+import type { SweepRequest, Swept } from '../model/messages.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { releaseJobs } from '../rules/journals/child-jobs.ts'
-import { audit, noteAction } from '../rules/tasks/actions.ts'
+import { audit, noteAction, UNKNOWN_ACTOR } from '../rules/tasks/actions.ts'
 import { applyChanges, isDelayed } from './changing.ts'
 import { expireTask, removeTask, revive } from '../rules/tasks/dead-letters.ts'
+import { replaceInsteadOfRetry } from '../rules/tasks/debouncing.ts'
+import { endOwnHold } from '../rules/tasks/postponing.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { shelvesOf } from '../shelf/shelf-counts.ts'
 import { shortenBackoffs } from '../rules/flows/step-runs.ts'
+import { eraseTask } from './removals.ts'
 import { matcherOf } from './search/task-matching.ts'
 import { dueAtMsOf, fieldsOf, type LiveTask, type SearchState } from './search/task-views.ts'
 
@@ -35,9 +39,10 @@ const SLICE_BYTES = 4 * BATCH_BYTES
 /** A request stops dropping whole shelves when they have this many tasks. */
 const MAX_DROPPED = 100_000
 /** How many shelves an action brings back at once. */
-export const MAX_AHEAD = 3
+const MAX_AHEAD = 3
 
 function fits(state: QueueState, action: BulkAction, task: LiveTask): boolean {
+  if (action === 'remove') return true
   if (action !== 'runNow')
     return fieldsOf(state, task).details?.state === (action === 'cancel' ? undefined : 'dead')
   return typeof task === 'number' ? isDelayed(state, task) : dueAtMsOf(state, task) > state.ports.now()
@@ -48,7 +53,7 @@ export function targetOf(state: QueueState, action: BulkAction, task: LiveTask):
   if (!fits(state, action, task)) return undefined
   const { id, ticket, orderKey, details } = fieldsOf(state, task)
   if (typeof task === 'number') return details?.parentId === undefined ? [id, ticket] : [id, ticket, 'child']
-  const keepsOrder = orderKey !== undefined && (action === 'cancel' || action === 'retry')
+  const keepsOrder = orderKey !== undefined && action !== 'discard' && action !== 'runNow'
   return keepsOrder ? [id, ticket] : [id, ticket, state.tasks.tickets[task.shelf.row]!]
 }
 
@@ -92,15 +97,19 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
     // The worker has not said whether the task still waits, and the filter depends on that.
     if (filter.state !== undefined && row !== NONE && state.ready.phaseOf(row) === Phase.held) break
     // A dead letter with another ticket has been retried meanwhile, and has died again.
-    const isSame = action === 'cancel' || tasks.tickets[row] === target[1]
+    const isSame = action === 'cancel' || action === 'remove' || tasks.tickets[row] === target[1]
     if (row !== NONE && isMatch[handled]! && isSame && fits(state, action, row)) {
       act(state, row, request, spread && Math.round(spread.firstMs + handled * spread.stepMs))
       count++
-    } else if (isDone(state, action, target)) count++
+    } else if (isDone(state, action, target)) {
+      // The removal of its parent has only cancelled it.
+      if (action === 'remove') eraseTask(state, target[0], by)
+      count++
+    }
   }
   // The caller repeats a request that has handled nothing.
   if (total !== undefined && handled > 0)
-    audit(state, { by, action: `queue.${action}All`, subject: queue, count: total })
+    audit(state, { by, action: request.auditAs ?? `queue.${action}All`, subject: queue, count: total })
   return { handled, count }
 }
 
@@ -120,7 +129,8 @@ export function discardShelves(
     // The last leader may have discarded it.
     if (tasks.rowOf(sampleId) === NONE && ledger.shelves.withId(sampleId) === undefined) count += size
   }
-  if (total !== undefined) audit(state, { by, action: 'queue.discardAll', subject: queue, count: total })
+  if (total !== undefined)
+    audit(state, { by, action: request.auditAs ?? 'queue.discardAll', subject: queue, count: total })
   return { handled, count }
 }
 
@@ -171,7 +181,18 @@ function discardShelf(state: QueueState, shelving: Shelving, shelf: Shelf): void
   if (state.jobsOfTasks.size > 0) for (const id of shelf.ids()) releaseJobs(state, id)
 }
 
-export function act(
+/** Retries or discards one dead letter. */
+export function applyToDeadLetter(state: QueueState, id: TaskId, request: SweepRequest): Swept {
+  const { type, queue, by = UNKNOWN_ACTOR } = request
+  const row = state.ledger.find(id)
+  if (state.tasks.details[row]?.state !== 'dead' || state.tasks.kinds[row]!.queue.name !== queue)
+    return { count: 0 }
+  act(state, row, { action: type, by })
+  audit(state, { by, action: `task.${type}`, subject: formatTaskId(id), queue })
+  return { count: 1 }
+}
+
+function act(
   state: QueueState,
   row: Row,
   { action, by }: Pick<ApplyRequest, 'action' | 'by'>,
@@ -180,14 +201,18 @@ export function act(
   switch (action) {
     case 'cancel':
       return cancelTask(state, row, by)
+    case 'remove':
+      return eraseTask(state, state.tasks.ids[row]!, by)
     case 'discard':
       return removeTask(state, row)
     case 'retry':
-      return revive(state, row, { by, delayMs })
+      if (!replaceInsteadOfRetry(state, row, by)) revive(state, row, { by, delayMs })
+      return
     case 'runNow': {
       const leftMs = Math.max(0, Math.floor(state.ready.dueAtMsOf(row) - state.ports.now()))
       state.log.beginGroup()
       noteAction(state, row, { action: 'change', by, detail: 'run now' })
+      endOwnHold(state, row)
       shortenBackoffs(state, row, delayMs)
       return applyChanges(state, row, { delayMs: Math.min(delayMs ?? 0, leftMs) })
     }
@@ -197,7 +222,7 @@ export function act(
 /** Whether the action has reached this target already: through its parent, or under the last leader. */
 function isDone({ ledger, tasks }: QueueState, action: BulkAction, [id, ticket]: Target): boolean {
   const row = ledger.find(id)
-  if (action === 'cancel') return ledger.outcomeOf(id)?.status === 'cancelled'
+  if (action === 'cancel' || action === 'remove') return ledger.outcomeOf(id)?.status === 'cancelled'
   if (action === 'discard') return row === NONE && ledger.outcomeOf(id) === undefined
   return row === NONE ? ledger.outcomeOf(id) !== undefined : tasks.tickets[row] !== ticket
 }

@@ -11,6 +11,8 @@ import type { ChangeAnswer, ChangeRequest, Changes } from '../model/control.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { audit, noteAction } from '../rules/tasks/actions.ts'
 import { revive } from '../rules/tasks/dead-letters.ts'
+import { replaceInsteadOfRetry } from '../rules/tasks/debouncing.ts'
+import { endOwnHold } from '../rules/tasks/postponing.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'
 import { internKind, ownOptionsOf } from '../rules/tasks/kinds.ts'
 import { entriesFrom, writeRewind } from '../rules/flows/rewinding.ts'
@@ -34,7 +36,10 @@ export function answerChange(state: AdmissionState, request: ChangeRequest): Cha
     const kind = changes.priority === undefined ? undefined : kindWith(state, row, changes.priority)
     if (typeof kind === 'string') return { type: 'full', reason: kind }
     noteAction(state, row, { action: 'change', by, detail: describe(request) })
-    if (verb === 'runNow') shortenBackoffs(state, row)
+    if (verb === 'runNow') {
+      endOwnHold(state, row)
+      shortenBackoffs(state, row)
+    }
     applyChanges(state, row, changes, { kind, token })
     if (verb === 'runNow') putFirstWhenDurable(state, row)
   }
@@ -105,6 +110,8 @@ function lackOfRoom(state: AdmissionState, row: Row, input: string): ChangeAnswe
 
 function retryChanged(state: AdmissionState, row: Row, request: ChangeRequest): void {
   const { changes, fromStep, token, by } = request
+  // A new input is the latest change itself.
+  if (changes.input === undefined && replaceInsteadOfRetry(state, row, by)) return
   const { journal } = state.tasks.details[row]!
   const dropped = fromStep === undefined ? [] : entriesFrom(journal!, findEntry(journal, fromStep)!)
   const children = new Set(dropped.flatMap(({ childId }) => childId ?? []))

@@ -7,6 +7,8 @@ import type { Shelving } from '../rules/cold/shelving.ts'
 import { applyToTargets, discardShelves, removeQueue } from './bulk-actions.ts'
 import { answerChange } from './changing.ts'
 import { resolveAddress } from '../rules/cold/name-lookup.ts'
+import { audit } from '../rules/tasks/actions.ts'
+import { endHolds } from '../rules/tasks/postponing.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
 /** Throws `UsageError` if an old node could not read the result. */
@@ -25,13 +27,23 @@ export function answerControl(state: QueueState, shelving: Shelving, request: Co
       return applyToTargets(state, shelving, request)
     case 'discardShelves':
       return discardShelves(state, shelving, request)
+    case 'endHolds': {
+      const queue = state.ledger.catalogue.queues.get(request.queue)
+      if (queue === undefined) return true
+      state.log.beginGroup()
+      endHolds(state, queue, { key: request.key })
+      audit(state, { by: request.by, action: 'queue.endWaits', subject: queue.name })
+      return true
+    }
     case 'removeQueue':
       return removeQueue(state, shelving, request)
   }
 }
 
 function refusalInFormat1(request: ControlRequest): string | undefined {
+  if (request.type === 'endHolds') return 'waits cannot be ended'
   if (request.type === 'removeQueue') return 'a queue cannot be removed'
+  if (request.type === 'apply' && request.action === 'remove') return 'tasks cannot be removed'
   if (request.type === 'change' || (request.type === 'apply' && request.action === 'runNow'))
     return 'tasks cannot be changed'
   return request.type === 'apply' && request.spread !== undefined ? 'retries cannot be spread' : undefined

@@ -14,6 +14,7 @@ import type { QueueState } from '../state/queue-state.ts'
 import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
 import { countsOf } from './search/row-source.ts'
 import { fullViewOf, STATES } from './search/task-views.ts'
+import { waitsOfQueue } from './search/waits.ts'
 
 /** Finding the oldest tasks visits every row. With many rows, the result is cached for this long. */
 const AGES_MS = 1_000
@@ -51,7 +52,7 @@ export class Inspection {
         for (const field of Object.keys(counts) as (keyof Counts)[]) counts[field] += task[field]
       const oldestWaitingMs = tasks.reduce((most, task) => Math.max(most, task.oldestWaitingMs), 0)
       const shelves = queue === undefined ? [] : [...shelvesOf(this.#state.ledger.shelves, queue)]
-      return {
+      const stats = {
         name: each,
         ...counts,
         oldestWaitingMs,
@@ -62,6 +63,8 @@ export class Inspection {
         settings: queue?.settings ?? DEFAULT_SETTINGS,
         tasks,
       }
+      const waits = queue === undefined ? [] : waitsOfQueue(this.#state, queue, stats)
+      return waits.length === 0 ? stats : { ...stats, waits }
     })
   }
 

@@ -36,6 +36,9 @@ const STAYING_SHARE = 1 / 8
 /** One move takes at most this many times the limits. */
 const MOVE_FACTOR = 8
 const MAX_MERGED = 8
+/** Removals gather for this long, or up to this number, because each amendment rewrites whole bundles. */
+const AMEND_DELAY_MS = 10_000
+export const MANY_REMOVALS = 20_000
 
 export interface StoreState {
   readonly isOpen: boolean
@@ -46,6 +49,8 @@ export type ArchiveWork =
   | { readonly type: 'move'; readonly pages: readonly OutcomePage[] }
   /** The volumes are adjacent. Merging a single volume rebuilds its index. */
   | { readonly type: 'merge'; readonly volumes: readonly Volume[] }
+  /** Writes the `Amendments` into all pages, and then into all volumes. Call `resumeMoves` in between. */
+  | { readonly type: 'amend' }
   | { readonly type: 'prune'; readonly volumes: readonly [Volume] }
   | { readonly type: 'return'; readonly volumes: readonly Volume[] }
 
@@ -55,6 +60,7 @@ export class ArchiveMachine {
   readonly #limits: ArchiveLimits
   #isMoving = false
   #isTending = false
+  #amendAtMs = Infinity
   readonly #damagedPages = new Set<number>()
   /** Both sets identify a volume by its contents object. A worn volume has lost one copy of an object. */
   readonly #worn = new Set<string>()
@@ -67,7 +73,9 @@ export class ArchiveMachine {
 
   /** When `takeWork` has work, unless something else happens first. */
   get wakeAtMs(): number {
-    return this.#isTending ? Infinity : Math.min(...this.#volumes.map(volume => this.#pruneAtMs(volume)))
+    // An amendment that is due waits for the end of the move.
+    if (this.#isTending || (this.#isMoving && this.#amendAtMs < Infinity)) return Infinity
+    return Math.min(this.#amendAtMs, ...this.#volumes.map(volume => this.#pruneAtMs(volume)))
   }
 
   /** Whether a volume waits for a merge, because it has a damaged object. */
@@ -79,10 +87,16 @@ export class ArchiveMachine {
 
   /** Call `finish` for each piece, after the method that applies its result. */
   takeWork(store: StoreState, nowMs: number): ArchiveWork[] {
+    const isReturning = store.isClosing && this.#volumes.length > 0
+    if (this.#mustAmend(nowMs) && !this.#isTending && !isReturning) {
+      if (this.#isMoving) return []
+      this.#isMoving = this.#isTending = true
+      return [{ type: 'amend' }]
+    }
     const move = this.#isMoving || !store.isOpen ? undefined : this.#nextMove()
     const other = this.#isTending
       ? undefined
-      : store.isClosing && this.#volumes.length > 0
+      : isReturning
         ? { type: 'return' as const, volumes: this.#volumes }
         : (this.#nextPrune(nowMs) ?? (store.isOpen ? this.#nextMerge(nowMs) : undefined))
     this.#isMoving ||= move !== undefined
@@ -93,6 +107,17 @@ export class ArchiveMachine {
   finish({ type }: ArchiveWork): void {
     if (type === 'move') this.#isMoving = false
     else this.#isTending = false
+    if (type === 'amend') this.#amendAtMs = Infinity
+  }
+
+  resumeMoves(): void {
+    this.#isMoving = false
+  }
+
+  /** Puts amended pages in the place of a page. Returns `undefined` if a fold has dropped it meanwhile. */
+  replacePage(old: OutcomePage, pages: readonly LoosePage[]): PackedOutcomes[] | undefined {
+    const at = this.#ledger.outcomePages.indexOf(old)
+    return at < 0 ? undefined : this.#splicePages(at, 1, pages)
   }
 
   /** Returns the numbers of the pages that leave the ledger. A fold may have dropped the others meanwhile. */
@@ -119,14 +144,13 @@ export class ArchiveMachine {
 
   /** Replaces the volumes by these pages. */
   returned(volumes: readonly Volume[], loose: readonly LoosePage[]): PackedOutcomes[] {
-    const ledger = this.#ledger
-    const pages = loose.toSorted((a, b) => a.page.number - b.page.number)
-    const listed = pages.map(({ page }) => ({ ...page, number: ledger.nextPage++ }))
-    const packed = pages.map(({ data }, at) => ({ number: listed[at]!.number, data }))
+    const ageOf = ({ page }: LoosePage): number => page.firstNumber ?? page.number
     this.replace(volumes, undefined)
-    ledger.outcomePages = [...listed, ...ledger.outcomePages]
-    ledger.archive.returned.push(...packed)
-    return packed
+    return this.#splicePages(
+      0,
+      0,
+      loose.toSorted((a, b) => ageOf(a) - ageOf(b)),
+    )
   }
 
   /** The page could not be read. It stays on the servers, until it expires or a repair gives it up. */
@@ -161,6 +185,24 @@ export class ArchiveMachine {
 
   get #volumes(): readonly Volume[] {
     return this.#ledger.archive.volumes
+  }
+
+  /** The new pages get numbers, and the next fold writes them. */
+  #splicePages(start: number, count: number, pages: readonly LoosePage[]): PackedOutcomes[] {
+    const ledger = this.#ledger
+    const listed = pages.map(({ page }) => ({ ...page, number: ledger.nextPage++ }))
+    const packed = pages.map(({ data }, at) => ({ number: listed[at]!.number, data }))
+    ledger.outcomePages = ledger.outcomePages.toSpliced(start, count, ...listed)
+    ledger.archive.returned.push(...packed)
+    return packed
+  }
+
+  /** A new retention is urgent, because nothing can expire as a whole until it is written. */
+  #mustAmend(nowMs: number): boolean {
+    const { isEmpty, hasRetentions, removals } = this.#ledger.archive.amendments
+    const delayMs = hasRetentions || removals >= MANY_REMOVALS ? 0 : AMEND_DELAY_MS
+    if (!isEmpty) this.#amendAtMs = Math.min(this.#amendAtMs, nowMs + delayMs)
+    return this.#amendAtMs <= nowMs
   }
 
   #nextMove(): ArchiveWork | undefined {

@@ -1,5 +1,6 @@
 // A bundle is one object with verbatim pages of outcomes, so moving a page encodes nothing.
 
+import type { Amendments } from '../ledger/amendments.ts'
 import { coversAny } from '../ledger/id-ranges.ts'
 import { packInGroups } from '../ledger/outcome-pages.ts'
 import {
@@ -9,7 +10,7 @@ import {
   type ScannedPage,
   type Summary,
 } from '../ledger/outcome-summary.ts'
-import { readOutcomes, type Outcome, type OutcomePage } from '../ledger/outcome.ts'
+import { awaitableUntilMs, readOutcomes, type Outcome, type OutcomePage } from '../ledger/outcome.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 
 /** A page of outcomes outside of the ledger. Its number only tells its age. */
@@ -43,6 +44,22 @@ export function preparePage({ page, data }: LoosePage, path: string): MovingPage
     page: { ...page, ...packed.page },
     data: packed.data,
     scanned: scanOutcomes(packed.data, path),
+  }))
+}
+
+/** Returns the pages that replace this page, or `undefined` if the amendments change nothing in it. */
+export function amendPage(
+  { page, data }: LoosePage,
+  path: string,
+  { amendments, nowMs }: { readonly amendments: Amendments; readonly nowMs: number },
+): LoosePage[] | undefined {
+  const { outcomes } = readOutcomes(data, path)
+  const amended = outcomes.map(amendments.apply)
+  if (amended.every((outcome, at) => outcome === outcomes[at])) return undefined
+  const kept = amended.filter(outcome => awaitableUntilMs(outcome) > nowMs)
+  return packInGroups(kept, outcomes.at(-1)!.endedAtMs, () => undefined).map(packed => ({
+    page: { firstNumber: page.number, ...page, ...packed.page },
+    data: packed.data,
   }))
 }
 

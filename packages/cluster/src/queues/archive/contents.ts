@@ -16,6 +16,8 @@ export interface BundleEntry extends Summary {
   readonly bytes: number
   readonly firstId: number
   readonly lastId: number
+  /** The indexes may name outcomes that the bundle no longer has. */
+  readonly isAmended?: true
 }
 
 export interface BlockEntry {

@@ -1,21 +1,19 @@
-import { currentActor, orAborted, sleep, UsageError } from '@conclave/core'
+import { currentActor, orAborted, silentLogger, sleep, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
 import { checkByRules, FLAG, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
-import type {
-  Applied,
-  ApplyRequest,
-  BulkAction,
-  ControlRequest,
-  DiscardShelvesRequest,
-  Removal,
-  Selected,
-  Selection,
-  ShelfTarget,
-  Target,
-} from '../model/control.ts'
-import { encodeFilter, FILTER_OPTIONS, type TaskFilter } from '../model/task-filter.ts'
-import { DEFAULT_WAIT_MS } from './commands.ts'
+import type { BulkAction, Removal } from '../model/control.ts'
+import { bulkSteps, type Ask, type BulkPlan } from '../model/bulk-steps.ts'
+import type { Swept } from '../model/messages.ts'
+import {
+  encodeFilter,
+  ENDED_STATES,
+  FILTER_OPTIONS,
+  LIVE_STATES,
+  statesOf,
+  type TaskQuery,
+} from '../model/task-filter.ts'
+import type { QueuedTaskState } from '../model/views.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
 /** The options of a bulk action. `timeoutMs` limits each request. An abort leaves the action half done. */
@@ -34,6 +32,18 @@ export type ListSchedules = () => Promise<
   readonly { readonly name: string; readonly queue?: string | undefined }[]
 >
 
+export type EndWaitsOptions = WaitOptions & { readonly key?: string | undefined }
+
+const END_WAITS_RULES: Rules<EndWaitsOptions> = {
+  key: QUEUED_TASK_RULES.key,
+  timeoutMs: UNCHECKED,
+  signal: UNCHECKED,
+}
+const POSTPONED: TaskQuery = {
+  state: 'delayed',
+  errorPattern: 'RetryLaterError: the task asks to run again in # ms',
+}
+
 const BULK_RULES: Rules<BulkOptions> = { dryRun: FLAG, timeoutMs: UNCHECKED, signal: UNCHECKED }
 const SPREAD_RULES: Rules<SpreadOptions> = { ...BULK_RULES, spreadMs: QUEUED_TASK_RULES.delayMs }
 const FILTER_RULES = Object.fromEntries(Object.keys(FILTER_OPTIONS).map(name => [name, UNCHECKED]))
@@ -42,18 +52,24 @@ const METHODS = {
   retry: 'retryAll',
   discard: 'discardAll',
   runNow: 'runAllNow',
+  remove: 'removeAll',
 } as const
 
-/** A request of this size takes the leader a few milliseconds. */
-const TARGETS_PER_REQUEST = 1_000
-/** A larger action handles its targets shelf by shelf, except for tasks with order keys. */
-const MAX_IN_TURN = 10_000
+const STATES_OF: Readonly<Record<(typeof METHODS)[BulkAction], readonly QueuedTaskState[]>> = {
+  cancelAll: ['waiting', 'delayed', 'running', 'parked'],
+  retryAll: ['dead'],
+  discardAll: ['dead'],
+  removeAll: [...LIVE_STATES, ...ENDED_STATES],
+  // A delayed task behind its order key is `waiting`, and a flow in the backoff of a step is `parked`.
+  runAllNow: ['waiting', 'delayed', 'parked'],
+}
+
 /** How long to wait while the servers are behind. */
 const BUSY_MS = 50
 /** How often `remove` empties a queue before it gives up. */
 const MAX_REMOVAL_ROUNDS = 10
 
-/** The actions on many tasks of one queue. The leader's side is `admin/bulk-actions.ts`. */
+/** The actions on many tasks of one queue. */
 export class BulkActions {
   readonly #connection: QueueConnection
   readonly #queue: string
@@ -66,7 +82,7 @@ export class BulkActions {
   }
 
   /** Resolves to the number of tasks. */
-  async apply(action: BulkAction, given: TaskFilter, options: SpreadOptions = {}): Promise<number> {
+  async apply(action: BulkAction, given: TaskQuery, options: SpreadOptions = {}): Promise<number> {
     const method = METHODS[action]
     // An array, a date or a promise has no fields of a filter, and would match every task by mistake.
     if (Object.prototype.toString.call(given) !== '[object Object]')
@@ -78,25 +94,40 @@ export class BulkActions {
         `${unset} in the filter of ${method} is undefined; to match all tasks, leave it out`,
       )
     checkByRules(method, options, action === 'retry' || action === 'runNow' ? SPREAD_RULES : BULK_RULES)
-    const { dryRun, spreadMs = 0, ...wait } = options
-    const selection: Selection = { action, queue: this.#queue, filter: encodeFilter(given) }
-    const by = currentActor()
-    if (dryRun === true)
-      return action === 'runNow' ? (await this.#select(selection, wait)).length : this.#count(selection, wait)
-    const discarded = action === 'discard' ? await this.#discardShelves(selection, by, wait) : undefined
-    const targets = await this.#select(selection, wait)
-    const stepMs = spreadMs / targets.length
-    const requestAt = (at: number): ApplyRequest => ({
-      type: 'apply',
-      ...selection,
-      targets: targets.slice(at, at + TARGETS_PER_REQUEST),
-      spread: spreadMs === 0 ? undefined : { firstMs: at * stepMs, stepMs },
-      total: at === 0 && discarded === undefined ? targets.length : undefined,
-      by,
-    })
-    const count = (discarded ?? 0) + (await this.#send(targets.length, requestAt, wait))
-    if (action === 'cancel' && count > 0) await this.#connection.awaitWorkers(wait.signal)
+    const { dryRun, spreadMs, ...wait } = options
+    const filter = encodeFilter(given)
+    const misfit = whyNoMatch(method, filter)
+    if (misfit !== undefined && typeof filter.state !== 'string') throw new UsageError(misfit)
+    // Programs of 0.4.0 may pass any single state, and rely on the count 0.
+    if (misfit !== undefined) this.#warn(misfit)
+    const count = await this.#run({ action, filter, dryRun, spreadMs }, wait)
+    if ((action === 'cancel' || action === 'remove') && count > 0 && dryRun !== true)
+      await this.#connection.awaitWorkers(wait.signal)
     return count
+  }
+
+  /** Like `apply` with an empty filter, but it also works under a leader of 0.3.0. */
+  async applyToDead(type: 'retry' | 'discard', wait: WaitOptions = {}): Promise<number> {
+    try {
+      return await this.#run({ action: type, filter: {}, auditAs: `dead-letters.${type}` }, wait)
+    } catch (error) {
+      if (!this.#connection.hasOutdatedLeader || !(error instanceof UsageError)) throw error
+    }
+    for (let total = 0, before: number | undefined; ;) {
+      const swept: Swept = await this.#connection.ask({ type, queue: this.#queue, before }, wait)
+      total += swept.count
+      before = swept.before
+      if (before === undefined) return total
+      if (swept.count === 0) await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
+    }
+  }
+
+  /** The holds end first. Otherwise this could end the hold that a released task asks for anew. */
+  async endWaits(options: EndWaitsOptions = {}): Promise<number> {
+    checkByRules('endWaits', options, END_WAITS_RULES)
+    const { key, ...wait } = options
+    await this.#connection.askCurrent({ type: 'endHolds', queue: this.#queue, key, by: currentActor() }, wait)
+    return this.apply('runNow', { ...POSTPONED, ...(key !== undefined && { key }) }, wait)
   }
 
   /** A task may die while others are cancelled, so the dead letters go last. */
@@ -125,7 +156,7 @@ export class BulkActions {
   }
 
   /** The schedule's next run would create the queue again, without its limits. */
-  async #refuseScheduled({ timeoutMs = DEFAULT_WAIT_MS, signal }: WaitOptions): Promise<void> {
+  async #refuseScheduled({ timeoutMs = this.#connection.waitMs, signal }: WaitOptions): Promise<void> {
     const { platform } = this.#connection.source
     const schedules = await limited(platform.clock, 'listing the schedules', { timeoutMs, signal }, own =>
       orAborted(this.#listSchedules(), own),
@@ -137,76 +168,25 @@ export class BulkActions {
       )
   }
 
-  /** Returns the targets in the order in which the action must take them. */
-  async #select(selection: Selection, wait: WaitOptions): Promise<Target[]> {
-    const targets: Target[] = []
-    for (let after: number | undefined = 0; after !== undefined;) {
-      const selected: Selected = await this.#connection.askCurrent(
-        { type: 'select', ...selection, after },
-        wait,
-      )
-      targets.push(...selected.targets)
-      after = selected.next
-    }
-    if (selection.action !== 'cancel') return byShelf(targets)
-    // Cancel the newest first and children last. Otherwise a successor would start, or a parent resume.
-    targets.reverse()
-    const isChild = ([, , group]: Target): boolean => group === 'child'
-    return byShelf(targets.filter(target => !isChild(target))).concat(targets.filter(isChild))
+  #warn(message: string): void {
+    const { logger } = this.#connection.source
+    if (logger === silentLogger) process.emitWarning(message, 'ConclaveWarning')
+    else logger.log('warn', message, { queue: this.#queue })
   }
 
-  #count(selection: Selection, wait: WaitOptions): Promise<number> {
-    return this.#connection.askCurrent({ type: 'select', ...selection, after: 0, isCount: true }, wait)
-  }
-
-  /** Resolves to the number of tasks, or to `undefined` if no shelf matches as a whole. */
-  async #discardShelves(selection: Selection, by: string, wait: WaitOptions): Promise<number | undefined> {
-    const shelves = await this.#connection.askCurrent<ShelfTarget[]>(
-      { type: 'selectShelves', ...selection },
-      wait,
-    )
-    if (shelves.length === 0) return undefined
-    const total = await this.#count(selection, wait)
-    const requestAt = (at: number): DiscardShelvesRequest => ({
-      type: 'discardShelves',
-      queue: this.#queue,
-      targets: shelves.slice(at, at + TARGETS_PER_REQUEST),
-      total: at === 0 ? total : undefined,
-      by,
-    })
-    return this.#send(shelves.length, requestAt, wait)
-  }
-
-  /** Sends requests until the leader has handled all targets. Resolves to the number of tasks. */
-  async #send(
-    targets: number,
-    requestAt: (at: number) => ControlRequest,
-    wait: WaitOptions,
-  ): Promise<number> {
+  async #run(plan: Omit<BulkPlan, 'queue' | 'by'>, wait: WaitOptions): Promise<number> {
+    const ask: Ask = request => this.#connection.askCurrent(request, wait)
     let count = 0
-    for (let at = 0; at < targets;) {
-      const applied = await this.#connection.askCurrent<Applied>(requestAt(at), wait)
-      at += applied.handled
-      count += applied.count
-      if (applied.handled === 0) await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
-    }
+    for await (const step of bulkSteps(ask, { ...plan, queue: this.#queue, by: currentActor() }))
+      if (step === 'busy') await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
+      else count += step
     return count
   }
 }
 
-/** Groups the targets by shelf. Many shelves may overlap, and the ledger cannot hold them all at once. */
-function byShelf(targets: Target[]): Target[] {
-  if (targets.length <= MAX_IN_TURN) return targets
-  const shelves = new Map<number, Target[]>()
-  for (const target of targets) {
-    const [, , shelf] = target
-    if (typeof shelf === 'number') (shelves.get(shelf) ?? shelves.set(shelf, []).get(shelf)!).push(target)
-  }
-  const ordered: Target[] = []
-  for (const target of targets) {
-    const own = typeof target[2] === 'number' ? shelves.get(target[2])! : undefined
-    if (own === undefined) ordered.push(target)
-    else if (own[0] === target) ordered.push(...own)
-  }
-  return ordered
+/** Returns why a bulk action cannot apply to a state of its filter. @internal */
+export function whyNoMatch(method: keyof typeof STATES_OF, { state = [] }: TaskQuery): string | undefined {
+  const states = STATES_OF[method]
+  const misfit = statesOf({ state }).find(each => !states.includes(each))
+  return misfit && `${method} cannot apply to ${misfit} tasks, only to ${states.join(', ')} tasks`
 }

@@ -1,12 +1,9 @@
 import { AbortedError } from '@conclave/client'
 import { QueueFullError, TaskNotFoundError } from '../model/errors.ts'
 import type { Command } from '../model/messages.ts'
-import { refusalOf, type Entry } from './outbox.ts'
+import { refusalOf, type Entry, newEntry } from './outbox.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import { formatReference } from './task-reference.ts'
-
-/** How long an add waits for room or for the servers. */
-export const DEFAULT_WAIT_MS = 30_000
 
 /** Resolves when the command is durable. Like an add, it is applied exactly once, and needs no leader. */
 export function sendCommand(
@@ -16,25 +13,21 @@ export function sendCommand(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const atMs = connection.source.platform.clock.nowMs()
-    const entry: Entry = {
-      what: command,
-      line,
-      waitMs: DEFAULT_WAIT_MS,
-      atMs,
-      isOver: false,
-      isSent: false,
-      resolve: (_id, status) => {
-        if (status?.[1] === 'refused' && status[3] !== undefined)
-          reject(new QueueFullError(status[3], status[2]))
-        else if (status?.[1] === 'refused') reject(refusalOf(command, status[2]))
-        else if (status?.[1] === 'missing' && command.type === 'send') {
-          const id = formatReference(command.id)
-          reject(new TaskNotFoundError(id, `there is no task '${id}', or it has ended`))
-        } else resolve()
-      },
-      reject,
+    const settle: Entry['resolve'] = (_id, status) => {
+      if (status?.[1] === 'refused' && status[3] !== undefined)
+        reject(new QueueFullError(status[3], status[2]))
+      else if (status?.[1] === 'refused') reject(refusalOf(command, status[2]))
+      else if (status?.[1] === 'missing' && command.type === 'send') {
+        const id = formatReference(command.id)
+        reject(new TaskNotFoundError(id, `there is no task '${id}', or it has ended`))
+      } else resolve()
     }
+    const entry = newEntry(
+      { what: command, line, waitMs: connection.waitMs },
+      connection.clock,
+      settle,
+      reject,
+    )
     pushAbortable(connection, [entry], signal)
   })
 }

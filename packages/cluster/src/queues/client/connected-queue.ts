@@ -1,39 +1,43 @@
-import {
-  checkOptions,
-  currentActor,
-  isCount,
-  orAborted,
-  sleep,
-  unknownOptionError,
-  UsageError,
-} from '@conclave/core'
+import { currentActor, orAborted, sleep, unknownOptionError, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
 import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../tasks/option-rules.ts'
-import { addressOf, OWN_ID } from '../../tasks/own-id.ts'
+import { addressOf, OWN_ID, parseAddress } from '../../tasks/own-id.ts'
 import { diagnoseAdd } from '../../tasks/queue-diagnostics.ts'
-import { checkQueueName, checkTaskOptions } from '../../tasks/queue-options.ts'
+import { checkQueueName, checkTaskOptions, QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueWorker, StartWorker, WorkOptions } from '../../tasks/queue-worker.ts'
 import { waitLending } from '../../tasks/task-wait.ts'
 import type { TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
 import type { ValueEncoding } from '../../tasks/value-encoding.ts'
-import type { FailureGroup, KeyBacklog, QueueEvent } from '../model/insights.ts'
-import type { ItemStatus, Swept } from '../model/messages.ts'
+import type {
+  FailureGroup,
+  KeyBacklog,
+  QueueEvent,
+  QueueEventsOptions,
+  TaskProgress,
+} from '../model/insights.ts'
+import type { ItemStatus } from '../model/messages.ts'
 import type { QueueChanges, QueueSettings } from '../model/queue-settings.ts'
-import { encodeFilter, FILTER_OPTIONS, type TaskFilter } from '../model/task-filter.ts'
+import type { TaskQuery } from '../model/task-filter.ts'
 import type { QueueFailure, QueueStats } from '../model/views.ts'
 import { addInParts } from './add-many.ts'
 import type { Turn } from './add-order.ts'
-import { BulkActions, type BulkOptions, type ListSchedules, type SpreadOptions } from './bulk-actions.ts'
-import { DEFAULT_WAIT_MS, pushAbortable, sendCommand } from './commands.ts'
-import { limitOf, listTasks, waitOf } from './list-tasks.ts'
+import {
+  BulkActions,
+  type BulkOptions,
+  type EndWaitsOptions,
+  type ListSchedules,
+  type SpreadOptions,
+} from './bulk-actions.ts'
+import { pushAbortable, sendCommand } from './commands.ts'
+import { countTasks, groupFailures, limitOf, listTasks, waitOf } from './list-tasks.ts'
 import type { Entry } from './outbox.ts'
 import type { QueueConnection } from './queue-connection.ts'
-import { queueEvents } from './queue-events.ts'
+import { queueEvents, queueFailures } from './queue-events.ts'
 import type {
   AddOptions,
   LimitOptions,
-  ListTasksOptions,
+  PageOptions,
   NewQueuedTask,
   Queue,
   QueueOptions,
@@ -41,6 +45,7 @@ import type {
 } from './queue.ts'
 import { TaskHandle, type QueuedTask } from './queued-task.ts'
 import { TaskPreparer, withTrace, type PreparedTask } from './task-preparer.ts'
+import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
 
 /** The longest time between two questions of `drained`. */
 const MAX_POLL_MS = 50
@@ -54,13 +59,12 @@ const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
   keyConcurrency: AMOUNT,
   keyRateLimit: RATE_LIMIT,
   maxBytes: AMOUNT,
-  // A short task may end before its producer asks for the result, so outcomes need a minimum life.
-  retentionMs: {
-    isValid: value => isCount(value) && value >= 1_000,
-    mustBe: 'a whole number of milliseconds from 1000',
-  },
+  retentionMs: QUEUED_TASK_RULES.retentionMs,
   deadLetterMs: DELAY,
+  maxOutcomes: AMOUNT,
+  maxDeadLetters: AMOUNT,
   keepDetails: FLAG,
+  namesTakeTurns: FLAG,
 }
 
 interface AddManyOptions<Encoding> {
@@ -91,7 +95,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       if (!['defaults', 'schemas', 'waitMs'].includes(option))
         throw unknownOptionError('queue', option, ['defaults', 'schemas', 'waitMs'])
     }
-    const { waitMs = DEFAULT_WAIT_MS } = options
+    const { waitMs = connection.waitMs } = options
     if (!(waitMs >= 1))
       throw new UsageError(`waitMs is ${waitMs}; it must be a number of milliseconds from 1`)
     this.name = name
@@ -103,8 +107,11 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   task<Output>(id: string): QueuedTask<Output> {
-    if (!OWN_ID.isValid(id)) throw new UsageError(describeInvalid('the id', id, OWN_ID))
-    return new TaskHandle(this.#connection, addressOf(this.name, id), false, this.#preparer)
+    // `QueuedTask.id` may be a whole address, which can be longer than any own id.
+    const isAddress = parseAddress(id)?.startsWith(`${this.name}/`) === true
+    if (!isAddress && !OWN_ID.isValid(id)) throw new UsageError(describeInvalid('the id', id, OWN_ID))
+    const address = OWN_ID.isValid(id) ? addressOf(this.name, id) : parseAddress(id)!
+    return new TaskHandle(this.#connection, address, false, this.#preparer)
   }
 
   work(handlers: unknown, options: WorkOptions = {}): Promise<QueueWorker> {
@@ -181,7 +188,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     options: AddManyOptions<ValueEncoding>,
     { trace, turn }: { readonly trace: string | undefined; readonly turn: Turn },
   ): Promise<QueuedTask<Output>[]> {
-    checkOptions('addMany', options, { encoding: true, signal: true })
+    reviewOptions('addMany', options, { encoding: true, signal: true })
     checkTaskOptions('addMany', { encoding: options.encoding })
     return addInParts<NewQueuedTask<Tasks, Name>, Output>(tasks, {
       prepare: each => {
@@ -215,7 +222,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     changes: QueueChanges,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
-    checkOptions('configure', options, { signal: true })
+    reviewOptions('configure', options, { signal: true })
     for (const [name, value] of Object.entries(changes)) {
       if (!Object.hasOwn(SETTING_RULES, name))
         throw unknownOptionError('configure', name, Object.keys(SETTING_RULES))
@@ -244,55 +251,60 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     return (await this.#connection.ask<QueueStats[]>({ type: 'stats', queue: this.name }, options))[0]!
   }
 
-  list(options: ListTasksOptions = {}): Promise<TaskPage> {
+  list(options: PageOptions = {}): Promise<TaskPage> {
     return listTasks(this.#connection, this.name, options)
   }
 
-  async count(options: TaskFilter & WaitOptions = {}): Promise<number> {
-    checkOptions('count', options, FILTER_OPTIONS)
-    const filter = encodeFilter(options)
-    return this.#connection.askCurrent({ type: 'count', queue: this.name, filter }, waitOf(options))
+  count(options: TaskQuery & WaitOptions = {}): Promise<number> {
+    return countTasks(this.#connection, this.name, options)
   }
 
-  async failureGroups(options: TaskFilter & WaitOptions = {}): Promise<readonly FailureGroup[]> {
-    checkOptions('failureGroups', options, FILTER_OPTIONS)
-    const filter = encodeFilter({ ...options, state: options.state ?? 'dead' })
-    return this.#connection.askCurrent({ type: 'failureGroups', queue: this.name, filter }, waitOf(options))
+  failureGroups(options: TaskQuery & WaitOptions = {}): Promise<readonly FailureGroup[]> {
+    return groupFailures(this.#connection, this.name, options)
   }
 
   async backlogByKey(options: LimitOptions = {}): Promise<readonly KeyBacklog[]> {
-    checkOptions('backlogByKey', options, { limit: true })
+    reviewOptions('backlogByKey', options, { limit: true })
     const limit = limitOf(options, 10)
     return this.#connection.askCurrent({ type: 'backlogByKey', queue: this.name, limit }, waitOf(options))
   }
 
-  events(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<QueueEvent> {
-    checkOptions('events', options, { signal: true })
-    return queueEvents(this.#connection, this.name, options.signal)
+  events(options?: QueueEventsOptions<false>): AsyncIterableIterator<QueueEvent>
+  events(options: QueueEventsOptions): AsyncIterableIterator<QueueEvent | TaskProgress>
+  events(options: QueueEventsOptions = {}): AsyncIterableIterator<QueueEvent | TaskProgress> {
+    return queueEvents(this.#connection, this.name, options)
   }
 
   retryDead(options?: WaitOptions): Promise<number> {
-    return this.#sweep('retry', options)
+    return this.#bulk.applyToDead('retry', options)
   }
 
   discardDead(options?: WaitOptions): Promise<number> {
-    return this.#sweep('discard', options)
+    return this.#bulk.applyToDead('discard', options)
   }
 
-  cancelAll(filter: TaskFilter, options?: BulkOptions): Promise<number> {
+  cancelAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
     return this.#bulk.apply('cancel', filter, options)
   }
 
-  retryAll(filter: TaskFilter, options?: SpreadOptions): Promise<number> {
+  retryAll(filter: TaskQuery, options?: SpreadOptions): Promise<number> {
     return this.#bulk.apply('retry', filter, options)
   }
 
-  discardAll(filter: TaskFilter, options?: BulkOptions): Promise<number> {
+  discardAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
     return this.#bulk.apply('discard', filter, options)
   }
 
-  runAllNow(filter: TaskFilter, options?: SpreadOptions): Promise<number> {
+  removeAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
+    return this.#bulk.apply('remove', filter, options)
+  }
+
+  runAllNow(filter: TaskQuery, options?: SpreadOptions): Promise<number> {
     return this.#bulk.apply('runNow', filter, options)
+  }
+
+  endWaits(options?: EndWaitsOptions): Promise<number> {
+    return this.#bulk.endWaits(options)
   }
 
   empty(options?: BulkOptions): Promise<number> {
@@ -304,6 +316,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   drained(options: WaitOptions = {}): Promise<void> {
+    warnOfIgnored('drained', options)
     const { clock } = this.#connection.source.platform
     const poll = async (signal: AbortSignal | undefined): Promise<void> => {
       for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, MAX_POLL_MS)) {
@@ -319,23 +332,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   failures(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<QueueFailure> {
-    checkOptions('failures', options, { signal: true })
-    return this.#connection.follow(this.name, options.signal)
-  }
-
-  async #sweep(type: 'retry' | 'discard', options: WaitOptions | undefined): Promise<number> {
-    let total = 0
-    for (let before: number | undefined; ;) {
-      const swept: Swept = await this.#connection.ask(
-        { type, queue: this.name, before, by: currentActor() },
-        options,
-      )
-      total += swept.count
-      if (swept.before === undefined) return total
-      before = swept.before
-      // The leader is busy with the dead letters of the last request.
-      if (swept.count === 0) await sleep(this.#connection.source.platform.clock, MAX_POLL_MS, options?.signal)
-    }
+    return queueFailures(this.#connection, this.name, options)
   }
 
   #entryOf(prepared: PreparedTask, resolve: Entry['resolve'], reject: Entry['reject']): Entry {

@@ -1,7 +1,7 @@
 import type { TaskKind } from '../../tasks/step-request.ts'
 import { decodeReference } from '../../values/value-reference.ts'
 import { digestOf, type Tally, type Unread, type Usage } from '../model/inbox-usage.ts'
-import { CAPACITY, MAX_KINDS, MAX_QUEUES, TASK_BYTES } from '../model/limits.ts'
+import { CAPACITY, MAX_KINDS, MAX_QUEUES, TASK_BYTES, jsonBytes } from '../model/limits.ts'
 import type { Command } from '../model/messages.ts'
 import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
 import type { Entry } from './outbox.ts'
@@ -143,8 +143,4 @@ export class InboxRoom {
       this.#digests.set(named, digestOf(typeof named === 'string' ? named : nameOf(named)))
     return this.#digests.get(named)!
   }
-}
-
-function jsonBytes(value: object): number {
-  return Buffer.byteLength(JSON.stringify(value))
 }

@@ -1,12 +1,12 @@
-import { ClosedError, orAborted, sleep, UsageError } from '@conclave/core'
-import { limited } from '@conclave/recipes'
+import { ClosedError, sleep, TimeoutError, UsageError } from '@conclave/core'
 import type { TaskKind } from '../../tasks/step-request.ts'
-import { type CopyOutcome, type ServerCopies } from '../../values/server-copies.ts'
+import type { CopyOutcome, ServerCopies } from '../../values/server-copies.ts'
 import { ValueClient } from '../../values/value-client.ts'
 import { chunksOf } from '../../values/value-files.ts'
 import { encodeReference, isLarge, type ValueReference } from '../../values/value-reference.ts'
+import { within } from '../../znodes/within.ts'
 import { InvalidInputError } from '../model/errors.ts'
-import type { QueueSource } from './leader-connection.ts'
+import type { RoutedSource } from './leader-connection.ts'
 import type { Entry } from './outbox.ts'
 import type { Producer } from './producer.ts'
 import { Upload } from './upload.ts'
@@ -23,7 +23,7 @@ interface LargeInput extends Pick<Entry, 'what' | 'waitMs'> {
 
 /** Replaces large inputs with references, before the producer gets them. */
 export class LargeInputs {
-  readonly #source: QueueSource
+  readonly #source: RoutedSource
   readonly #producer: Pick<Producer, 'push' | 'isSending'>
   readonly #signal: AbortSignal
   /** The large entries that a leader may still apply. */
@@ -33,7 +33,7 @@ export class LargeInputs {
 
   /** `signal` aborts when the connection closes. */
   constructor(
-    source: QueueSource,
+    source: RoutedSource,
     producer: Pick<Producer, 'push' | 'isSending'>,
     signal: AbortSignal,
     unusedOwners: (owners: readonly string[]) => Promise<readonly string[]>,
@@ -61,9 +61,9 @@ export class LargeInputs {
   /** Repeats the uploads of earlier sessions. Returns `undefined` if the producer may send at once. */
   renew(sessionId: bigint): Promise<void> | undefined {
     if (this.#held.size === 0) return undefined
-    const { zk, platform } = this.#source
+    const { route, platform } = this.#source
     // The session may have expired during a pause. A frame that is sent now would have an unknown outcome.
-    if (zk.sessionDeadlineMs <= platform.clock.nowMs()) return sleep(platform.clock, CHECK_MS, this.#signal)
+    if (!route.isSessionSafe) return sleep(platform.clock, CHECK_MS, this.#signal)
     const stale = [...this.#held].filter(
       ([{ isOver }, { upload }]) => !isOver && upload.sessionId !== sessionId,
     )
@@ -89,7 +89,7 @@ export class LargeInputs {
   ): Promise<T> {
     const input = { what: { kind, placing: undefined }, waitMs, text }
     for (;;) {
-      const upload = isLarge(text) ? new Upload(this.#source) : undefined
+      const upload = isLarge(text) ? new Upload(this.#source.route, this.#source.platform.random) : undefined
       try {
         const answer = await use(upload === undefined ? text : await this.#store(upload, input))
         if (answer !== 'uploadGone') return answer
@@ -101,7 +101,7 @@ export class LargeInputs {
 
   async #upload(entry: Entry, input: LargeInput): Promise<void> {
     const { what } = input
-    const upload = new Upload(this.#source)
+    const upload = new Upload(this.#source.route, this.#source.platform.random)
     try {
       entry.line = await this.#store(upload, input)
     } catch (error) {
@@ -123,7 +123,7 @@ export class LargeInputs {
 
   /** Returns the reference. */
   async #store(upload: Upload, { what, text, waitMs: timeoutMs }: LargeInput): Promise<string> {
-    const { platform, valueStore } = this.#source
+    const { platform, valueStore, route } = this.#source
     const { owner } = upload
     const name = 'kind' in what ? `the input of '${what.kind.task}'` : 'the value of the event'
     const refusal = (cause: string): Error => {
@@ -151,8 +151,14 @@ export class LargeInputs {
     }
     const limits = { timeoutMs: Number.isFinite(timeoutMs) ? timeoutMs : undefined, signal: this.#signal }
     const inTime = <T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-      limited(platform.clock, `storing ${name}`, limits, signal => orAborted(step(signal), signal))
-    await inTime(signal => upload.begin(signal))
+      within(platform.clock, `storing ${name}`, limits, step)
+    await inTime(signal => upload.begin(signal)).catch((error: unknown) => {
+      if (error instanceof TimeoutError && route.hub?.trouble !== undefined)
+        error.message += `; ${route.hub.trouble}`
+      throw error
+    })
+    if (route.hub !== undefined)
+      return encodeReference({ ...(await route.hub.putValue(owner, text, this.#signal)), owner })
     // The timeout for the copies on nodes starts only after the wait for the store.
     const reference = await client.keep(owner, chunks, () => inTime(copy), this.#signal)
     return encodeReference({ ...reference, owner })
@@ -167,9 +173,8 @@ export class LargeInputs {
     const { clock } = this.#source.platform
     if ((await keep()) !== 'full' || clock.nowMs() < this.#sweepAtMs) return
     const limits = { timeoutMs: SWEEP_MS, signal: this.#signal }
-    const sweep = (signal: AbortSignal): Promise<boolean> =>
-      orAborted(copies.sweep(this.#unusedOwners), signal)
-    if (await limited(clock, 'the sweep', limits, sweep).catch(() => false)) await keep()
+    const sweep = (): Promise<boolean> => copies.sweep(this.#unusedOwners)
+    if (await within(clock, 'the sweep', limits, sweep).catch(() => false)) await keep()
     else this.#sweepAtMs = clock.nowMs() + SWEEP_MS
   }
 

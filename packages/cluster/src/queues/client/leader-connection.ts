@@ -1,45 +1,30 @@
-import { NoNodeError, type ZooKeeper } from '@conclave/client'
-import {
-  Backoff,
-  deferred,
-  type Deferred,
-  type Logger,
-  type Network,
-  type Platform,
-  type Timer,
-} from '@conclave/core'
-import { NodeCache } from '@conclave/recipes'
+import { NoNodeError } from '@conclave/client'
+import { Backoff, deferred, type Deferred, type Network, type Timer } from '@conclave/core'
 import { ServiceLink } from '../../link/service-link.ts'
-import type { ClusterNetwork } from '../../secret/cluster-network.ts'
-import type { ClusterLayout } from '../../znodes/layout.ts'
-import { onDataLost } from '../../znodes/lost-data.ts'
-import type { StoredValues } from '../../values/stored-values.ts'
-import type { ValueStore } from '../../values/value-store.ts'
-import { decodeLeaderAddress, type LeaderAddress } from '../model/leader-address.ts'
+import type { LinkSource } from '../../secret/cluster-network.ts'
+import type { ValueSource } from '../../values/value-client.ts'
+import type { LeaderAddress } from '../model/leader-address.ts'
 import type { QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
+import type { LeaderFinder, LeaderListener, QueueRoute } from './queue-route.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 2_000 }
+/** A hub announces no new leader, and an attempt needs no handshake. */
+const HUB_BACKOFF = { baseMs: 20, maxMs: 250 }
 /** How long adds wait for a leader that may be about to begin, before they go to the inbox. */
 const PATIENCE_MS = 2_000
 
 /** What a process needs to use the queues of a cluster. */
-export interface QueueSource {
-  readonly zk: ZooKeeper
-  readonly layout: ClusterLayout
-  readonly platform: Platform
-  readonly logger: Logger
-  readonly network: ClusterNetwork
-  readonly valueStore?: ValueStore | undefined
-  readonly storedValues?: StoredValues | undefined
+export type QueueSource = LinkSource & ValueSource
+
+export interface RoutedSource extends QueueSource {
+  readonly route: QueueRoute
 }
 
-export interface LeaderConnectionHandler {
+export interface LeaderConnectionHandler extends Pick<LeaderListener, 'onLost'> {
   /** A new link is open. The leader knows nothing of earlier links. */
   onOpen(): void
   onMessage(message: QueueLeaderMessage, lines: readonly string[]): void
   onClose(): void
-  /** The servers have lost the queues. Without `isGone`, new or restored queues have replaced them. */
-  onLost(isGone: boolean): void
 }
 
 /** A link to the node that serves the queues, whichever node that is. */
@@ -48,9 +33,9 @@ export class LeaderConnection {
   failure: (LeaderAddress & { readonly reason: string }) | undefined
   readonly #source: QueueSource
   readonly #handler: LeaderConnectionHandler
-  readonly #address: NodeCache
+  readonly #finder: LeaderFinder
   readonly #backoff: Backoff
-  #network: Network | undefined
+  #network: Pick<Network, 'connect'> | undefined
   #link: ServiceLink | undefined
   #isOpen = false
   #queueFormat = 1
@@ -59,19 +44,21 @@ export class LeaderConnection {
   #reconnect: Timer | undefined
   #isClosed = false
 
-  constructor(source: QueueSource, handler: LeaderConnectionHandler) {
+  constructor(source: RoutedSource, handler: LeaderConnectionHandler) {
     this.#source = source
     this.#handler = handler
-    this.#address = new NodeCache(source.zk, source.layout.queues.keeper)
-    this.#backoff = new Backoff(source.platform.random, RECONNECT_BACKOFF)
+    this.#backoff = new Backoff(
+      source.platform.random,
+      source.route.hub === undefined ? RECONNECT_BACKOFF : HUB_BACKOFF,
+    )
     this.#downAtMs = source.platform.clock.nowMs()
-    onDataLost(this.#address, () => {
-      this.#disconnect()
-      handler.onLost(this.#address.current === undefined)
+    this.#finder = source.route.findLeader({
+      onAddress: () => this.#connect(),
+      onLost: isGone => {
+        this.#disconnect()
+        handler.onLost(isGone)
+      },
     })
-    for (const name of ['added', 'changed'] as const) this.#address.on(name, () => this.#connect())
-    // A restore empties the address, and deletes the znodes of all producers.
-    this.#address.on('changed', ({ data }) => data === null && handler.onLost(false))
   }
 
   get isOpen(): boolean {
@@ -84,14 +71,18 @@ export class LeaderConnection {
   }
 
   async start(): Promise<void> {
-    const [network] = await Promise.all([this.#source.network.open(), this.#address.start()])
-    this.#network = network
+    this.#network = await this.#finder.start()
     this.#connect()
   }
 
   /** Drops the message if there is no link. */
   send(message: ProducerMessage, lines?: readonly string[]): void {
     if (this.#isOpen) this.#link!.send(message, lines)
+  }
+
+  /** Resolves when the link is open, or this object is closed. */
+  get opened(): Promise<void> {
+    return this.#opened.promise
   }
 
   /** Resolves when the link is open, or when waiting for it is no longer worth the time. */
@@ -130,12 +121,12 @@ export class LeaderConnection {
     this.#isClosed = true
     this.#disconnect()
     this.#opened.resolve()
-    await this.#address.close()
+    await this.#finder.close()
   }
 
   #connect(): void {
     const { platform, logger } = this.#source
-    const address = decodeLeaderAddress(this.#address.current)
+    const address = this.#finder.address
     if (this.#network === undefined || this.#isClosed || address === undefined) return
     this.#disconnect()
     if (this.failure?.nodeId !== address.nodeId) this.failure = { ...address, reason: 'it does not answer' }

@@ -1,14 +1,24 @@
-import { checkOptions, UsageError } from '@conclave/core'
+import { isCount, UsageError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { AMOUNT } from '../../tasks/option-rules.ts'
-import { formatTaskId, parseTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { within } from '../../znodes/within.ts'
+import type { FailureGroup } from '../model/insights.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
-import { encodeFilter, FILTER_OPTIONS, isEndedState, isNarrow } from '../model/task-filter.ts'
+import {
+  encodeFilter,
+  FILTER_OPTIONS,
+  isEndedState,
+  isNarrow,
+  splitFilter,
+  type TaskQuery,
+} from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
+import { continued, joinPages } from './list-pages.ts'
 import type { QueueConnection } from './queue-connection.ts'
-import type { LimitOptions, ListTasksOptions, TaskPage } from './queue.ts'
+import type { LimitOptions, PageOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
+import { reviewOptions, warnOfIgnored, warnOnce } from '../../tasks/ignored-options.ts'
 
 // These functions throw `UsageError` and `NoQueueLeaderError`.
 
@@ -16,24 +26,96 @@ const MAX_LISTED = 1_000
 /** After this time, a search of the store returns what it has found, and where it goes on. */
 const FILL_MS = 5_000
 
-/** Returns one page of the tasks of a queue. */
+/** One queue, some queues, or with `undefined` all queues. */
+export type Scope = string | readonly string[] | undefined
+
+/** Returns one page of tasks. Its `next` has a position for the tasks, for the outcomes, or for both. */
 export async function listTasks(
   connection: QueueConnection,
-  queue: string,
-  options: ListTasksOptions,
+  scope: Scope,
+  options: PageOptions,
 ): Promise<TaskPage> {
-  checkOptions('list', options, { ...FILTER_OPTIONS, order: true, after: true, limit: true })
-  const { order = 'oldest' } = options
+  reviewOptions('list', options, { ...FILTER_OPTIONS, order: true, after: true, offset: true, limit: true })
+  limitOf(options, 0)
+  let { after } = options
+  for (let left = offsetOf(options); left > 0;) {
+    const skipped = await readPage(connection, scope, {
+      ...options,
+      after,
+      limit: Math.min(left, MAX_LISTED),
+    })
+    if (skipped.next === undefined) return { tasks: [] }
+    left -= skipped.tasks.length
+    after = skipped.next
+  }
+  return readPage(connection, scope, after === options.after ? options : { ...options, after })
+}
+
+/** Earlier releases have accepted any `offset`, such as the string of a query. */
+function offsetOf({ offset = 0 }: PageOptions): number {
+  if (isCount(Number(offset))) return Number(offset)
+  warnOnce('list ignores its offset; it must be a whole number from 0')
+  return 0
+}
+
+async function readPage(connection: QueueConnection, scope: Scope, options: PageOptions): Promise<TaskPage> {
+  const { order = 'oldest', after } = options
   if (order !== 'oldest' && order !== 'newest')
     throw new UsageError(`order is ${String(order)}; it must be oldest or newest`)
-  const filter = encodeFilter(options)
-  const [isEnded, isNewestFirst] = [isEndedState(filter.state), order === 'newest']
-  const position = positionOf(options.after, isEnded, isNewestFirst)
-  const search = { queue, filter, isNewestFirst, ...position, limit: limitOf(options, 100) }
-  const { views, next, nextAtMs } = await fillPage(connection, search, waitOf(options))
-  const tasks = views.map(listedInfoOf)
-  if (next === undefined || !isEnded) return { tasks, next: next?.toString() }
-  return { tasks, next: `${formatTaskId(next as TaskId)}${isNewestFirst ? `.${nextAtMs}` : ''}` }
+  const common = { isNewestFirst: order === 'newest', limit: limitOf(options, 100) }
+  const searches = continued(
+    queriesOf(scope, options).map(query => ({ ...query, ...common })),
+    after,
+  )
+  if (!(await mayHaveTasks(connection, scope, options))) return { tasks: [] }
+  const pages: TaskViews[] = []
+  // A task may end meanwhile, so the outcomes come last.
+  for (const search of searches) pages.push(await fillPage(connection, search, waitOf(options)))
+  const { views, next } = joinPages(searches, pages)
+  return { tasks: views.map(listedInfoOf), next }
+}
+
+export async function countTasks(
+  connection: QueueConnection,
+  scope: Scope,
+  options: TaskQuery & WaitOptions,
+): Promise<number> {
+  reviewOptions('count', options, FILTER_OPTIONS)
+  const queries = queriesOf(scope, options)
+  if (!(await mayHaveTasks(connection, scope, options))) return 0
+  const counts = await Promise.all(
+    queries.map(query => connection.askCurrent<number>({ type: 'count', ...query }, waitOf(options))),
+  )
+  return counts.reduce((sum, count) => sum + count)
+}
+
+export async function groupFailures(
+  connection: QueueConnection,
+  queue: string,
+  options: TaskQuery & WaitOptions,
+): Promise<FailureGroup[]> {
+  reviewOptions('failureGroups', options, FILTER_OPTIONS)
+  const [query, other] = queriesOf(queue, { ...options, state: options.state ?? 'dead' })
+  if (other !== undefined)
+    throw new UsageError(
+      'failureGroups cannot mix succeeded, failed or cancelled with other states; ask twice',
+    )
+  return connection.askCurrent({ type: 'failureGroups', ...query! }, waitOf(options))
+}
+
+function queriesOf(scope: Scope, query: TaskQuery): Pick<Search, 'queue' | 'filter'>[] {
+  const [queue, queues] = typeof scope === 'string' ? [scope] : [undefined, scope]
+  return splitFilter({ ...encodeFilter(query), queues }).map(filter => ({ queue, filter }))
+}
+
+/** A search of several queues must not create their znodes. */
+async function mayHaveTasks(connection: QueueConnection, scope: Scope, wait: WaitOptions): Promise<boolean> {
+  return typeof scope === 'string' || queuesExist(connection, waitOf(wait))
+}
+
+export function queuesExist(connection: QueueConnection, options: WaitOptions = {}): Promise<boolean> {
+  warnOfIgnored('this method of the queues', options)
+  return within(connection.clock, 'looking for queues', options, () => connection.hasQueues())
 }
 
 export async function findByKey(
@@ -41,7 +123,7 @@ export async function findByKey(
   key: string,
   options: LimitOptions,
 ): Promise<QueuedTaskInfo[]> {
-  checkOptions('findByKey', options, { limit: true })
+  reviewOptions('findByKey', options, { limit: true })
   const request = {
     type: 'findByKey',
     key: encodeFilter({ key: key ?? '' }).key!,
@@ -52,49 +134,32 @@ export async function findByKey(
 }
 
 /** The leader limits the work of one request, so a page may need several. */
-async function fillPage(
-  connection: QueueConnection,
-  search: Search & { readonly queue: string },
-  wait: WaitOptions,
-): Promise<TaskViews> {
+async function fillPage(connection: QueueConnection, search: Search, wait: WaitOptions): Promise<TaskViews> {
   const { clock } = connection.source.platform
   const untilMs = clock.nowMs() + Math.min(FILL_MS, (wait.timeoutMs ?? Infinity) / 2)
   let page = await ask(connection, search, wait)
   while (page.isCut === true && page.views.length < search.limit && clock.nowMs() < untilMs) {
     const rest = { after: page.next, afterMs: page.nextAtMs, limit: search.limit - page.views.length }
     const more = await ask(connection, { ...search, ...rest }, wait)
-    page = { ...more, views: [...page.views, ...more.views] }
+    page = {
+      ...more,
+      views: [...page.views, ...more.views],
+      positions: [page, more].flatMap(each => each.positions ?? []),
+    }
   }
   return page
 }
 
 /** A plain list uses the requests that a leader of the release 0.3.0 knows. */
-function ask(
-  connection: QueueConnection,
-  search: Search & { readonly queue: string },
-  wait: WaitOptions,
-): Promise<TaskViews> {
+function ask(connection: QueueConnection, search: Search, wait: WaitOptions): Promise<TaskViews> {
   const { queue, filter, isNewestFirst, after, limit } = search
-  if (isNewestFirst === true || isNarrow(filter))
-    return connection.askCurrent({ type: 'search', ...search }, wait)
   const { state } = filter
+  if (isNewestFirst === true || isNarrow(filter) || queue === undefined || typeof state === 'object')
+    return connection.askCurrent({ type: 'search', ...search }, wait)
   const [type, start] = isEndedState(state)
     ? (['listEnded', Number.MIN_SAFE_INTEGER] as const)
     : (['list', 0] as const)
   return connection.ask({ type, queue, state, after: after ?? start, limit }, wait)
-}
-
-function positionOf(
-  after: string | undefined,
-  isEnded: boolean,
-  isNewestFirst: boolean,
-): Pick<Search, 'after' | 'afterMs'> {
-  if (after === undefined) return {}
-  const [, id = '', atMs] = /^(\d+-\d+)(?:\.(\d{1,16}))?$/.exec(after) ?? []
-  if (!isEnded && /^\d{1,15}$/.test(after)) return { after: Number(after) }
-  if (isEnded && parseTaskId(id) !== undefined && isNewestFirst === (atMs !== undefined))
-    return { after: parseTaskId(id), afterMs: Number(atMs ?? 0) }
-  throw new UsageError(`after is '${after}'; it must be the field next of a page`)
 }
 
 export function limitOf({ limit }: LimitOptions, otherwise: number): number {

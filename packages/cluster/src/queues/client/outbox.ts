@@ -1,9 +1,9 @@
-import { TimeoutError, UsageError } from '@conclave/core'
+import { TimeoutError, UsageError, type Clock } from '@conclave/core'
 import { Fifo } from '../../dispatch/fifo.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
-import { BATCH_BYTES } from '../model/limits.ts'
+import { BATCH_BYTES, jsonBytes } from '../model/limits.ts'
 import { refusedAdds, type Command, type Frame, type FrameItem, type ItemStatus } from '../model/messages.ts'
 
 export const MAX_FRAME_ITEMS = 2_048
@@ -28,6 +28,15 @@ export interface Entry {
   isSent: boolean
   resolve(id: TaskId, status: ItemStatus | undefined): void
   reject(error: unknown): void
+}
+
+export function newEntry(
+  { what, line, waitMs }: Pick<Entry, 'what' | 'line' | 'waitMs'>,
+  clock: Clock,
+  resolve: Entry['resolve'],
+  reject: Entry['reject'],
+): Entry {
+  return { what, line, waitMs, atMs: clock.nowMs(), isOver: false, isSent: false, resolve, reject }
 }
 
 /** A frame, with the value and the entry of each item. */
@@ -188,15 +197,17 @@ export class Outbox {
     this.failed(errorOf)
   }
 
-  /** Rejects the entries that have waited for too long. */
-  expire(nowMs: number): void {
+  /** Rejects the entries that have waited for too long. Their errors name the `trouble`. */
+  expire(nowMs: number, trouble?: string): void {
     const isLate = (entry: Entry): boolean => nowMs >= deadlineOf(entry, this.#buffers.get(bufferOf(entry))!)
     const errorOf = (entry: Entry): Error => {
       const name = bufferOf(entry)
       const { full } = this.#buffers.get(name)!
       if (full !== undefined && !entry.isSent) return new QueueFullError(name, full.reason)
       const what = name === COMMANDS ? 'the change of a queue' : `adding to the queue '${name}'`
-      return new TimeoutError(what, entry.waitMs, entry.isSent ? 'unknown' : 'not-applied')
+      const error = new TimeoutError(what, entry.waitMs, entry.isSent ? 'unknown' : 'not-applied')
+      if (trouble !== undefined) error.message += `; ${trouble}`
+      return error
     }
     // The answer of a full queue comes soon, and is clearer than a timeout.
     for (const entry of this.#inFlight?.entries ?? []) {
@@ -273,11 +284,7 @@ function itemOf({ what }: Entry, kinds: Map<TaskKind, number>): FrameItem {
 
 function bytesOf({ what, line }: Entry, kinds: ReadonlyMap<TaskKind, number>): number {
   const bytes = ITEM_BYTES + Buffer.byteLength(line)
-  if (!('kind' in what)) return bytes + jsonBytesOf(what)
-  if (!KIND_BYTES.has(what.kind)) KIND_BYTES.set(what.kind, jsonBytesOf(what.kind))
-  return bytes + jsonBytesOf(what.placing) + (kinds.has(what.kind) ? 0 : KIND_BYTES.get(what.kind)!)
-}
-
-function jsonBytesOf(value: object | undefined): number {
-  return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(value))
+  if (!('kind' in what)) return bytes + jsonBytes(what)
+  if (!KIND_BYTES.has(what.kind)) KIND_BYTES.set(what.kind, jsonBytes(what.kind))
+  return bytes + jsonBytes(what.placing) + (kinds.has(what.kind) ? 0 : KIND_BYTES.get(what.kind)!)
 }

@@ -14,7 +14,7 @@ import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
 import { FORMAT_2_RELEASE, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
-import type { LeaderConnection, QueueSource } from './leader-connection.ts'
+import type { LeaderConnection, RoutedSource } from './leader-connection.ts'
 import { hasOwnId, Outbox, type Entry, type Batch } from './outbox.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 import { Registration } from './registration.ts'
@@ -41,7 +41,7 @@ export class Producer {
   /** Set while a leader may not have read all frames of this producer from the inbox. */
   afterInbox: true | undefined
   uploads: Uploads | undefined
-  readonly #source: QueueSource
+  readonly #source: RoutedSource
   readonly #leader: () => Promise<LeaderConnection>
   readonly #outcomes: OutcomeWatch
   readonly #outbox = new Outbox()
@@ -65,7 +65,7 @@ export class Producer {
   #idle: Deferred<void> | undefined
 
   /** `leader` resolves to the started connection. */
-  constructor(source: QueueSource, leader: () => Promise<LeaderConnection>, outcomes: OutcomeWatch) {
+  constructor(source: RoutedSource, leader: () => Promise<LeaderConnection>, outcomes: OutcomeWatch) {
     this.#outcomes = outcomes
     this.#source = source
     this.#leader = leader
@@ -74,6 +74,11 @@ export class Producer {
   }
 
   push(entry: Entry): void {
+    const refusal = this.#source.route.hub?.refusalOf(entry.what)
+    if (refusal !== undefined) {
+      entry.isOver = true
+      return entry.reject(refusal)
+    }
     if (hasOwnId(entry)) this.#candidates ??= new Candidates(this.#source.zk, this.#source.layout)
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
@@ -112,11 +117,13 @@ export class Producer {
     return this.#isRunning ? (this.#idle ??= deferred()).promise : Promise.resolve()
   }
 
-  close(): void {
+  close(failure?: Error): void {
     this.#closing.abort()
     this.#checking?.cancel()
-    this.#outbox.clear(
-      ({ isSent }) => new ClosedError('the connection to the cluster', isSent ? 'unknown' : 'not-applied'),
+    this.#outbox.clear(({ isSent }) =>
+      failure !== undefined && !isSent
+        ? failure
+        : new ClosedError('the connection to the cluster', isSent ? 'unknown' : 'not-applied'),
     )
     this.onUnlinked()
   }
@@ -144,7 +151,7 @@ export class Producer {
     const previous = this.#registration
     previous?.end()
     this.#registration = undefined
-    this.#registration = await Registration.take(this.#source, this.#closing.signal, previous)
+    this.#registration = await Registration.take(this.#source.route, this.#closing.signal, previous)
   }
 
   /** Never await between `cut` and the send. An abort there would wrongly report that nothing was added. */
@@ -153,6 +160,8 @@ export class Producer {
     const { signal } = this.#closing
     // The link opens meanwhile.
     if (this.#registration === undefined) await this.#register()
+    const { hub } = this.#source.route
+    if (!leader.isOpen && hub !== undefined) return leader.opened
     if (!leader.isOpen) await leader.awaitBriefly()
     const candidates = this.#candidates
     const oldNode =
@@ -164,6 +173,7 @@ export class Producer {
     const isStranded =
       (leader.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
     if (this.#registration?.isUsable !== true || isStranded) await this.#register()
+    if (!leader.isOpen && hub !== undefined) return
     const measure = leader.isOpen ? undefined : await this.#inbox.measure()
     const registration = this.#registration!
     if (!registration.isUsable || (leader.isOpen && measure !== undefined)) return
@@ -201,7 +211,8 @@ export class Producer {
   /** Sends a frame again whose outcome is unknown, to a leader or to the inbox. */
   async #repeat(leader: LeaderConnection, batch: Batch): Promise<Answer | undefined> {
     const { signal } = this.#closing
-    if (!leader.isOpen) await leader.awaitBriefly()
+    if (this.#source.route.hub !== undefined) while (!leader.isOpen && !signal.aborted) await leader.opened
+    else if (!leader.isOpen) await leader.awaitBriefly()
     signal.throwIfAborted()
     const needsFormat = this.#registration!.inboxFormat !== undefined || batch.entries.some(hasOwnId)
     const isServed = (): boolean => leader.isOpen && !(leader.isOutdated && needsFormat)
@@ -242,8 +253,10 @@ export class Producer {
   #check(): void {
     const { clock } = this.#source.platform
     const nowMs = clock.nowMs()
-    this.#outbox.expire(nowMs)
-    if (this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= SILENCE_MS)
+    const { hub } = this.#source.route
+    this.#outbox.expire(nowMs, hub?.trouble)
+    // A tunnel has heartbeats of its own, and may be slow.
+    if (hub === undefined && this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= SILENCE_MS)
       this.#exchange.leader.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }

@@ -3,43 +3,56 @@
 // `LeaderConnection`, or else to the inbox. The `OutcomeWatch` waits for results.
 
 import {
-  AsyncQueue,
   ClosedError,
   deferred,
   Lifecycle,
   orAborted,
+  sleep,
   TimeoutError,
   UsageError,
+  type Clock,
   type Deferred,
 } from '@conclave/core'
 import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
 import { untilAnswered } from '../../znodes/until-answered.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { within } from '../../znodes/within.ts'
+import { ChangeFeed } from '../model/change-feed.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
-import type { QueueLeaderMessage, ProducerMessage, Request, StalledWaits } from '../model/messages.ts'
-import { isUnfinished, type Unfinished } from '../model/questions.ts'
-import type { QueueFailure } from '../model/views.ts'
+import { type QueueLeaderMessage, type ProducerMessage, type Request, guard } from '../model/messages.ts'
+import {
+  isUnfinished,
+  type Unfinished,
+  type Changes,
+  type FeedPosition,
+  type FeedTopic,
+} from '../model/questions.ts'
 import { AddOrder, type Turn } from './add-order.ts'
-import { LeaderConnection, type QueueSource } from './leader-connection.ts'
+import { DirectRoute } from './direct-route.ts'
+import { LeaderConnection, type QueueSource, type RoutedSource } from './leader-connection.ts'
 import { LargeInputs } from './large-inputs.ts'
 import type { Entry } from './outbox.ts'
 import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
 import { Producer } from './producer.ts'
-import { ensureQueues } from './registration.ts'
+import type { LeaderOnDemand, QueueRoute } from './queue-route.ts'
 import { StallWatch } from './stall-watch.ts'
-import { whyUnserved } from './unserved.ts'
+import { warnOfIgnored } from '../../tasks/ignored-options.ts'
 
+/** How long an add waits for room or for the servers. */
+const DEFAULT_WAIT_MS = 30_000
 /** How long a request waits for a leader, unless its caller says otherwise. A takeover takes less. */
 const REQUEST_TIMEOUT_MS = 15_000
 /** Longer than the leader waits for a worker. */
 const AWAIT_WORKERS_MS = 5_000
 /** How long `close` waits for the adds that are on their way. */
 const CLOSE_MS = 5_000
-/** A slow reader of `failures` misses the failures beyond this backlog. */
-const MAX_UNREAD_FAILURES = 10_000
 /** An owner has about 50 bytes. */
 const OWNERS_PER_REQUEST = 2_000
+
+/** These requests watch for work of nodes, so they are no reason to lead. */
+const WATCHING: readonly Request['type'][] = ['stalledWaits', 'changes', 'awaitWorkers', 'unusedOwners']
+/** The task may have ended long ago. But a program that has just added it may be starting its worker. */
+const RESULT_PATIENCE_MS = 2_000
 
 interface OpenRequest {
   readonly request: Request
@@ -49,7 +62,11 @@ interface OpenRequest {
 
 /** One process's connection to all queues of a cluster. It connects at its first use. */
 export class QueueConnection {
-  readonly source: QueueSource
+  readonly source: RoutedSource
+  /** How long an add or a command waits by default. */
+  readonly waitMs: number
+  readonly clock: Clock
+  spareLeader: LeaderOnDemand | undefined
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   readonly #closing = new AbortController()
   readonly #producer: Producer
@@ -58,46 +75,46 @@ export class QueueConnection {
   readonly #stalls: StallWatch
   readonly #outcomes = new OutcomeWatch(message => this.#send(message))
   readonly #requests = new Map<number, OpenRequest>()
-  /** The queue of each follower. `undefined`: all queues. */
-  readonly #followers = new Map<AsyncQueue<QueueFailure>, string | undefined>()
+  /** The failures that a leader before 0.5.0 has sent on the present link. */
+  #pushed: ChangeFeed | undefined
   #leader: LeaderConnection | undefined
   #starting: Promise<LeaderConnection> | undefined
+  #isWakingLeader = false
   #lastRequest = 0
 
-  constructor(source: QueueSource) {
-    this.source = source
+  constructor(given: QueueSource, route: QueueRoute = new DirectRoute(given)) {
+    const source = (this.source = { ...given, route })
+    this.waitMs = route.hub?.outageMs ?? DEFAULT_WAIT_MS
+    this.clock = source.platform.clock
     this.#producer = new Producer(source, () => this.#start(), this.#outcomes)
     const { signal } = this.#closing
     this.largeInputs = new LargeInputs(source, this.#producer, signal, owners => this.unusedOwners(owners))
     this.#producer.uploads = this.largeInputs
     this.#order = new AddOrder(this.#producer, this.largeInputs, signal)
-    this.#stalls = new StallWatch(
-      source,
-      this.#outcomes,
-      () => this.ask<StalledWaits>({ type: 'stalledWaits' }).catch(() => undefined),
-      () => this.whyUnserved(),
-    )
+    this.#stalls = new StallWatch(this, this.#outcomes)
   }
 
   /** Throws `ClosedError`. */
   push(entry: Entry): void {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     this.#order.push(entry)
   }
 
   /** For an add that may have to wait before it can push. Throws `ClosedError`. */
   takeTurn(queue: string): Turn {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     return this.#order.takeTurn(queue)
   }
 
   /** Resolves to a task's encoded result. Without `isLimited`, it rejects if no node can run the task. */
   result(id: TaskId, options: WaitOptions | undefined, isLimited = true): Promise<string> {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
+    this.#checkScope('watch')
     if (this.#starting === undefined) this.#start().catch(() => {})
     this.#stalls.start()
+    if (this.spareLeader !== undefined && this.#leader?.isOpen !== true) void this.#wakeLeader(id)
     if (options === undefined) return this.#outcomes.wait(id).promise
-    return limited(this.source.platform.clock, `the result of task ${formatTaskId(id)}`, options, signal => {
+    return limited(this.clock, `the result of task ${formatTaskId(id)}`, options, signal => {
       const waiter = this.#outcomes.wait(id)
       waiter.isLimited = isLimited
       return orAborted(waiter.promise, signal).finally(() => this.#outcomes.abandon(waiter))
@@ -106,13 +123,18 @@ export class QueueConnection {
 
   /** Asks the leader, and asks again if another leader takes over. Throws `NoQueueLeaderError`. */
   async ask<Answer>(request: Request, options: WaitOptions = {}): Promise<Answer> {
-    this.#lifecycle.assertOpen()
-    const { timeoutMs = REQUEST_TIMEOUT_MS } = options
+    this.assertOpen()
+    this.#checkScope(request)
+    warnOfIgnored('this method of a queue or a task', options)
+    using _ = WATCHING.includes(request.type)
+      ? undefined
+      : this.spareLeader?.need(this.#leader?.isOpen === true)
+    const { timeoutMs = this.source.route.hub?.outageMs ?? REQUEST_TIMEOUT_MS } = options
     const number = ++this.#lastRequest
     const open: OpenRequest = { request, answer: deferred(), isSent: false }
     try {
       return await limited(
-        this.source.platform.clock,
+        this.clock,
         'the request to the queues',
         { ...options, timeoutMs },
         async signal => {
@@ -139,17 +161,23 @@ export class QueueConnection {
 
   /** Returns why this process has no link for queues although a node leads. */
   whyUnserved(): Promise<string | undefined> {
-    return whyUnserved(this.source, this.#leader)
+    return this.source.route.whyUnserved(this.#leader)
+  }
+
+  /** Throws the error again. A timeout gets the reason of `whyUnserved`. */
+  readonly explain = async (error: unknown): Promise<never> => {
+    const reason = error instanceof TimeoutError ? await this.whyUnserved() : undefined
+    if (reason !== undefined) (error as Error).message += `; ${reason}`
+    throw error
   }
 
   /** Waits a limited time until the workers have applied the changes of this process. */
   async awaitWorkers(signal: AbortSignal | undefined): Promise<void> {
-    const { clock } = this.source.platform
     const limits = { signal, timeoutMs: AWAIT_WORKERS_MS }
     const applied =
       this.#leader?.isOpen === true
         ? this.ask({ type: 'awaitWorkers' }, limits)
-        : limited(clock, 'the change', limits, own => orAborted(this.#producer.untilRead(own), own))
+        : within(this.clock, 'the change', limits, own => this.#producer.untilRead(own))
     // The change is durable, so its caller must not get an error.
     await applied.catch(() => {})
   }
@@ -166,49 +194,64 @@ export class QueueConnection {
 
   /** Whether any process has used a queue of this cluster. Asking that creates nothing. */
   async hasQueues(): Promise<boolean> {
-    return (
-      this.#leader !== undefined || (await this.source.zk.exists(this.source.layout.queues.root)) !== null
-    )
+    return this.#leader !== undefined || this.source.route.hasQueues()
   }
 
-  follow(queue: string | undefined, signal: AbortSignal | undefined): AsyncIterableIterator<QueueFailure> {
+  /** Whether a node of 0.3.0 leads. */
+  get hasOutdatedLeader(): boolean {
+    return this.#leader?.isOutdated === true
+  }
+
+  /** Throws `ClosedError`. */
+  assertOpen(): void {
+    this.#closing.signal.throwIfAborted()
     this.#lifecycle.assertOpen()
-    const end = (): void => {
-      signal?.removeEventListener('abort', end)
-      failures.end()
-      if (this.#followers.delete(failures)) this.#sendFollowed()
-    }
-    const failures: AsyncQueue<QueueFailure> = new AsyncQueue({
-      maxItems: MAX_UNREAD_FAILURES,
-      onReturn: end,
-    })
-    this.#followers.set(failures, queue)
-    signal?.addEventListener('abort', end)
-    if (signal?.aborted === true) end()
-    this.#sendFollowed()
-    this.#start().catch((error: unknown) => failures.fail(error))
-    return failures
   }
 
-  /** Lets the adds that are on their way arrive, and ends all waits. */
-  close(): Promise<void> {
+  /** A leader before 0.5.0 has no feed of failures, so this process keeps that feed, for all queues. */
+  async askChanges(topic: FeedTopic, from: FeedPosition | undefined, signal: AbortSignal): Promise<Changes> {
+    const request = { type: 'changes', ...topic, from } as const
+    const wait = { signal, timeoutMs: Infinity }
+    if (topic.onlyFailures !== true) return this.askCurrent(request, wait)
+    const answer = this.#pushed ? null : await this.ask<Changes | null>(request, wait)
+    if (answer !== null) return answer
+    if (this.#pushed === undefined) this.#send({ type: 'follow', queues: null })
+    this.#pushed ??= new ChangeFeed(-this.#lastRequest)
+    return orAborted(this.#pushed.poll(from, this.source.platform.clock), signal)
+  }
+
+  /** Lets the adds that are on their way arrive, and ends all waits. With a `failure`, they all end with it at once. */
+  close(failure?: Error): Promise<void> {
     return this.#lifecycle.close(async () => {
-      const { clock } = this.source.platform
-      await limited(clock, 'the last adds', { timeoutMs: CLOSE_MS }, signal =>
-        orAborted(
-          this.#order.idle().then(() => this.#producer.idle()),
-          signal,
-        ),
-      ).catch(() => {})
-      const error = new ClosedError('the connection to the cluster')
+      const idle = this.#order.idle().then(() => this.#producer.idle())
+      if (failure === undefined)
+        await within(this.clock, 'the last adds', { timeoutMs: CLOSE_MS }, () => idle).catch(() => {})
+      const error = failure ?? new ClosedError('the connection to the cluster')
       this.#closing.abort(error)
-      this.#producer.close()
+      this.#producer.close(failure)
       this.#stalls.close()
       this.#outcomes.failAll(() => error)
       for (const { answer } of this.#requests.values()) answer.reject(error)
-      for (const failures of this.#followers.keys()) failures.end()
-      await this.#leader?.close()
+      this.#dropPushed()
+      await Promise.all([this.#leader?.close(), this.spareLeader?.close()])
     })
+  }
+
+  /** Any request brings the spare leader, which then tells all known outcomes. */
+  async #wakeLeader(id: TaskId): Promise<void> {
+    if (this.#isWakingLeader) return
+    this.#isWakingLeader = true
+    await sleep(this.clock, RESULT_PATIENCE_MS, this.#closing.signal)
+      .then(
+        () => this.#outcomes.size > 0 && this.#leader?.isOpen !== true && this.ask({ type: 'inspect', id }),
+      )
+      .catch(() => {})
+    this.#isWakingLeader = false
+  }
+
+  #checkScope(act: Request | 'watch'): void {
+    const refusal = this.source.route.hub?.refusalOf(act)
+    if (refusal !== undefined) throw refusal
   }
 
   #start(): Promise<LeaderConnection> {
@@ -223,13 +266,13 @@ export class QueueConnection {
   }
 
   async #connect(): Promise<LeaderConnection> {
-    await ensureQueues(this.source)
+    await this.source.route.prepare(this.#closing.signal)
     this.#closing.signal.throwIfAborted()
     if (this.#leader !== undefined) return this.#leader
     const leader = new LeaderConnection(this.source, {
       onOpen: () => {
         this.#outcomes.onLinked()
-        if (this.#followers.size > 0) this.#sendFollowed()
+        this.#dropPushed()
         for (const [number, open] of this.#requests) this.#sendRequest(number, open)
       },
       onMessage: (message, lines) => this.#onMessage(message, lines),
@@ -259,7 +302,8 @@ export class QueueConnection {
       answer.reject(lostTaskError(formatTaskId(request.id)))
       this.#requests.delete(number)
     }
-    if (this.#requests.size > 0) this.#start().catch(() => {})
+    if ([...this.#requests.values()].some(({ request }) => request.type !== 'changes'))
+      this.#start().catch(() => {})
   }
 
   #onMessage(message: QueueLeaderMessage, lines: readonly string[]): void {
@@ -279,14 +323,8 @@ export class QueueConnection {
       case 'refused':
         return this.#requests.get(message.number)?.answer.reject(new UsageError(message.reason))
       case 'failure': {
-        const failure = {
-          ...message.failure,
-          id: formatTaskId(message.failure.id),
-          error: JSON.parse(lines[0]!) as TaskError,
-        }
-        for (const [failures, queue = failure.queue] of this.#followers)
-          if (queue === failure.queue) failures.push(failure)
-        return
+        const { id, task, atMs, ...failure } = { ...message.failure, error: lines[0]! }
+        return this.#pushed?.push(['failed', id, task, atMs, { failure }])
       }
       case 'deposed':
     }
@@ -294,12 +332,17 @@ export class QueueConnection {
 
   #sendRequest(number: number, open: OpenRequest): void {
     open.isSent ||= this.#leader!.isOpen
-    this.#send({ type: 'request', number, request: open.request, afterInbox: this.#producer.afterInbox })
+    this.#send({
+      type: 'request',
+      number,
+      request: guard(open.request),
+      afterInbox: this.#producer.afterInbox,
+    })
   }
 
-  #sendFollowed(): void {
-    const queues = [...this.#followers.values()]
-    this.#send({ type: 'follow', queues: queues.every(queue => queue !== undefined) ? queues : null })
+  #dropPushed(): void {
+    this.#pushed?.wake()
+    this.#pushed = undefined
   }
 
   #send(message: ProducerMessage): void {

@@ -1,30 +1,71 @@
-import { ClosedError } from '@conclave/core'
+import { AsyncQueue, ClosedError } from '@conclave/core'
+import { checkByRules, FLAG } from '../../tasks/option-rules.ts'
+import type { TaskError } from '../../tasks/task-error.ts'
 import { formatTaskId } from '../../tasks/task-id.ts'
-import type { QueueEvent } from '../model/insights.ts'
-import type { Changes, FeedPosition } from '../model/questions.ts'
+import type { QueueEvent, QueueEventsOptions, TaskProgress } from '../model/insights.ts'
+import type { QueueFailure } from '../model/views.ts'
+import type { Change, FeedTopic } from '../model/questions.ts'
 import type { QueueConnection } from './queue-connection.ts'
+import { resultOf } from './task-info.ts'
+import { reviewOptions } from '../../tasks/ignored-options.ts'
 
-/** Yields the changes of a queue's tasks. It subscribes at once, so it sees this process's later adds. */
+/** A slow reader of `failures` misses the failures beyond this backlog. */
+const MAX_UNREAD_FAILURES = 10_000
+
+type Event = QueueEvent | TaskProgress
+
 export function queueEvents(
   connection: QueueConnection,
   queue: string,
+  options: QueueEventsOptions,
+): AsyncIterableIterator<Event> {
+  reviewOptions('events', options, { results: true, progress: true, signal: true })
+  const { results = false, progress = false, signal } = options
+  checkByRules('events', { results, progress }, { results: FLAG, progress: FLAG })
+  return follow(connection, { queue, results, progress }, signal)
+}
+
+/** Yields the `failure` of each event. It reads ahead, so a takeover loses nothing that is merely unread. */
+export function queueFailures(
+  connection: QueueConnection,
+  queue: string | undefined,
+  options: Pick<QueueEventsOptions, 'signal'>,
+): AsyncIterableIterator<QueueFailure> {
+  reviewOptions('failures', options, { signal: true })
+  connection.assertOpen()
+  const events = follow(connection, { queue, onlyFailures: true }, options.signal)
+  const onReturn = (): void => void events.return!()
+  const failures = new AsyncQueue<QueueFailure>({ maxItems: MAX_UNREAD_FAILURES, onReturn })
+  const read = async (): Promise<void> => {
+    for await (const event of events)
+      if ('failure' in event && (queue ?? event.failure.queue) === event.failure.queue)
+        failures.push(event.failure)
+    failures.end()
+  }
+  read().catch((error: unknown) => failures.fail(error))
+  return failures
+}
+
+/** Subscribes at once, so it sees this process's later adds. */
+function follow(
+  connection: QueueConnection,
+  topic: FeedTopic,
   outer: AbortSignal | undefined,
-): AsyncIterableIterator<QueueEvent> {
+): AsyncIterableIterator<Event> {
   const ended = new AbortController()
   const signal = outer === undefined ? ended.signal : AbortSignal.any([outer, ended.signal])
-  const ask = (from: FeedPosition | undefined): Promise<Changes> =>
-    connection.askCurrent({ type: 'changes', queue, from }, { signal, timeoutMs: Infinity })
-  const first = ask(undefined)
+  const first = connection.askChanges(topic, undefined, signal)
   first.catch(() => {})
 
-  async function* read(): AsyncGenerator<QueueEvent, void, undefined> {
+  async function* read(): AsyncGenerator<Event, void, undefined> {
     try {
-      for (let answer = await first; ; answer = await ask({ feed: answer.feed, next: answer.next })) {
+      for (let answer = await first; ;) {
         if (answer.hasMissed) yield { type: 'missed' }
-        for (const [type, id, task, atMs] of answer.changes) {
+        for (const change of answer.changes) {
           if (signal.aborted) return
-          yield { type, id: formatTaskId(id), task, atMs }
+          yield eventOf(change)
         }
+        answer = await connection.askChanges(topic, { feed: answer.feed, next: answer.next }, signal)
       }
     } catch (error) {
       if (!signal.aborted && !(error instanceof ClosedError)) throw error
@@ -40,4 +81,13 @@ export function queueEvents(
       return this
     },
   }
+}
+
+function eventOf([type, id, task, atMs, { failure, ownId, value } = {}]: Change): Event {
+  const head = { id: formatTaskId(id), task, atMs }
+  const named = ownId === undefined ? head : { ...head, ownId }
+  if (type === 'progress') return { type, ...named, progress: JSON.parse(value!) }
+  if (value !== undefined) return { type, ...named, ...resultOf(value) }
+  const error = failure && (JSON.parse(failure.error) as TaskError)
+  return { type, ...named, ...(failure && error && { failure: { ...head, ...failure, error } }) }
 }

@@ -1,11 +1,18 @@
 import type { StandardSchemaV1, WaitOptions } from '@conclave/recipes'
+import type { Omissible } from '../../tasks/step-functions.ts'
 import type { QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { Handler, Handlers, QueueWorker, WorkOptions } from '../../tasks/queue-worker.ts'
 import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
 import type { ValueEncoding } from '../../tasks/value-encoding.ts'
-import type { FailureGroup, KeyBacklog, QueueEvent } from '../model/insights.ts'
+import type {
+  FailureGroup,
+  KeyBacklog,
+  QueueEvent,
+  QueueEventsOptions,
+  TaskProgress,
+} from '../model/insights.ts'
 import type { QueueChanges } from '../model/queue-settings.ts'
-import type { TaskFilter } from '../model/task-filter.ts'
+import type { TaskFilter, TaskQuery } from '../model/task-filter.ts'
 import type { QueuedTaskInfo, QueueFailure, QueueStats } from '../model/views.ts'
 import type { BulkOptions, SpreadOptions } from './bulk-actions.ts'
 import type { QueuedTask } from './queued-task.ts'
@@ -43,7 +50,7 @@ export type NewQueuedTask<Tasks = AnyTaskModule, Name extends TaskName<Tasks> = 
 }[Name]
 
 /** The options of `Queue.list`. */
-export interface ListTasksOptions extends WaitOptions, TaskFilter {
+export interface PageOptions extends WaitOptions, TaskQuery {
   /**
    * Tasks and dead letters are in the order of their adds. Outcomes are in the order of their ids, but
    * `newest` starts with the task that has ended last. Default `oldest`.
@@ -51,9 +58,14 @@ export interface ListTasksOptions extends WaitOptions, TaskFilter {
   readonly order?: 'oldest' | 'newest' | undefined
   /** The `next` of the page before. */
   readonly after?: string | undefined
+  /** How many tasks to skip. They are read nevertheless, so `after` is faster for distant pages. Default 0. */
+  readonly offset?: number | undefined
   /** From 1 to 1,000. A page with large inputs has fewer tasks. Default 100. */
   readonly limit?: number | undefined
 }
+
+/** `PageOptions` with a `TaskFilter`. */
+export interface ListTasksOptions extends Omit<PageOptions, keyof TaskFilter>, TaskFilter {}
 
 /** The options of `Queue.backlogByKey` and `Queues.findByKey`. */
 export interface LimitOptions extends WaitOptions {
@@ -69,7 +81,21 @@ export interface TaskPage {
 }
 
 /** A durable queue of tasks. Methods that need a leader throw `NoQueueLeaderError` after 15 s without one. */
-export interface Queue<Tasks = AnyTaskModule> {
+export interface Queue<Tasks = AnyTaskModule> extends Omissible<{
+  /**
+   * Ends the waits that `RetryLaterError`s have asked for: of the queue, of its keys, and of the tasks that have thrown them.
+   * Returns the number of these tasks. With `key`, it ends only the waits of that key.
+   */
+  endWaits(options?: WaitOptions & { readonly key?: string | undefined }): Promise<number>
+  /**
+   * Removes the tasks that match, like `QueuedTask.remove`. Without a `state`, the filter matches all states,
+   * also those of outcomes. Returns the number of the tasks.
+   *
+   * @example
+   * await queue.removeAll({ key: 'customer-42', matchOwnIds: false })
+   */
+  removeAll(filter: TaskQuery, options?: BulkOptions): Promise<number>
+}> {
   readonly name: string
   /**
    * Adds a task. Once this resolves, the task is durable and runs even if this process dies. It needs no
@@ -131,11 +157,11 @@ export interface Queue<Tasks = AnyTaskModule> {
    * @example
    * const { tasks, next } = await queue.list({ state: 'dead', error: 'timeout', order: 'newest' })
    */
-  list(options?: ListTasksOptions): Promise<TaskPage>
+  list(options?: PageOptions): Promise<TaskPage>
   /** Counts the tasks that `list` would return. */
-  count(filter?: TaskFilter & WaitOptions): Promise<number>
+  count(filter?: TaskQuery & WaitOptions): Promise<number>
   /** Groups dead letters, or tasks in `state`, by name and last error. Returns the 100 largest groups. */
-  failureGroups(filter?: TaskFilter & WaitOptions): Promise<readonly FailureGroup[]>
+  failureGroups(filter?: TaskQuery & WaitOptions): Promise<readonly FailureGroup[]>
   /** Returns the keys with the most waiting, delayed and running tasks. The leader scans the whole queue. */
   backlogByKey(options?: LimitOptions): Promise<readonly KeyBacklog[]>
   /**
@@ -145,24 +171,26 @@ export interface Queue<Tasks = AnyTaskModule> {
    * for await (const event of queue.events())
    *   console.log(event.type === 'missed' ? 'a gap' : `${event.id} ${event.type}`)
    */
-  events(options?: { readonly signal?: AbortSignal | undefined }): AsyncIterableIterator<QueueEvent>
+  events(options?: QueueEventsOptions<false>): AsyncIterableIterator<QueueEvent>
+  /** With `progress`, it also yields what running tasks report. */
+  events(options: QueueEventsOptions): AsyncIterableIterator<QueueEvent | TaskProgress>
   /** Runs all dead letters again, and returns their number. */
   retryDead(options?: WaitOptions): Promise<number>
   /** Removes all dead letters, and returns their number. */
   discardDead(options?: WaitOptions): Promise<number>
   /** Cancels the matching tasks that have not ended, and their children. Returns the number of matches. */
-  cancelAll(filter: TaskFilter, options?: BulkOptions): Promise<number>
+  cancelAll(filter: TaskQuery, options?: BulkOptions): Promise<number>
   /**
    * Runs the dead letters that match again, in the order of their adds. Returns their number.
    *
    * @example
    * await queue.retryAll({ error: 'ECONNRESET' }, { spreadMs: 600_000 })
    */
-  retryAll(filter: TaskFilter, options?: SpreadOptions): Promise<number>
+  retryAll(filter: TaskQuery, options?: SpreadOptions): Promise<number>
   /** Removes the dead letters that match. Returns their number. */
-  discardAll(filter: TaskFilter, options?: BulkOptions): Promise<number>
+  discardAll(filter: TaskQuery, options?: BulkOptions): Promise<number>
   /** Ends the delay or the backoff of the tasks that match. Returns their number. */
-  runAllNow(filter: TaskFilter, options?: SpreadOptions): Promise<number>
+  runAllNow(filter: TaskQuery, options?: SpreadOptions): Promise<number>
   /** Cancels all tasks, even running ones, and removes dead letters. Returns their number. Settings stay. */
   empty(options?: BulkOptions): Promise<number>
   /**

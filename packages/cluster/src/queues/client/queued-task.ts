@@ -1,15 +1,16 @@
-import { checkOptions, currentActor, orAborted, UsageError, TimeoutError } from '@conclave/core'
+import { currentActor, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import { taskEvents, type EventsOptions } from '../../jobs/job-events.ts'
+import type { EventsOptions } from '../../jobs/job-events.ts'
 import type { Omissible } from '../../tasks/step-functions.ts'
 import { queuedEventsId, type TaskEvent } from '../../tasks/task-event.ts'
 import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { isTaskThread, readLending, waitLending } from '../../tasks/task-wait.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
-import { ValueClient } from '../../values/value-client.ts'
 import { decodeReference, isReference } from '../../values/value-reference.ts'
+import { within } from '../../znodes/within.ts'
 import { TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
+import { isEndedState } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
 import { sendCommand } from './commands.ts'
 import { withDurableEvents } from './durable-events.ts'
@@ -25,6 +26,7 @@ import {
 } from './task-changes.ts'
 import { infoOf } from './task-info.ts'
 import { awaitReference, formatReference, resolveReference, type TaskReference } from './task-reference.ts'
+import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
 
 const MAX_EVENT_CHARS = 512
 
@@ -51,6 +53,19 @@ export interface QueuedTask<Output = unknown> extends Omissible<{
    * await queue.task('reminder-17').change({ at: new Date('2030-01-01'), priority: 1 })
    */
   change(changes: TaskChanges, options?: WaitOptions): Promise<boolean>
+  /**
+   * Returns the input, even a large one that `info` and lists leave out. Throws like `info`, and
+   * `ValueLostError`. An outcome causes `TaskNotFoundError`, unless `keepDetails` has kept its input.
+   */
+  input(options?: WaitOptions): Promise<unknown>
+  /**
+   * Removes the task in any state, with its input, result and history. Its own id and its dedup key are free at
+   * once. A task that has not ended is cancelled first. Returns `false` if there is no such task.
+   *
+   * @example
+   * await queue.task('reminder-17').remove()
+   */
+  remove(options?: WaitOptions): Promise<boolean>
 }> {
   /** The unique id that `cluster.task` takes. For a task from `Queue.task`, it has the form `queue/id`. */
   readonly id: string
@@ -114,6 +129,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   result(options?: WaitOptions): Promise<Output> {
+    warnOfIgnored('result', options)
     const isLimited = (options?.timeoutMs ?? options?.signal) !== undefined
     const id = this.#id
     if (typeof id === 'string') return this.#resultByAddress(options ?? {}, isLimited)
@@ -123,16 +139,11 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   #resultByAddress(options: WaitOptions, isLimited: boolean): Promise<Output> {
-    return limited(
-      this.#connection.source.platform.clock,
-      `the result of task ${this.id}`,
-      options,
-      async own => {
-        const id = await awaitReference(this.#connection, this.#id, own)
-        const target = { task: id, isLimited: options.timeoutMs !== undefined }
-        return waitLending(target, own, signal => this.#result(id, { signal }, isLimited))
-      },
-    )
+    return limited(this.#connection.clock, `the result of task ${this.id}`, options, async own => {
+      const id = await awaitReference(this.#connection, this.#id, own)
+      const target = { task: id, isLimited: options.timeoutMs !== undefined }
+      return waitLending(target, own, signal => this.#result(id, { signal }, isLimited))
+    })
   }
 
   async #result(id: TaskId, options: WaitOptions | undefined, isLimited: boolean): Promise<Output> {
@@ -140,24 +151,29 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     if (options?.timeoutMs !== undefined)
       return limited(source.platform.clock, `the result of task ${this.id}`, options, signal =>
         this.#result(id, { signal }, true),
-      ).catch(async (error: unknown) => {
-        const reason = error instanceof TimeoutError ? await this.#connection.whyUnserved() : undefined
-        if (reason !== undefined) (error as Error).message += `; ${reason}`
-        throw error
-      })
-    const line = await this.#connection.result(id, options, isLimited)
-    if (!isReference(line)) return decodeValue(line) as Output
-    const reference = decodeReference(line)
-    return limited(source.platform.clock, `the result of task ${this.id}`, options ?? {}, signal =>
-      orAborted(
-        new ValueClient(source).parse(reference.owner!, reference, signal) as Promise<Output>,
-        signal,
-      ),
+      ).catch(this.#connection.explain)
+    return this.#valueOf('result', await this.#connection.result(id, options, isLimited), options) as Output
+  }
+
+  async input(options?: WaitOptions): Promise<unknown> {
+    const { input, state } = await this.#view(options)
+    // The reference in an outcome only tells the size. The value goes at the end of its task.
+    if (input === undefined || (isEndedState(state) && isReference(input)))
+      throw new TaskNotFoundError(this.id, `task ${this.id} has ended, and its input is no longer kept`)
+    return this.#valueOf('input', input, options)
+  }
+
+  /** Returns a promise only for a large value. */
+  #valueOf(what: 'input' | 'result', line: string, options: WaitOptions | undefined): unknown {
+    if (!isReference(line)) return decodeValue(line)
+    const { platform, route } = this.#connection.source
+    return within(platform.clock, `the ${what} of task ${this.id}`, options ?? {}, signal =>
+      route.readValue(decodeReference(line), signal),
     )
   }
 
   async *events(options: EventsOptions = {}): AsyncGenerator<TaskEvent, void, undefined> {
-    checkOptions('events', options, { follow: true, signal: true })
+    reviewOptions('events', options, { follow: true, signal: true })
     const { id, history = [] } = await this.#view({ signal: options.signal })
     const untilOver = (signal: AbortSignal): Promise<unknown> =>
       this.#connection.result(id, { signal }).catch((error: unknown) => {
@@ -165,7 +181,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
       })
     yield* readLending({ task: id }, options.signal, signal =>
       withDurableEvents(history, options.follow ?? true, follow =>
-        taskEvents(this.#connection.source, queuedEventsId(formatTaskId(id)), untilOver, { follow, signal }),
+        this.#connection.source.route.events(queuedEventsId(formatTaskId(id)), untilOver, { follow, signal }),
       ),
     )
   }
@@ -202,8 +218,20 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     return this.#sweep('discard', options)
   }
 
+  async remove(options: WaitOptions = {}): Promise<boolean> {
+    reviewOptions('remove', options, { timeoutMs: true, signal: true })
+    const by = currentActor()
+    try {
+      const id = await resolveReference(this.#connection, this.#id, options)
+      return await this.#connection.askCurrent({ type: 'remove', id, by }, options)
+    } catch (error) {
+      if (error instanceof TaskNotFoundError) return false
+      throw error
+    }
+  }
+
   async send(event: string, value?: unknown, options: SendOptions = {}): Promise<void> {
-    checkOptions('send', options, { encoding: true, signal: true })
+    reviewOptions('send', options, { encoding: true, signal: true })
     if (typeof event !== 'string' || event === '' || event.length > MAX_EVENT_CHARS)
       throw new UsageError(`the name of an event must be a string of 1 to ${MAX_EVENT_CHARS} characters`)
     const line = encodeValue(value, 'value', options.encoding)

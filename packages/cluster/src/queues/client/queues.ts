@@ -1,12 +1,32 @@
-import { checkOptions, orAborted } from '@conclave/core'
-import { limited, type WaitOptions } from '@conclave/recipes'
+import { UsageError } from '@conclave/core'
+import type { WaitOptions } from '@conclave/recipes'
+import { checkQueueName } from '../../tasks/queue-options.ts'
+import type { Omissible } from '../../tasks/step-functions.ts'
+import type { TaskQuery } from '../model/task-filter.ts'
 import type { QueuedTaskInfo, QueueFailure, QueueStats } from '../model/views.ts'
-import { findByKey } from './list-tasks.ts'
+import { countTasks, findByKey, listTasks, queuesExist } from './list-tasks.ts'
 import type { QueueConnection } from './queue-connection.ts'
-import type { LimitOptions } from './queue.ts'
+import type { LimitOptions, PageOptions, TaskPage } from './queue.ts'
+import { queueFailures } from './queue-events.ts'
+
+/** Chooses the queues of `Queues.tasks` and `Queues.count`. */
+export interface QueueChoice {
+  /** Their names. Default: all queues. */
+  readonly queues?: readonly string[] | undefined
+}
 
 /** All queues of a cluster. */
-export interface Queues {
+export interface Queues extends Omissible<{
+  /**
+   * Like `Queue.list`, for several queues.
+   *
+   * @example
+   * await cluster.queues.tasks({ queues: ['mail', 'sms'], state: ['running', 'succeeded'], order: 'newest' })
+   */
+  tasks(options?: PageOptions & QueueChoice): Promise<TaskPage>
+  /** Counts the tasks that `tasks` would return. */
+  count(filter?: TaskQuery & QueueChoice & WaitOptions): Promise<number>
+}> {
   /** Whether any process has used a queue of this cluster. It needs no leader, and creates nothing. */
   exist(options?: WaitOptions): Promise<boolean>
   /** Returns the state of each queue, sorted by name. Throws `NoQueueLeaderError` only if queues exist. */
@@ -18,17 +38,19 @@ export interface Queues {
 }
 
 export function queuesOf(connection: QueueConnection): Queues {
-  const exist = (options: WaitOptions = {}): Promise<boolean> =>
-    limited(connection.source.platform.clock, 'looking for queues', options, signal =>
-      orAborted(connection.hasQueues(), signal),
-    )
+  const exist = (options?: WaitOptions): Promise<boolean> => queuesExist(connection, options)
   return {
     exist,
     list: async options => ((await exist(options)) ? connection.ask({ type: 'stats' }, options) : []),
+    tasks: async ({ queues, ...options } = {}) => listTasks(connection, checked(queues), options),
+    count: async ({ queues, ...options } = {}) => countTasks(connection, checked(queues), options),
     findByKey: (key, options = {}) => findByKey(connection, key, options),
-    failures(options = {}) {
-      checkOptions('failures', options, { signal: true })
-      return connection.follow(undefined, options.signal)
-    },
+    failures: (options = {}) => queueFailures(connection, undefined, options),
   }
+}
+
+function checked(queues: QueueChoice['queues']): QueueChoice['queues'] {
+  if (queues !== undefined && !Array.isArray(queues)) throw new UsageError('queues must be a list of names')
+  for (const name of queues ?? []) checkQueueName(name as string)
+  return queues
 }

@@ -1,16 +1,14 @@
-import { NoAuthError, NoNodeError } from '@conclave/client'
 import { ensureWholeCluster } from '../../znodes/access.ts'
-import { numberAt, reserveNumbers } from '../../znodes/counter.ts'
 import { ignoring } from '../../znodes/ignoring.ts'
-import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { Frame } from '../model/messages.ts'
 import type { QueueSource } from './leader-connection.ts'
 import { MAX_FRAME_ITEMS } from './outbox.ts'
+import type { QueueRoute } from './queue-route.ts'
 
 /** Blocks of ids start small and grow with use, because unused ids push the counter ahead of the clock. */
 const FIRST_BLOCK_IDS = 2 * MAX_FRAME_ITEMS
-const MAX_BLOCK_IDS = 2 ** 19
+export const MAX_BLOCK_IDS = 2 ** 19
 const BLOCK_GROWTH = 8
 
 /** Creates the znodes of the queues atomically, because a leader serves them once their root appears. */
@@ -28,7 +26,7 @@ export class Registration {
   inboxFormat: 2 | undefined
   /** The session of the producer's znode. */
   readonly sessionId: bigint
-  readonly #source: QueueSource
+  readonly #route: QueueRoute
   /** The first id of the block. */
   readonly #producer: number
   readonly #blockIds: number
@@ -36,32 +34,19 @@ export class Registration {
   #usedIds = 0
   #isLost = false
 
-  private constructor(source: QueueSource, producer: number, blockIds: number) {
-    this.#source = source
+  private constructor(route: QueueRoute, sessionId: bigint, producer: number, blockIds: number) {
+    this.#route = route
+    this.sessionId = sessionId
     this.#producer = producer
     this.#blockIds = blockIds
-    this.sessionId = source.zk.session.sessionId
   }
 
   /** Tries until a server answers. `previous` is the registration that this one replaces. */
-  static take(source: QueueSource, signal: AbortSignal, previous?: Registration): Promise<Registration> {
-    const { zk, layout } = source
+  static async take(route: QueueRoute, signal: AbortSignal, previous?: Registration): Promise<Registration> {
     const usedIds = previous === undefined ? 0 : previous.#usedIds
     const count = Math.min(MAX_BLOCK_IDS, Math.max(FIRST_BLOCK_IDS, BLOCK_GROWTH * usedIds))
-    const register = async (): Promise<Registration> => {
-      // Only a write tells the time of the servers.
-      const { mtime } = await zk.setData(layout.queues.producers, null)
-      const producer = await reserveNumbers(zk, layout, { count, floor: numberAt(mtime) })
-      await zk.create(layout.queues.producer(producer), null, { mode: 'ephemeral' })
-      return new Registration(source, producer, count)
-    }
-    const orCreate = async (error: unknown): Promise<Registration> => {
-      // Near the end of a restore, the folder exists, but takes no producer yet.
-      if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error
-      await ensureQueues(source)
-      return register()
-    }
-    return untilAnswered(zk, () => register().catch(orCreate), signal)
+    const { producer, sessionId } = await route.register(count, signal)
+    return new Registration(route, sessionId, producer, count)
   }
 
   /** Whether it can send another frame. */
@@ -70,8 +55,7 @@ export class Registration {
   }
 
   get hasZnode(): boolean {
-    const { zk } = this.#source
-    return !this.#isLost && zk.state !== 'lost' && zk.session.sessionId === this.sessionId
+    return !this.#isLost && this.#route.sessionId === this.sessionId
   }
 
   /** Whether the servers have lost the queues. No leader may then get a frame with this producer's number. */
@@ -96,9 +80,7 @@ export class Registration {
     this.#usedIds += items.length
   }
 
-  /** The znode ends with its session at the latest. */
   end(): void {
-    const { zk, layout } = this.#source
-    if (this.hasZnode) zk.delete(layout.queues.producer(this.#producer)).catch(() => {})
+    if (this.hasZnode) this.#route.release(this.#producer)
   }
 }

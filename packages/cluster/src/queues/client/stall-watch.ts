@@ -1,7 +1,7 @@
 import type { Timer } from '@conclave/core'
 import { formatTaskId } from '../../tasks/task-id.ts'
 import { NoQueueLeaderError, TaskStalledError } from '../model/errors.ts'
-import type { StalledWaits } from '../model/messages.ts'
+import type { Request, StalledWaits } from '../model/messages.ts'
 import type { QueueSource } from './leader-connection.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 
@@ -9,12 +9,16 @@ const CHECK_MS = 15_000
 /** During a deploy, the nodes may lack a new task for some time. */
 const PATIENCE_MS = 60_000
 
+interface Connection {
+  readonly source: QueueSource
+  ask<Answer>(request: Request): Promise<Answer>
+  whyUnserved(): Promise<string | undefined>
+}
+
 /** Finds out why results are late, and rejects the waits that would otherwise never end. */
 export class StallWatch {
-  readonly #source: QueueSource
+  readonly #connection: Connection
   readonly #outcomes: OutcomeWatch
-  readonly #ask: () => Promise<StalledWaits | undefined>
-  readonly #whyUnserved: () => Promise<string | undefined>
   /** Since when each task has been stalled. */
   #sinceMs = new Map<number, number>()
   /** For how long a leader has been there, but out of reach. */
@@ -23,35 +27,25 @@ export class StallWatch {
   #timer: Timer | undefined
 
   /** `ask` resolves to `undefined` if no leader answers. */
-  constructor(
-    source: QueueSource,
-    outcomes: OutcomeWatch,
-    ask: () => Promise<StalledWaits | undefined>,
-    whyUnserved: () => Promise<string | undefined>,
-  ) {
-    this.#source = source
+  constructor(connection: Connection, outcomes: OutcomeWatch) {
+    this.#connection = connection
     this.#outcomes = outcomes
-    this.#ask = ask
-    this.#whyUnserved = whyUnserved
   }
 
   /** Watches until nobody waits. */
   start(): void {
-    if (this.#timer === undefined) this.#plan()
+    this.#timer ??= this.#connection.source.platform.clock.setTimer(CHECK_MS, () => void this.#check())
   }
 
   close(): void {
     this.#timer?.cancel()
   }
 
-  #plan(): void {
-    this.#timer = this.#source.platform.clock.setTimer(CHECK_MS, () => void this.#check())
-  }
-
   async #check(): Promise<void> {
-    const { platform, logger } = this.#source
-    const stalled = this.#outcomes.size === 0 ? [] : await this.#ask()
-    const obstacle = stalled === undefined ? await this.#whyUnserved() : undefined
+    const { platform, logger } = this.#connection.source
+    const ask = (): Promise<StalledWaits> => this.#connection.ask({ type: 'stalledWaits' })
+    const stalled = this.#outcomes.size === 0 ? [] : await ask().catch(() => undefined)
+    const obstacle = stalled === undefined ? await this.#connection.whyUnserved() : undefined
     if (stalled === undefined && !this.#hasWarned && this.#outcomes.size > 0) {
       const fields = { tasks: this.#outcomes.size, ...(obstacle !== undefined && { reason: obstacle }) }
       logger.log('warn', 'results wait for a leader that serves the queues', fields)
@@ -76,6 +70,6 @@ export class StallWatch {
       }
     }
     this.#timer = undefined
-    if (this.#outcomes.size > 0) this.#plan()
+    if (this.#outcomes.size > 0) this.start()
   }
 }

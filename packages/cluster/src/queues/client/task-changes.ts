@@ -8,7 +8,6 @@ import { encodeValue, encodingOf, type ValueEncoding } from '../../tasks/value-e
 import type { ChangeAnswer, ChangeRequest } from '../model/control.ts'
 import { QueueFullError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
-import { DEFAULT_WAIT_MS } from './commands.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
 /** A new input for a task. */
@@ -121,7 +120,7 @@ export async function requestChange(
   return connection.largeInputs.withInput(
     kindOf(view.queue, view.task, {}),
     line,
-    wait.timeoutMs ?? DEFAULT_WAIT_MS,
+    wait.timeoutMs ?? connection.waitMs,
     ask,
   )
 }

@@ -34,14 +34,15 @@ export function listedInfoOf({
     ...(parentId !== undefined && { parentId: formatTaskId(parentId) }),
     ...(input !== undefined &&
       (isReference(input) ? { inputBytes: decodeReference(input).bytes } : { input: decodeValue(input) })),
-    ...(result !== undefined &&
-      (isReference(result)
-        ? { resultBytes: decodeReference(result).bytes }
-        : { result: decodeValue(result) })),
+    ...(result !== undefined && resultOf(result)),
     ...(error !== undefined && { error: JSON.parse(error) as TaskError }),
     steps: [],
     history: [],
   }
+}
+
+export function resultOf(line: string): { result: unknown } | { resultBytes: number } {
+  return isReference(line) ? { resultBytes: decodeReference(line).bytes } : { result: decodeValue(line) }
 }
 
 function stepInfoOf(entry: JournalEntry): StepInfo {

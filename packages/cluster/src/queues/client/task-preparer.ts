@@ -79,7 +79,7 @@ export class TaskPreparer {
   #kindOf(task: string, options: QueuedTaskOptions): TaskKind {
     const { attempts, priority, timeoutMs, needs, backoff } = options
     const isPlain = (attempts ?? priority ?? timeoutMs ?? needs ?? backoff) === undefined
-    const key = isPlain ? task : kindIdOf(kindOf(this.#queue, task, options))
+    const key = isPlain ? task : `${backoff?.jitter} ${kindIdOf(kindOf(this.#queue, task, options))}`
     let kind = this.#kinds.get(key)
     if (kind === undefined || kind.task !== task) {
       if (this.#kinds.size === MAX_CACHED_KINDS) this.#kinds.clear()

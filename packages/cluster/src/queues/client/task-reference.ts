@@ -1,5 +1,5 @@
 import type { WaitOptions } from '@conclave/recipes'
-import { splitAddress, type TaskAddress } from '../../tasks/own-id.ts'
+import { innerAddressOf, splitAddress, type TaskAddress } from '../../tasks/own-id.ts'
 import { formatTaskId, parseTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { NoQueueLeaderError, TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
@@ -21,6 +21,8 @@ export async function resolveReference(
   if (typeof address !== 'string') return address
   const found = await connection.ask<TaskId | null>({ type: 'resolve', address }, options)
   if (found !== null) return found
+  const inner = innerAddressOf(address)
+  if (inner !== undefined) return resolveReference(connection, inner, options)
   // The name may be the generated id of an ended task, which only `inspect` finds.
   const [queue, ownId] = splitAddress(address)
   const id = parseTaskId(ownId)

@@ -1,12 +1,13 @@
-import { orAborted } from '@conclave/core'
-import { LeaderElection, limited } from '@conclave/recipes'
+import { LeaderElection } from '@conclave/recipes'
 import { cannotReach } from '../../link/service-link.ts'
-import { candidateOf, type CandidateData } from '../../members/observe-leader.ts'
+import { candidateOf } from '../../members/observe-leader.ts'
 import { isBefore, releaseOf } from '../../members/releases.ts'
 import { decodeDamage } from '../../znodes/damage.ts'
+import { within } from '../../znodes/within.ts'
 import { stopsAllQueues } from '../model/lost.ts'
 import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
-import type { LeaderConnection, QueueSource } from './leader-connection.ts'
+import type { QueueSource } from './leader-connection.ts'
+import type { LeaderState } from './queue-route.ts'
 
 /** Short, because the caller has already timed out, and the servers may be unreachable too. */
 const READ_MS = 1_000
@@ -14,27 +15,16 @@ const READ_MS = 1_000
 /** Returns why this process has no link for queues although a node leads. Never rejects. */
 export async function whyUnserved(
   { zk, layout, platform }: QueueSource,
-  connection: LeaderConnection | undefined,
+  connection: LeaderState | undefined,
 ): Promise<string | undefined> {
-  const read = (signal: AbortSignal): Promise<[CandidateData | undefined, Buffer | null]> =>
-    orAborted(
-      Promise.all([
-        new LeaderElection(zk, layout.election).current().then(leader => candidateOf(leader?.data ?? null)),
-        zk.getData(layout.damage).then(
-          ({ data }) => data,
-          () => null,
-        ),
-      ]),
-      signal,
-    )
   if (connection?.isOpen !== false) return undefined
-  const [leader, damage = null] = await limited(
-    platform.clock,
-    'the leader',
-    { timeoutMs: READ_MS },
-    read,
+  const [leader, damage] = await within(platform.clock, 'the leader', { timeoutMs: READ_MS }, () =>
+    Promise.all([
+      new LeaderElection(zk, layout.election).current().then(current => candidateOf(current?.data ?? null)),
+      zk.getData(layout.damage).catch(() => undefined),
+    ]),
   ).catch(() => [])
-  const cause = decodeDamage(damage).find(stopsAllQueues)
+  const cause = decodeDamage(damage?.data ?? null).find(stopsAllQueues)
   if (cause !== undefined)
     return `the queues wait for 'conclave repair', because ${cause.path} ${cause.problem}`
   const failure = connection.failure

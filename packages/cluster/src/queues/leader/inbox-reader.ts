@@ -1,15 +1,17 @@
 import type { Watcher } from '@conclave/client'
 import { messageOf, NewerFormatError, sleep } from '@conclave/core'
-import { CHANGED, type Damage } from '../../znodes/damage.ts'
+import { CHANGED } from '../../znodes/damage.ts'
 import type { Term } from '../../znodes/duty.ts'
+import { ignoring } from '../../znodes/ignoring.ts'
+import { coalesced } from '../../znodes/in-parallel.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
-import type { QueueMachine } from '../machine/queue-machine.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import { decodeFrame, parseInboxName, type InboxFrame } from '../model/inbox-frame.ts'
 import { decodeUsage, NO_TALLY } from '../model/inbox-usage.ts'
 import type { Frame } from '../model/messages.ts'
 import { LOST } from '../model/lost.ts'
 import type { LedgerWriter } from './records/ledger-writer.ts'
+import type { ServiceContext } from './records/service-context.ts'
 import type { UsagePublisher } from './usage-publisher.ts'
 
 /** How often the leader looks whether the servers have caught up, or the queues have room again. */
@@ -17,20 +19,14 @@ const POLL_MS = 100
 /** A producer is forgotten when two sweeps miss its znode. Until then, it can repeat its last frame. */
 const SWEEP_MS = 30_000
 
-export interface InboxReaderOptions {
+export interface InboxReaderOptions extends ServiceContext {
   readonly term: Term
   readonly store: LedgerWriter
-  readonly machine: QueueMachine
   readonly usage: UsagePublisher
   /** Converts a time of the servers into a time of the queues. */
   readonly toQueueTime: (serverMs: number) => number
-  /** Performs the machine's effects. */
-  readonly flush: () => void
   /** Resolves when the changes so far are durable, and the workers have applied them. */
   readonly applied: () => Promise<void>
-  readonly onDamage?: ((damage: Damage) => void) | undefined
-  /** Aborts when the term ends. */
-  readonly signal: AbortSignal
 }
 
 /**
@@ -48,8 +44,6 @@ export class InboxReader {
   #deleted: string[] = []
   #hasNewerFrames = false
   #catchingUp: Promise<void> | undefined
-  #reading: Promise<void> = Promise.resolve()
-  #next: Promise<void> | undefined
   #removing: Promise<void> = Promise.resolve()
 
   constructor(options: InboxReaderOptions) {
@@ -74,13 +68,7 @@ export class InboxReader {
   }
 
   /** Resolves when each frame that was in the inbox at this call is in the ledger. */
-  read(): Promise<void> {
-    this.#next ??= this.#reading.then(() => {
-      this.#next = undefined
-      return this.#read()
-    })
-    return (this.#reading = this.#next)
-  }
+  readonly read: () => Promise<void> = coalesced(() => this.#read())
 
   /** Whether frames stay in the inbox that only a newer leader can read. */
   get hasNewerFrames(): boolean {
@@ -91,6 +79,16 @@ export class InboxReader {
   async isRegistered(producer: number): Promise<boolean> {
     const { zk, layout } = this.#options.term
     return (await this.#fresh(() => zk.exists(layout.queues.producer(producer)))) !== null
+  }
+
+  /** Whether this session has registered the producer of the frame, with a block that contains its ids. */
+  async isOwnedBy(sessionId: string, { producer, firstId, items }: Frame): Promise<boolean> {
+    const { zk, layout } = this.#options.term
+    const znode = await this.#fresh(() =>
+      zk.getData(layout.queues.producer(producer)).catch(ignoring('NO_NODE')),
+    )
+    if (znode === undefined || String(znode.stat.ephemeralOwner) !== sessionId) return false
+    return firstId >= producer && firstId + items.length <= producer + Number(znode.data?.toString())
   }
 
   /** Returns the names of the znodes of all producers, and of their uploads. */

@@ -2,25 +2,34 @@ import { UsageError } from '@conclave/core'
 import { LinkError } from '../../link/link.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
-import type { TaskId } from '../../tasks/task-id.ts'
+import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { isReference } from '../../values/value-reference.ts'
-import type { QueueMachine } from '../machine/queue-machine.ts'
+import { withoutKeys } from '../admin/search/waits.ts'
+import { NONE } from '../ledger/columns.ts'
 import type { Outcome } from '../ledger/outcome.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { ChangeAnswer } from '../model/control.ts'
 import { StoreUnavailableError } from '../model/errors.ts'
 import {
   isCommand,
+  READING_REQUESTS,
+  unguard,
+  type Frame,
   type QueueLeaderMessage,
   type ProducerMessage,
   type Request,
   type TaskView,
 } from '../model/messages.ts'
+import type { Ask } from '../model/bulk-steps.ts'
+import { isUnfinished } from '../model/questions.ts'
+import { OldClient } from './admin/old-client.ts'
 import { afterAskingWorkers, type AskPorts } from './admin/ask-workers.ts'
+import type { Remover } from './admin/remover.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
 import type { Responder } from './admin/responder.ts'
+import type { ServiceContext } from './records/service-context.ts'
 import type { ValueOwners } from './unused-owners.ts'
 
 type FrameMessage = Extract<ProducerMessage, { type: 'frame' }>
@@ -31,25 +40,23 @@ const UPLOAD_GONE: ChangeAnswer = {
   isUploadGone: true,
 }
 
-export interface ProducerLinksOptions extends AskPorts {
-  readonly machine: QueueMachine
+export interface ProducerLinksOptions extends AskPorts, ServiceContext {
   readonly inbox: InboxReader
   readonly archive: OutcomeArchive
   readonly responder: Responder
   readonly cold: ColdTasks
+  readonly remover: Remover
   /** Why no node can run the tasks of each backlog. */
   readonly stalls: () => ReadonlyMap<string, string | undefined>
   /** Resolves when the changes so far are durable, and the workers have applied them. */
   readonly applied: () => Promise<void>
   readonly owners: ValueOwners
-  readonly onFailure: (error: unknown) => void
 }
 
 /** Serves the links from producers. Most messages go straight to the machine, and some need reads first. */
 export class ProducerLinks {
   readonly #options: ProducerLinksOptions
-  readonly #senders = new Map<number, ServiceSender>()
-  readonly #notes = new Map<number, NameNotes>()
+  readonly #links = new Map<number, { send: ServiceSender; notes: NameNotes; old: OldClient }>()
   #lastLink = 0
 
   constructor(options: ProducerLinksOptions) {
@@ -59,8 +66,12 @@ export class ProducerLinks {
   accept(send: ServiceSender): ServiceHandler {
     const { machine, inbox, onChange } = this.#options
     const link = ++this.#lastLink
-    this.#senders.set(link, send)
-    this.#notes.set(link, new Map())
+    const ask: Ask = async request => {
+      const answer = await this.#answerOf(link, request)
+      return isUnfinished(answer) ? ask(request) : (answer as never)
+    }
+    const old = new OldClient(machine, link, ask)
+    this.#links.set(link, { send, notes: new Map(), old })
     machine.subscribers.join(link)
     return {
       onMessage: (header, lines) => {
@@ -75,21 +86,24 @@ export class ProducerLinks {
         onChange()
       },
       onClose: () => {
-        this.#senders.delete(link)
-        this.#notes.delete(link)
+        this.#links.delete(link)
+        old.followed = []
         machine.subscribers.leave(link)
       },
     }
   }
 
   send(link: number, message: QueueLeaderMessage, lines?: readonly string[]): void {
-    this.#senders.get(link)?.(message, lines)
+    this.#links.get(link)?.send(message, lines)
   }
 
   /** Sends the producers away, because the node goes on as a worker. */
   close(): void {
-    for (const link of this.#senders.keys()) this.send(link, { type: 'deposed' })
-    this.#senders.clear()
+    for (const { send, old } of this.#links.values()) {
+      send({ type: 'deposed' })
+      old.followed = []
+    }
+    this.#links.clear()
   }
 
   /** Whether the message may concern a task that another process has added through the inbox a moment ago. */
@@ -97,7 +111,7 @@ export class ProducerLinks {
     const isUnknown = (address: TaskAddress): boolean =>
       this.#options.machine.control({ type: 'resolve', address }) === undefined
     if (message.type === 'request') {
-      const { request } = message
+      const request = unguard(message.request)
       return request.type === 'resolve'
         ? isUnknown(request.address)
         : request.type === 'select' && request.after === 0
@@ -112,12 +126,13 @@ export class ProducerLinks {
 
   #onMessage(link: number, message: ProducerMessage, lines: readonly string[]): void {
     const { machine } = this.#options
-    if (!this.#senders.has(link)) return
+    const old = this.#links.get(link)?.old
+    if (old === undefined) return
     switch (message.type) {
       case 'frame': {
         const isKnown = machine.producers.has(message.frame.producer)
         const adding =
-          isKnown && !lines.some(isReference)
+          isKnown && message.seat === undefined && !lines.some(isReference)
             ? this.#addFrame(link, message, lines)
             : this.#checkAndAddFrame(link, message, lines)
         return adding && this.#later(adding)
@@ -130,26 +145,41 @@ export class ProducerLinks {
         for (const id of message.ids) machine.subscribers.unwatch(link, id)
         return
       case 'follow':
-        return machine.subscribers.follow(link, message.queues)
-      case 'request':
+        old.followed = message.queues
+        return this.#later(old.pushFailures(this.#options.onChange))
+      case 'request': {
+        const [{ number }, request] = [message, unguard(message.request)]
+        const onError = this.#onUnavailable(link, { number })
         return this.#later(
-          this.#checkAndAnswer(link, message.number, message.request).catch(
-            this.#onUnavailable(link, { number: message.number }),
+          this.#checkAndAnswer(link, number, request).catch((error: unknown) =>
+            onError(blame(request, error)),
           ),
         )
+      }
     }
   }
 
   /** Returns a promise if the frame waits for the store. */
   #addFrame(
     link: number,
-    { frame, watch }: FrameMessage,
+    { frame, watch, seat }: FrameMessage,
     lines: readonly string[],
   ): Promise<void> | undefined {
     const { machine, cold } = this.#options
-    return cold.admit(frame, this.#notes.get(link), advice =>
-      machine.addFrame(link, frame, lines, watch, advice),
+    return cold.admit(frame, this.#links.get(link)?.notes, advice =>
+      seat !== undefined && this.#reusesIds(frame)
+        ? machine.tell(link, { type: 'forgotten', number: frame.number })
+        : machine.addFrame(link, frame, lines, watch, advice),
     )
+  }
+
+  #reusesIds({ producer, number, firstId, items }: Frame): boolean {
+    const { searchState, producers } = this.#options.machine
+    const [{ tasks }, { shelves, outcomes }] = [searchState, searchState.ledger]
+    const isUsed = (id: TaskId): boolean =>
+      tasks.rowOf(id) !== NONE || (shelves.withId(id) ?? outcomes.get(id)) !== undefined
+    const isRepeat = number <= (producers.get(producer)?.number ?? -1)
+    return !isRepeat && items.some((_, index) => isUsed(taskIdAt(firstId, index)))
   }
 
   /** Refuses a producer without a znode. The leader may have forgotten it, and would miss a repeat. */
@@ -159,7 +189,9 @@ export class ProducerLinks {
     const lastNumber = (): number | undefined => machine.producers.get(producer)?.number
     const add = async (): Promise<boolean> => {
       const isKnown =
-        lastNumber() !== undefined || (await inbox.isRegistered(producer)) || lastNumber() !== undefined
+        message.seat !== undefined
+          ? await inbox.isOwnedBy(message.seat, message.frame)
+          : lastNumber() !== undefined || (await inbox.isRegistered(producer)) || lastNumber() !== undefined
       if (isKnown) await this.#addFrame(link, message, lines)
       return isKnown
     }
@@ -219,10 +251,11 @@ export class ProducerLinks {
   async #answer(link: number, number: number, request: Request): Promise<void> {
     const { machine, inbox, cold } = this.#options
     const id = 'id' in request ? request.id : undefined
-    if (id !== undefined && machine.inspection.inspect(id) === undefined) await inbox.read()
-    const only = request.type === 'cancel' ? 'live' : undefined
+    if (id !== undefined && (machine.inspection.inspect(id) ?? machine.reach.shelfOf(id)) === undefined)
+      await inbox.read()
+    const needsShelf = id !== undefined && request.type !== 'cancel' && request.type !== 'remove'
     let view: TaskView | undefined
-    for (let shelf; id !== undefined && view === undefined && (shelf = machine.reach.shelfOf(id, only));)
+    for (let shelf; needsShelf && view === undefined && (shelf = machine.reach.shelfOf(id));)
       if (request.type === 'inspect') view = await cold.inspect(id, shelf)
       else await cold.bring(id, shelf)
     const answering = view ?? this.#answerOf(link, request)
@@ -232,7 +265,7 @@ export class ProducerLinks {
   }
 
   #answerOf(link: number, request: Request): unknown {
-    const { machine, responder, stalls, applied, owners } = this.#options
+    const { machine, responder, remover, stalls, applied, owners } = this.#options
     switch (request.type) {
       case 'inspect':
         return responder.inspect(request.id)
@@ -243,28 +276,50 @@ export class ProducerLinks {
         return owners.unused(request.owners)
       case 'stats': {
         const reasons = stalls()
-        return machine.inspection.stats(request.queue, backlogId => reasons.get(backlogId))
+        const stats = machine.inspection.stats(request.queue, backlogId => reasons.get(backlogId))
+        return request.hidesKeys === true ? stats.map(withoutKeys) : stats
       }
       case 'stalledWaits':
         return machine.stalledWaits(link, stalls())
       case 'cancel':
-        return machine.cancel(request.id, request.by) && applied().then(() => true)
+        return this.#cancel(request.id, request.by)
+      case 'remove':
+        return remover
+          .removeTask(request.id, request.by)
+          .then(isFound => isFound && applied().then(() => true))
+      case 'removeOutcomes':
+        return remover.removeOutcomes(request)
       case 'awaitWorkers':
         return applied()
       case 'resolve':
         return this.#options.cold.resolve(request.address)
       case 'change':
       case 'discardShelves':
+      case 'endHolds':
       case 'removeQueue':
         return machine.control(request)
       case 'apply':
         return responder.apply(request)
       case 'retry':
       case 'discard':
-        return responder.sweep(request)
+        return request.id === undefined
+          ? this.#links.get(link)?.old.sweep(request)
+          : machine.applyToDeadLetter(request.id, request)
       default:
         return responder.answer(request)
     }
+  }
+
+  async #cancel(id: TaskId, by: string | undefined): Promise<boolean> {
+    const { machine, cold, applied } = this.#options
+    let wasLive = false as boolean
+    await cold.withRows(
+      [id],
+      { states: ['waiting', 'delayed'], keepsOutcomes: true },
+      () => (wasLive = machine.cancel(id, by)),
+    )
+    if (wasLive) await applied()
+    return wasLive
   }
 
   /** A store that is down, or too wide a search, fails only this request. Other errors end the term. */
@@ -283,4 +338,12 @@ export class ProducerLinks {
   #later(work: Promise<void>): void {
     work.then(this.#options.onChange, this.#options.onFailure)
   }
+}
+
+/** A malformed request that only reads has damaged nothing, so it must not end the term. */
+function blame({ type }: Request, error: unknown): unknown {
+  const isMalformed =
+    error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError
+  if (!isMalformed || !READING_REQUESTS.has(type)) return error
+  return new UsageError(`the leader cannot answer the request '${type}': ${error.message}`, error)
 }

@@ -4,13 +4,14 @@
 
 import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
-import { codeOf, deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
+import { deferred, messageOf, NewerFormatError, type Endpoint } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
 import { objectAt } from '../../store/object-names.ts'
 import { TermStore, type TermStoreOptions } from '../../store/term-store.ts'
 import { applyFenced } from '../../znodes/apply-fenced.ts'
 import { isZnodeOf, type Damage } from '../../znodes/damage.ts'
 import type { Duty } from '../../znodes/duty.ts'
+import { ignoring } from '../../znodes/ignoring.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { parseTaskId, type Ticket } from '../../tasks/task-id.ts'
@@ -123,10 +124,8 @@ export class QueueLeader implements Duty {
     const { signal } = this.#closing
     const { log, keeper } = layout.queues
     // This write syncs the session's server with earlier leaders. Its time sets the clock of the queues.
-    await applyFenced(zk, lease.check, [{ op: 'setData', path: log, data: null }]).catch((error: unknown) => {
-      // The load reports a missing log.
-      if (codeOf(error) !== 'NO_NODE') throw error
-    })
+    // The load reports a missing log.
+    await applyFenced(zk, lease.check, [{ op: 'setData', path: log, data: null }]).catch(ignoring('NO_NODE'))
     const writtenAtMs = platform.clock.nowMs()
     const store = new LedgerWriter(this.#options)
     const [written, mustPause, loaded, inbox, hasOldDamage] = await Promise.all([

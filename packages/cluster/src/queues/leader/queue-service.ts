@@ -4,19 +4,21 @@ import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import { endingOfJob } from '../../jobs/job-ending.ts'
 import { beginRemoval } from '../../jobs/job-removal.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
-import type { TermObjects } from '../../store/term-objects.ts'
-import type { Damage } from '../../znodes/damage.ts'
 import type { Term } from '../../znodes/duty.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import type { Ticket } from '../../tasks/task-id.ts'
+import type { ShelfAccess } from '../admin/search/live-sources.ts'
 import type { LogPosition } from '../state/commit-log.ts'
 import type { Commit, QueueEffect } from '../state/effects.ts'
 import { QueueMachine, type FoldLimits } from '../machine/queue-machine.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { OldNodes } from '../model/old-nodes.ts'
+import { Remover } from './admin/remover.ts'
+import { Searches } from './admin/searches.ts'
+import { Trimmer } from './admin/trimmer.ts'
 import { Archivist } from './outcomes/archivist.ts'
 import { ColdTasks } from './cold/cold-tasks.ts'
 import { InboxReader } from './inbox-reader.ts'
@@ -29,6 +31,7 @@ import type { LedgerWriter } from './records/ledger-writer.ts'
 import { ShelfCache } from './cold/shelf-cache.ts'
 import { ShelfMover } from './cold/shelf-mover.ts'
 import { ShelfReader } from './admin/shelf-reader.ts'
+import type { ServiceContext } from './records/service-context.ts'
 import { SkippingClock } from './records/skipping-clock.ts'
 import { ValueOwners } from './unused-owners.ts'
 import { UsagePublisher } from './usage-publisher.ts'
@@ -45,28 +48,28 @@ export interface QueueDispatch {
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
+  /** See `Dispatcher.isAway`. */
+  isAway?(workerId: string | undefined): boolean
   /** See `DispatchMachine.foresee`. */
   foresee?(backlogId: string, tickets: readonly Ticket[]): Begun | undefined
   tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
 }
 
-export interface QueueServiceOptions {
+export interface QueueServiceOptions extends Pick<
+  ServiceContext,
+  'ledger' | 'objects' | 'onDamage' | 'signal'
+> {
   readonly term: Term
   readonly store: LedgerWriter
-  readonly objects: TermObjects
   readonly dispatch: QueueDispatch
-  readonly ledger: Ledger
   readonly position: LogPosition
   /** What to add to this process's clock to get the servers' time. */
   readonly offsetMs: number
   /** The stored `Usage.serial`. */
   readonly inboxSerial?: number | undefined
   readonly foldLimits?: FoldLimits | undefined
-  readonly onDamage?: (damage: Damage) => void
   /** See `ShelfMoverOptions`. */
   readonly onReleased?: (path: string) => void
-  /** Aborts when the term ends. */
-  readonly signal: AbortSignal
 }
 
 /** The loaded queues of one term. It performs the effects of their machine. */
@@ -80,10 +83,12 @@ export class QueueService {
   readonly #links: ProducerLinks
   readonly #clock: QueueClock
   readonly #mover: ShelfMover
+  readonly #trimmer: Trimmer
   /** The callers of `rewrite` that wait for the next fold, and for the running fold. */
   readonly #rewrites: (() => void)[] = []
   #folding: (() => void)[] = []
   #isFlushPlanned = false
+  #stalls: ReturnType<QueueDispatch['stalls']> | undefined
   /** An effect for the dispatcher that waits until a commit is sent. No later effect may overtake it. */
   #news: QueueEffect | undefined
   #timer: Timer | undefined
@@ -100,28 +105,31 @@ export class QueueService {
       now: () => time.nowMs(),
       leadMs: () => time.leadMs,
       random: () => random.float(),
+      stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
+      isAway: (workerId: string | undefined) => dispatch.isAway?.(workerId) === true,
       foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
       onChange,
     }
     const machine = new QueueMachine(ledger, position, ports, foldLimits)
     this.machine = machine
     this.#archive = new OutcomeArchive(store, term, ledger.outcomePages, options.onDamage)
-    const { objects, onDamage } = options
-    const moving = { shelving: machine.shelving, shelves: ledger.shelves, flush: onChange, onDamage, signal }
-    this.#mover = new ShelfMover({
-      ...moving,
-      objects,
-      tasks: ledger.tasks,
-      onReleased: options.onReleased,
-      onFailure: term.onFailure,
-    })
+    const context = { ...options, machine, clock, flush: onChange, onFailure: term.onFailure }
+    const whileStill: ShelfAccess['whileStill'] = work => this.#mover.inTurn(work)
+    const parts = {
+      ...context,
+      whileStill,
+      archive: this.#archive,
+      cache: new ShelfCache(context, foldLimits?.shelves),
+    }
+    this.#mover = new ShelfMover(parts)
     const foldSoon = (): void => (machine.foldSoon(), onChange())
-    const archiving = { ledger, archive: this.#archive, limits: foldLimits, clock, now: ports.now, foldSoon }
-    this.#archivist = new Archivist({ ...archiving, objects, onDamage, onFailure: term.onFailure, signal })
-    const cache = new ShelfCache({ ...moving, objects, clock })
-    const reading = { ...moving, machine, cache, objects, clock }
-    const shelves = new ShelfReader({ ...reading, whileStill: work => this.#mover.inTurn(work) })
+    this.#archivist = new Archivist({ ...parts, limits: foldLimits, now: ports.now, foldSoon })
+    const shelves = new ShelfReader(parts)
+    const cold = new ColdTasks(parts)
+    const removing = { ...parts, cold, searches: new Searches(machine.searchState, this.#archive, shelves) }
+    const remover = new Remover(removing)
+    this.#trimmer = new Trimmer(removing, remover)
     const usage = new UsagePublisher(term, machine, signal)
     usage.serial = options.inboxSerial ?? 0
     this.#usage = usage
@@ -129,40 +137,21 @@ export class QueueService {
       await this.durable()
       await Promise.all([dispatch.recalled(), usage.publish()])
     }
-    this.#inbox = new InboxReader({
-      term,
-      store,
-      machine,
-      usage,
-      toQueueTime: serverMs => time.fromServerTime(serverMs),
-      flush: onChange,
-      onDamage: options.onDamage,
-      applied,
-      signal,
-    })
+    this.#inbox = new InboxReader({ ...parts, usage, toQueueTime: ms => time.fromServerTime(ms), applied })
     const stalls = (): ReturnType<QueueDispatch['stalls']> => dispatch.stalls()
-    const owners = new ValueOwners({
-      term,
-      ledger,
-      inspection: machine.inspection,
-      inbox: this.#inbox,
-      archive: this.#archive,
-    })
     this.#links = new ProducerLinks({
-      machine,
+      ...parts,
       inbox: this.#inbox,
-      archive: this.#archive,
       responder: new Responder(machine, this.#archive, shelves, clock, signal),
-      cold: new ColdTasks(reading),
+      cold,
+      remover,
       held: machine.held,
-      clock,
       askForStarts: () => dispatch.askForStarts(),
       recalled: () => this.durable().then(() => dispatch.recalled()),
       stalls,
       applied,
-      owners,
+      owners: new ValueOwners({ ...parts, inspection: machine.inspection, inbox: this.#inbox }),
       onChange,
-      onFailure: term.onFailure,
     })
     if (clock instanceof SkippingClock)
       clock.attach({ outlook: () => machine.outlook(stalls()), skip: ms => this.skip(ms), signal })
@@ -181,6 +170,7 @@ export class QueueService {
     this.#flush()
     this.#archivist.advance()
     this.#usage.publishSoon()
+    this.#trimmer.consider(this.ledger.catalogue.queues.keys())
     this.#inbox.sweepProducers().catch(this.#options.term.onFailure)
   }
 
@@ -256,6 +246,12 @@ export class QueueService {
     return new Promise(resolve => this.#whenDurable(resolve))
   }
 
+  /** A list asks for each of its tasks, so the dispatcher's answer serves the whole callback. */
+  #stallOf(backlogId: string): string | undefined {
+    if (this.#stalls === undefined) void RESOLVED.then(() => (this.#stalls = undefined))
+    return (this.#stalls ??= this.#options.dispatch.stalls()).get(backlogId)
+  }
+
   #whenDurable(action: () => void): void {
     this.flushSoon()
     this.machine.whenDurable(action)
@@ -297,6 +293,8 @@ export class QueueService {
           .then(zxid => {
             this.machine.committed(zxid)
             this.#flush()
+            this.#archivist.committed()
+            this.#trimmer.consider(effect.commit.queues)
             this.#usage.publishSoon()
           })
           .catch(term.onFailure)

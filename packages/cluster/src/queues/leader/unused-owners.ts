@@ -5,13 +5,14 @@ import { ownerNameOf, taskIdOfOwner } from '../../values/queued-owner.ts'
 import { decodeReference } from '../../values/value-reference.ts'
 import type { Inspection } from '../admin/inspection.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import { awaitableUntilMs, type Outcome } from '../ledger/outcome.ts'
 import type { Located } from './outcomes/stored-outcomes.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
 
 export interface OwnerSources {
   readonly term: Term
-  readonly ledger: Pick<Ledger, 'shelves'>
+  readonly ledger: Pick<Ledger, 'shelves' | 'outcomes' | 'archive'>
   readonly inspection: Inspection
   readonly inbox: InboxReader
   readonly archive: OutcomeArchive
@@ -22,6 +23,8 @@ export class ValueOwners {
   readonly #sources: OwnerSources
   /** Caches how long these owners' outcomes last at least, so that the nodes' polls cost no reads. */
   readonly #keptUntilMs = new Map<number, number>()
+  /** The `Amendments.version` for which that cache is valid. */
+  #version = 0
   /** The owners in each message that is on its way into the ledger. */
   readonly #arriving = new Set<readonly string[]>()
 
@@ -59,8 +62,13 @@ export class ValueOwners {
     const needed = inspection.neededOwners()
     for (const owner of [...this.#arriving].flat()) needed.add(owner)
     const isUploaded = (owner: string): boolean => inbox.hasNewerFrames || uploads.has(ownerNameOf(owner))
+    const isAwaitable = (outcome: Outcome | undefined): boolean =>
+      outcome !== undefined && inspection.isKept({ expiresAtMs: awaitableUntilMs(outcome) })
     const hasEnded = (id: TaskId | undefined): id is TaskId =>
-      id !== undefined && inspection.inspect(id) === undefined && ledger.shelves.withId(id) === undefined
+      id !== undefined &&
+      inspection.inspect(id) === undefined &&
+      ledger.shelves.withId(id) === undefined &&
+      !isAwaitable(ledger.outcomes.get(id))
     const expired = await this.#expiredAmong(ids.filter(hasEnded))
     return owners.filter((owner, at) => {
       const id = ids[at]
@@ -69,21 +77,28 @@ export class ValueOwners {
   }
 
   async #expiredAmong(ids: readonly TaskId[]): Promise<Set<number>> {
-    const { inspection, archive } = this.#sources
+    const { inspection, archive, ledger } = this.#sources
+    const { amendments } = ledger.archive
+    const { version } = amendments
+    if (version !== this.#version) this.#keptUntilMs.clear()
+    this.#version = version
     const unknown = new Set(
       ids.filter(id => !inspection.isKept({ expiresAtMs: this.#keptUntilMs.get(id) ?? 0 })),
     )
     const keep = (id: number, expiresAtMs: number): boolean => {
       if (!inspection.isKept({ expiresAtMs })) return false
-      this.#keptUntilMs.set(id, expiresAtMs)
+      if (version === amendments.version) this.#keptUntilMs.set(id, expiresAtMs)
       unknown.delete(id as TaskId)
       return true
     }
     for (const id of unknown) this.#keptUntilMs.delete(id)
     // The index suffices for a bundle in which nothing has expired.
     const needs = ({ bundle, numbers }: Located): boolean =>
+      bundle.isAmended === true ||
+      amendments.mayTouch(bundle) ||
       !numbers.every(id => keep(id, bundle.firstExpiresAtMs))
-    for (const [id, { expiresAtMs }] of await archive.find([...unknown], { needs })) keep(id, expiresAtMs)
+    for (const [id, outcome] of await archive.find([...unknown], { needs }))
+      keep(id, awaitableUntilMs(amendments.apply(outcome)))
     return unknown
   }
 }

@@ -3,7 +3,10 @@ import type { TaskKind } from '../../tasks/step-request.ts'
 import { kindIdOf } from '../model/kind-id.ts'
 import { DEFAULT_SETTINGS, type QueueSettings } from '../model/queue-settings.ts'
 import type { Row } from './columns.ts'
+import { DebounceKeys } from './debounce-keys.ts'
 import { DedupKeys } from './dedup-keys.ts'
+import type { PeriodChanges } from './period-change.ts'
+import { RecentStarts, type StoredStarts } from './recent-starts.ts'
 
 /** The totals of one task name in one queue. */
 export interface Totals {
@@ -27,11 +30,18 @@ export interface OrderKey {
 /** A pseudo-key for all tasks of a queue. Real keys are never empty. */
 export const WHOLE_QUEUE = ''
 
+export interface EndedHolds {
+  /** A key or `WHOLE_QUEUE`. Absent: all holds. */
+  readonly key?: string | undefined
+}
+
 export class QueueEntry {
   readonly name: string
   /** The settings that differ from the defaults. */
   stored: Partial<QueueSettings> = {}
   settings: QueueSettings = DEFAULT_SETTINGS
+  /** Each change replaces the object. */
+  periodChanges: PeriodChanges = {}
   /** The size of its rows and of their large inputs. The next two sizes are parts of it. */
   bytes = 0
   journalBytes = 0
@@ -45,10 +55,10 @@ export class QueueEntry {
   readonly totals = new Map<string, Totals>()
   /** When the hold of a `RetryLaterError` ends, by key or `WHOLE_QUEUE`. Folds drop expired holds. */
   readonly holds = new Map<string, number>()
+  starts = new RecentStarts()
   readonly orderKeys = new Map<string, OrderKey>()
   readonly dedupKeys = new DedupKeys()
-  /** The row of the latest task with each key. */
-  readonly debounceKeys = new Map<string, Row>()
+  readonly debounceKeys = new DebounceKeys()
   readonly ownIds = new Map<string, Row>()
 
   constructor(name: string) {
@@ -63,6 +73,12 @@ export class QueueEntry {
   /** No task of this key starts before that time. */
   hold(key: string, untilMs: number): void {
     this.holds.set(key, Math.max(untilMs, this.holds.get(key) ?? 0))
+  }
+
+  /** Ends the hold of this key, or all holds. */
+  endHolds({ key }: EndedHolds): void {
+    if (key === undefined) this.holds.clear()
+    else this.holds.delete(key)
   }
 
   configure(stored: Partial<QueueSettings>): void {
@@ -87,6 +103,9 @@ export interface KindEntry {
 /** The catalogue as plain data. */
 export interface StoredCatalogue {
   readonly holds?: readonly [queue: string, key: string, untilMs: number][]
+  /** Releases before 0.5.0 ignore these two. */
+  readonly periodChanges?: readonly (readonly [queue: string, changes: PeriodChanges])[]
+  readonly starts?: readonly (readonly [queue: string, starts: StoredStarts])[]
   readonly nextKind: number
   readonly queues: readonly [name: string, settings: Partial<QueueSettings>, totals: [string, Totals][]][]
   readonly kinds: readonly [number: number, kind: TaskKind, begun: Begun | null, ...others: Begun[]][]
@@ -166,12 +185,24 @@ export class Catalogue {
       for (const [key, untilMs] of holds) if (untilMs <= nowMs) holds.delete(key)
   }
 
+  forgetStarts(nowMs: number): void {
+    for (const { starts, settings } of this.queues.values()) starts.forgetOld(nowMs, settings)
+  }
+
   store(): StoredCatalogue {
+    const starts = [...this.queues]
+      .map(([name, queue]) => [name, queue.starts.store()] as const)
+      .filter(([, stored]) => stored.length > 0)
     const holds = [...this.queues.values()].flatMap(queue =>
       [...queue.holds].map(([key, untilMs]): [string, string, number] => [queue.name, key, untilMs]),
     )
+    const periodChanges = [...this.queues]
+      .map(([name, queue]) => [name, queue.periodChanges] as const)
+      .filter(([, changes]) => Object.keys(changes).length > 0)
     return {
       ...(holds.length > 0 && { holds }),
+      ...(periodChanges.length > 0 && { periodChanges }),
+      ...(starts.length > 0 && { starts }),
       nextKind: this.nextKind,
       queues: [...this.queues.values()].map(({ name, stored, totals }) => [name, stored, [...totals]]),
       kinds: [...this.kinds.values()].map(({ number, kind, begun, tasks }) => [
@@ -183,7 +214,7 @@ export class Catalogue {
     }
   }
 
-  restore({ nextKind, queues, kinds, holds = [] }: StoredCatalogue): void {
+  restore({ nextKind, queues, kinds, holds = [], starts = [], periodChanges = [] }: StoredCatalogue): void {
     this.nextKind = nextKind
     for (const [queue, key, untilMs] of holds) this.queue(queue).hold(key, untilMs)
     for (const [name, settings, totals] of queues) {
@@ -191,6 +222,8 @@ export class Catalogue {
       queue.configure(settings)
       for (const [task, each] of totals) queue.totals.set(task, each)
     }
+    for (const [queue, stored] of starts) this.queue(queue).starts = new RecentStarts(stored)
+    for (const [queue, changes] of periodChanges) this.queue(queue).periodChanges = changes
     for (const [number, kind, ...begun] of kinds)
       this.addKind(number, kind).begun = begun.filter(each => each !== null)
   }

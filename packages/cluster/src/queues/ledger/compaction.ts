@@ -18,8 +18,19 @@ export function excessOf(pages: readonly Page[], capacity: Capacity): number {
   return Math.max(0, Math.min(storedBytes - capacity.bytes, wasteBytes - WASTE_SHARE * capacity.bytes))
 }
 
+/** A page keeps the bytes of the tasks that have left it. After a removal, a scrub rewrites all such pages. */
+export interface Scrub {
+  dueAtMs?: number | undefined
+  /** Set while a scrub runs, which may take several folds. Later pages are clean. */
+  belowPage?: number | undefined
+}
+
+export function needsScrub({ number, liveRows, rows }: Page, { belowPage = 0 }: Scrub): boolean {
+  return number < belowPage && liveRows < rows.length
+}
+
 /** Returns the pages whose live tasks a fold writes again. */
-export function pagesToMerge(pages: readonly Page[], capacity: Capacity): Page[] {
+export function pagesToMerge(pages: readonly Page[], capacity: Capacity, scrub: Scrub = {}): Page[] {
   let excess = excessOf(pages, capacity)
   const live = pages.filter(({ liveRows }) => liveRows > 0)
   if (excess > 0) live.sort((a, b) => b.wasteBytes / b.liveBytes - a.wasteBytes / a.liveBytes)
@@ -27,7 +38,7 @@ export function pagesToMerge(pages: readonly Page[], capacity: Capacity): Page[]
   let mergedBytes = 0
   for (const page of live) {
     if (mergedBytes >= MAX_MERGED_BYTES) break
-    if (excess <= 0 && !isSparse(page)) continue
+    if (excess <= 0 && !isSparse(page) && !needsScrub(page, scrub)) continue
     merged.push(page)
     mergedBytes += page.liveBytes
     excess -= page.wasteBytes

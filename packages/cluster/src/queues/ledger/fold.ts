@@ -1,8 +1,9 @@
 import type { Ticket } from '../../tasks/task-id.ts'
 import type { Capacity } from '../model/limits.ts'
+import type { StoredAmendments } from './amendments.ts'
 import type { StoredCatalogue } from './catalogue.ts'
 import { NONE, type Row } from './columns.ts'
-import { pagesToMerge } from './compaction.ts'
+import { needsScrub, pagesToMerge, type Scrub } from './compaction.ts'
 import type { LastFrame, Ledger } from './ledger.ts'
 import { dropOldOutcomes, packOutcomes } from './outcome-pages.ts'
 import type { Volume } from './outcome-volumes.ts'
@@ -29,6 +30,9 @@ export interface Manifest {
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
   readonly volumes?: readonly Volume[] | undefined
+  /** Releases before 0.5.0 ignore these two. */
+  readonly amendments?: StoredAmendments | undefined
+  readonly scrub?: Scrub | undefined
 }
 
 /** The data that `LedgerWriter` must write before it can delete the log before `generation`. */
@@ -56,16 +60,20 @@ export interface Fold {
 export function foldLedger(ledger: Ledger, generation: number, capacity: Capacity): Fold {
   const closedLoans = closeLoans(ledger)
   const rows = ledger.tasks.takeLoose()
-  for (const page of pagesToMerge(ledger.pages, capacity))
+  if ((ledger.scrub.dueAtMs ?? Infinity) <= ledger.atMs) ledger.scrub = { belowPage: ledger.nextPage }
+  const { scrub } = ledger
+  for (const page of pagesToMerge(ledger.pages, capacity, scrub))
     for (const row of page.rows as Iterable<Row>) if (row !== NONE) rows.push(row)
   // Tasks end roughly in this order, so pages become empty as a whole.
   rows.sort((a, b) => ledger.tasks.placeOf(a) - ledger.tasks.placeOf(b))
   const pages = [...packTasks(ledger, rows), ...packOutcomes(ledger)]
   const obsolete = [...dropEmptyPages(ledger), ...dropOldOutcomes(ledger, capacity)]
-  const { volumes, freedObjects } = ledger.archive
+  if (!ledger.pages.some(page => needsScrub(page, scrub))) scrub.belowPage = undefined
+  const { volumes, freedObjects, amendments } = ledger.archive
   ledger.usesStore = ledger.shelves.size + ledger.tasks.loans.size + volumes.length > 0
   const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
+  ledger.catalogue.forgetStarts(ledger.atMs)
   const manifest: Manifest = {
     format,
     isFormatPassing: format !== ledger.format || undefined,
@@ -80,6 +88,8 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     pages: ledger.pages.map(page => [page.number, page.goneRows()]),
     outcomePages: ledger.outcomePages,
     volumes: volumes.length === 0 ? undefined : volumes,
+    amendments: amendments.isEmpty ? undefined : amendments.store(),
+    scrub: (scrub.dueAtMs ?? scrub.belowPage) === undefined ? undefined : scrub,
   }
   return {
     format,
@@ -101,6 +111,8 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.nextPage = manifest.nextPage
   ledger.outcomePages = [...manifest.outcomePages]
   ledger.archive.volumes = manifest.volumes ?? []
+  if (manifest.amendments !== undefined) ledger.archive.amendments.restore(manifest.amendments)
+  ledger.scrub = { ...manifest.scrub }
   ledger.catalogue.restore(manifest.catalogue)
   ledger.tasks.reserve(manifest.taskCount)
   for (const key of manifest.keptKeys ?? []) ledger.keptKeys.add(key)

@@ -4,10 +4,12 @@
 
 import { assert } from '@conclave/core'
 import { withBegun } from '../../znodes/segment.ts'
+import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import { Catalogue, type KindEntry, type QueueEntry } from './catalogue.ts'
 import { NONE, type Row } from './columns.ts'
+import type { Scrub } from './compaction.ts'
 import { Family } from './family.ts'
 import { addNote } from './history.ts'
 import {
@@ -26,6 +28,7 @@ import type { Outcome, OutcomePage } from './outcome.ts'
 import { isGoneIn, type Page } from './page.ts'
 import { RecentOutcomes } from './recent-outcomes.ts'
 import type { LogRecord } from './records.ts'
+import { changePeriods, erase, retentionOf } from './retention.ts'
 import { Shelves } from './shelves.ts'
 import { changeTask, rewindJournal } from './task-changes.ts'
 import { visitTasks, type TaskColumns } from './task-columns.ts'
@@ -59,6 +62,7 @@ export class Ledger {
   /** The oldest first. */
   outcomePages: OutcomePage[] = []
   nextPage = 0
+  scrub: Scrub = {}
   nextTicket = 1 as Ticket
   /** The time of the last record. */
   atMs = 0
@@ -68,8 +72,10 @@ export class Ledger {
   hasOldReader = false
   /** Set while the manifest or its log names objects of the store, which needs format version 2. */
   usesStore = false
-  /** Outcomes stay at least this long, whatever their queue says. */
+  /** Outcomes stay at least this long, unless their retention is 0. */
   minRetentionMs = 0
+  /** The run time of the last success. */
+  #runMs: number | undefined
 
   /** The format version that commits and manifests name. */
   get storedFormat(): number | undefined {
@@ -120,10 +126,14 @@ export class Ledger {
       case 'add':
         return this.#add(record, text)
       case 'end':
+        this.#runMs = record[3] ?? this.#runMs
         return this.#end(this.#rowOf(record[1]), record[2], text)
       case 'time':
         this.atMs = record[1]
-        if (record[2] !== undefined) this.nextTicket = record[2] as Ticket
+        if (record[2] === undefined) return
+        this.nextTicket = record[2] as Ticket
+        // The new leader may be older than 0.5.0, and log no run times.
+        this.#runMs = undefined
         return
       case 'frame':
         return void this.producers.set(record[1], { number: record[2], notes: record[3] })
@@ -134,9 +144,14 @@ export class Ledger {
         for (const { tasks, queue } of this.catalogue.kinds.values())
           if (tasks === 0) this.changedQueues.add(queue)
         return this.catalogue.forgetUnused()
-      case 'settings':
-        this.changedQueues.add(this.catalogue.queue(record[1]))
-        return this.catalogue.queue(record[1]).configure(record[2])
+      case 'settings': {
+        const queue = this.catalogue.queue(record[1])
+        const before = queue.settings
+        this.changedQueues.add(queue)
+        if (record[3]) queue.endHolds(record[3])
+        queue.configure(record[2])
+        return changePeriods(this, queue, before, record[4])
+      }
       case 'duplicate':
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))
       case 'remove':
@@ -176,10 +191,17 @@ export class Ledger {
         this.format = 2
         this.changedQueues.add(this.catalogue.queue(record[1]))
         return this.catalogue.removeQueue(record[1])
+      case 'start': {
+        const row = this.#rowOf(record[1])
+        const { starts, settings } = this.tasks.kinds[row]!.queue
+        // The time of the ledger is rounded down.
+        starts.add(record[2], this.atMs + 1, settings)
+        return this.tasks.change(row, details => (details.startedTicket = this.tasks.tickets[row]))
+      }
       case 'keep':
         return void this.keptKeys.add(record[1])
       case 'pass':
-        return void this.keptKeys.delete(record[1])
+        return record[2] === undefined ? void this.keptKeys.delete(record[1]) : erase(this, record[2])
       case 'begun': {
         const kind = this.#kindOf(record[1])
         kind.begun = withBegun(
@@ -196,29 +218,39 @@ export class Ledger {
     }
   }
 
-  /** Indexes the keys of an added or loaded task. A debounce key points only to its latest task. */
+  /** Indexes the keys of an added or loaded task. */
   indexKeys(row: Row): void {
-    const { details, kinds } = this.tasks
-    const { dedupKey, debounceKey, ownId, errand } = details[row]!
+    const { tasks } = this
+    const { dedupKey, debounceKey, ownId, errand, state, successorId } = tasks.details[row]!
+    const { dedupKeys, debounceKeys, ownIds } = tasks.kinds[row]!.queue
+    if (debounceKey !== undefined && state === undefined)
+      debounceKeys.addLive(debounceKey, row, each => tasks.placeOf(each))
+    else if (debounceKey !== undefined && successorId === undefined) debounceKeys.addDead(debounceKey, row)
     if (errand !== undefined) return
-    const { dedupKeys, debounceKeys, ownIds } = kinds[row]!.queue
     if (dedupKey !== undefined) dedupKeys.add(dedupKey, row)
-    if (debounceKey !== undefined) this.#indexLatest(debounceKeys, debounceKey, row)
+    if (ownId === undefined) return
     // An earlier row with this own id has expired, and waits for its removal.
-    if (ownId !== undefined) this.#indexLatest(ownIds, ownId, row)
+    const other = ownIds.get(ownId)
+    if (other === undefined || tasks.placeOf(other) < tasks.placeOf(row)) ownIds.set(ownId, row)
   }
 
-  #indexLatest(index: Map<string, Row>, key: string, row: Row): void {
-    const other = index.get(key)
-    if (other === undefined || this.tasks.placeOf(other) < this.tasks.placeOf(row)) index.set(key, row)
+  /** A debounced task has succeeded. The retry of an earlier change must not undo that. */
+  #outdateDeadLetters(row: Row, debounceKey: string): void {
+    const { tasks } = this
+    const { debounceKeys } = tasks.kinds[row]!.queue
+    for (const dead of debounceKeys.deadOf(debounceKey)) {
+      if (tasks.versionOf(dead) > tasks.versionOf(row)) continue
+      tasks.change(dead, details => (details.successorId = tasks.ids[row]))
+      debounceKeys.delete(debounceKey, dead)
+    }
   }
 
-  #add([, id, number, dueAtMs = 0, orderKey, details]: RecordOf<'add'>, input: string): void {
+  #add([, id, number, dueAtMs = 0, orderKey, details, isPicked]: RecordOf<'add'>, input: string): void {
     const kind = this.#kindOf(number)
     const ticket = this.#takeTicket()
     const task = { id, ticket, kind, addedAtMs: this.atMs, dueAtMs, orderKey: orderKey ?? undefined, details }
     const row = this.tasks.add(task, input)
-    if ((details?.state ?? details?.errand) === undefined) kind.totals.added++
+    if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return
     if (details.ownId !== undefined && !this.hasOldReader) this.format = 2
     this.indexKeys(row)
@@ -263,11 +295,13 @@ export class Ledger {
     const id = tasks.ids[row]!
     const kind = tasks.kinds[row]!
     const addedAtMs = tasks.addedAtMs[row]!
-    const { dedupKey, dedupUntilMs = 0, ownId, errand } = tasks.details[row] ?? {}
+    const { dedupKey, dedupUntilMs = 0, debounceKey, ownId, errand, retentionMs } = tasks.details[row] ?? {}
+    const ownIdUntilMs = this.atMs + retentionOf(this, kind.queue, status, tasks.details[row])
     const ticket = tasks.placeOf(row)
     this.#keepOutcome(id, kind, status, value, row)
     if (status === 'succeeded' && tasks.details[row]?.parentId !== undefined)
       this.family.onSucceeded(row, value)
+    if (status === 'succeeded' && debounceKey !== undefined) this.#outdateDeadLetters(row, debounceKey)
     kind.totals[status === 'moved' ? 'cancelled' : status]++
     this.#remove(row)
     // The names of a deferred command may belong to another task.
@@ -277,18 +311,15 @@ export class Ledger {
     // Without an own id, a further record frees the key of a cancelled task.
     if (dedupUntilMs > this.atMs && (ownId === undefined || status !== 'cancelled'))
       Object.assign(details, { dedupKey, dedupUntilMs })
-    if (ownId !== undefined) Object.assign(details, { ownId, ownIdUntilMs: this.#expiryIn(kind) })
+    if (ownId !== undefined) Object.assign(details, { ownId, ownIdUntilMs, endedAtMs: this.atMs })
+    if (retentionMs !== undefined) details.retentionMs = retentionMs
     const dueAtMs = Math.max(details.dedupUntilMs ?? 0, details.ownIdUntilMs ?? 0)
     this.indexKeys(tasks.add({ id, ticket, kind, addedAtMs, dueAtMs, orderKey: undefined, details }, ''))
   }
 
-  /** The expiry time for an outcome that is created now. */
-  #expiryIn({ queue }: KindEntry): number {
-    return this.atMs + Math.max(queue.settings.retentionMs, this.minRetentionMs)
-  }
-
   #keepOutcome(id: TaskId, kind: KindEntry, status: OutcomeStatus, value: string, row = NONE): void {
     const details = row === NONE ? undefined : this.tasks.details[row]
+    const retentionMs = retentionOf(this, kind.queue, status, details)
     this.outcomes.add({
       id,
       name: kind.kind,
@@ -296,9 +327,10 @@ export class Ledger {
       value,
       attempts: (details?.attempts ?? 0) + (status === 'succeeded' || status === 'failed' ? 1 : 0),
       addedAtMs: row === NONE ? this.atMs : this.tasks.addedAtMs[row]!,
+      runMs: status === 'succeeded' ? this.#runMs : undefined,
       endedAtMs: this.atMs,
-      expiresAtMs: this.#expiryIn(kind),
-      flow: row === NONE ? undefined : extrasOf(this.tasks, row),
+      expiresAtMs: this.atMs + retentionMs,
+      flow: row === NONE || retentionMs === 0 ? undefined : extrasOf(this.tasks, row),
     })
   }
 
@@ -315,7 +347,7 @@ export class Ledger {
     const { dedupKey, debounceKey, ownId } = this.tasks.details[row]!
     if (ownId !== undefined && ownIds.get(ownId) === row) ownIds.delete(ownId)
     if (dedupKey !== undefined) dedupKeys.delete(dedupKey, row)
-    if (debounceKey !== undefined && debounceKeys.get(debounceKey) === row) debounceKeys.delete(debounceKey)
+    if (debounceKey !== undefined) debounceKeys.delete(debounceKey, row)
   }
 
   #change(
@@ -331,6 +363,7 @@ export class Ledger {
         const { attempts, dueAtMs, doubts, dropped, hold } = record[2]
         if (hold !== undefined) tasks.kinds[row]!.queue.hold(hold, dueAtMs)
         Object.assign(details, { attempts, doubts, error: text })
+        if (record[2].losses !== undefined) details.losses = record[2].losses
         if (details.journal !== undefined) reopenEntries(details.journal, dropped, [])
         totals.retried++
         return this.#renew(row, dueAtMs)
@@ -342,17 +375,22 @@ export class Ledger {
           endedAtMs: atMs,
           attempts: (details.attempts ?? 0) + 1,
         })
-        if (record[3] !== undefined) markCauses(details.journal!, record[3])
+        if (record[3]?.length === 0) details.hasNoCause = true
+        else if (record[3] !== undefined) markCauses(details.journal!, record[3])
         totals.failed++
+        if (details.debounceKey !== undefined)
+          tasks.kinds[row]!.queue.debounceKeys.addDead(details.debounceKey, row)
         return this.#renew(row, record[2])
       case 'revive':
+        if (details.hasNoCause) details.hasNoCause = undefined
         this.#forgetKeys(row)
-        // The task has begun, so no change replaces it. It keeps the order of its debounce key.
-        details.state = details.endedAtMs = details.debounceKey = undefined
+        if (details.debounceKey !== undefined) details.firstPlace ??= details.place
+        details.state = details.endedAtMs = details.successorId = undefined
         forgetFailures(details)
         if (details.journal !== undefined) reopenEntries(details.journal, record[2], record[3])
         this.#renew(row, atMs)
-        details.place = undefined
+        // The task joins at the end. A `place` shows that a debounced task has begun, so no add replaces it.
+        details.place = details.debounceKey === undefined ? undefined : tasks.tickets[row]
         return this.indexKeys(row)
       case 'rewind':
         this.format = 2
@@ -366,6 +404,7 @@ export class Ledger {
         return beginEntry((details.journal ??= newJournal()), record[2])
       case 'put':
         this.format = 2
+        if (isRetriedRun(record[2], findEntry(details.journal, record[2].name))) totals.retried++
         return putEntry((details.journal ??= newJournal()), record[2])
       case 'settle': {
         if (record[4] !== undefined) findEntry(details.journal, record[4])!.isPassedOn = true
@@ -410,7 +449,13 @@ export function isRememberedId(details: Details | undefined): boolean {
   return details?.state === 'remembered' && details.ownId !== undefined
 }
 
+/** Whether a step has failed once more, and will run again. The end of a backoff also replaces the entry. */
+function isRetriedRun({ error, attempts = 0 }: JournalEntry, before: JournalEntry | undefined): boolean {
+  return error !== undefined && attempts > (before?.attempts ?? 0)
+}
+
 /** Progress resets the attempts. Otherwise a few restarts would fail a flow that runs for days. */
 function forgetFailures(details: Details): void {
   details.attempts = details.doubts = details.error = undefined
+  if (details.losses !== undefined) details.losses = undefined
 }

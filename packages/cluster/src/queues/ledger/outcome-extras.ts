@@ -12,15 +12,23 @@ export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
   const details = tasks.details[row]
   const orderKey = tasks.orderKeys[row]?.text
   if (details === undefined && orderKey === undefined) return undefined
-  const { parentId, journal, history, key, ownId, restarts } = details ?? {}
-  if ((parentId ?? journal ?? history ?? key ?? orderKey ?? ownId) === undefined) return undefined
+  const { parentId, journal, history, key, debounceKey, ownId, restarts, options, maxLosses } = details ?? {}
+  const { retentionMs, deadLetterMs } = details ?? {}
+  const anyOption = options ?? maxLosses ?? retentionMs ?? deadLetterMs
+  if ((parentId ?? journal ?? history ?? key ?? orderKey ?? debounceKey ?? ownId ?? anyOption) === undefined)
+    return undefined
   return {
     parentId,
     journal: journal?.entries,
     key,
     orderKey,
+    debounceKey,
     ownId,
     restarts,
+    options,
+    maxLosses,
+    retentionMs,
+    deadLetterMs,
     history: history?.notes,
     input: keepsInput(tasks, row) && tasks.loans.of(row) === undefined ? tasks.inputOf(row) : undefined,
   }

@@ -1,7 +1,13 @@
 import { BATCH_BYTES, OUTCOME_SHARE, type Capacity } from '../model/limits.ts'
 import { RangeCover } from './id-ranges.ts'
 import type { Ledger } from './ledger.ts'
-import { OutcomePacker, type Outcome, type OutcomePage, type PackedOutcomes } from './outcome.ts'
+import {
+  awaitableUntilMs,
+  OutcomePacker,
+  type Outcome,
+  type OutcomePage,
+  type PackedOutcomes,
+} from './outcome.ts'
 
 const MAX_OUTCOME_PAGES = 1_000
 /** A queue gets pages of its own in a fold if its outcomes have this size. The other queues share pages. */
@@ -20,9 +26,10 @@ export interface NewPage<Group> {
 /** Packs the recent outcomes into new pages. Returns all pages that are not on the servers yet. */
 export function packOutcomes(ledger: Ledger): PackedOutcomes[] {
   const sizes = ledger.outcomes.sizesByQueue()
-  const queueOf = ({ name: { queue } }: Outcome): string | undefined =>
-    sizes.get(queue)! < OWN_PAGE_BYTES ? undefined : queue
-  const isKept = ({ expiresAtMs }: Outcome): boolean => expiresAtMs > ledger.atMs
+  // Outcomes without retention share pages of their own, so that no other outcome keeps their bytes.
+  const queueOf = ({ name: { queue }, endedAtMs, expiresAtMs }: Outcome): string | null | undefined =>
+    expiresAtMs === endedAtMs ? null : sizes.get(queue)! < OWN_PAGE_BYTES ? undefined : queue
+  const isKept = (outcome: Outcome): boolean => awaitableUntilMs(outcome) > ledger.atMs
   const packed: PackedOutcomes[] = ledger.archive.returned.splice(0)
   for (const { group, page, data, outcomeIds } of packInGroups(
     ledger.outcomes.values(),
@@ -31,7 +38,7 @@ export function packOutcomes(ledger: Ledger): PackedOutcomes[] {
     isKept,
   )) {
     const number = ledger.nextPage++
-    ledger.outcomePages.push({ number, ...page, queue: group })
+    ledger.outcomePages.push({ number, ...page, queue: group ?? undefined })
     packed.push({ number, data, outcomeIds })
   }
   ledger.outcomes.clear()
@@ -81,7 +88,8 @@ export function roomForOutcomes(
  * others.
  */
 export function dropOldOutcomes(ledger: Ledger, capacity: Capacity): number[] {
-  const kept = new Set(ledger.outcomePages.filter(({ expiresAtMs }) => expiresAtMs > ledger.atMs))
+  const horizonMs = ledger.archive.amendments.horizonAt(ledger.atMs)
+  const kept = new Set(ledger.outcomePages.filter(({ expiresAtMs }) => expiresAtMs > horizonMs))
   evict(kept, OUTCOME_SHARE * capacity.bytes, ({ bytes }) => bytes)
   evict(kept, MAX_OUTCOME_PAGES, () => 1)
   const dropped = ledger.outcomePages.filter(page => !kept.has(page))

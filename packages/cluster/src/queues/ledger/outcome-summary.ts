@@ -1,7 +1,13 @@
 import { crc32 } from 'node:zlib'
 import type { OutcomeStatus } from '../model/messages.ts'
 import { decodeLines } from '../model/stored-lines.ts'
-import { parseNumbers, type Outcome, type OutcomeExtras, type OutcomeHeader } from './outcome.ts'
+import {
+  awaitableUntilMs,
+  parseNumbers,
+  type Outcome,
+  type OutcomeExtras,
+  type OutcomeHeader,
+} from './outcome.ts'
 
 /** How many outcomes have this name and this status. */
 export interface Tally {
@@ -36,7 +42,7 @@ export function hashKey(key: string): number {
 
 /** The retentions of one class differ by less than a factor of two. */
 export function retentionClassOf(retentionMs: number): number {
-  return Math.floor(Math.log2(retentionMs))
+  return Math.floor(Math.log2(retentionMs || 1))
 }
 
 /** Reads a page without making an object of each outcome. Throws like `readOutcomes`. */
@@ -51,11 +57,12 @@ export function scanOutcomes(data: Buffer, path: string): ScannedPage {
     const tab = line.indexOf('\t')
     if (tab > 0) {
       const { nameAt, status, endedAtMs, keptMs } = parseNumbers(line, header)
-      tally = tallies[nameAt]![status] ??= { name: header.names[nameAt]!, status, count: 0 }
+      const { queue, task } = header.names[nameAt]!
+      tally = tallies[nameAt]![status] ??= { name: { queue, task }, status, count: 0 }
       firstMs = Math.min(firstMs, endedAtMs)
       lastMs = Math.max(lastMs, endedAtMs)
       firstExpiresAtMs = Math.min(firstExpiresAtMs, endedAtMs + keptMs)
-      expiresAtMs = Math.max(expiresAtMs, endedAtMs + keptMs)
+      expiresAtMs = Math.max(expiresAtMs, awaitableUntilMs({ endedAtMs, expiresAtMs: endedAtMs + keptMs }))
       shortestMs = Math.min(shortestMs, keptMs)
       longestMs = Math.max(longestMs, keptMs)
       hasExtras ||= status === 'failed'
@@ -64,8 +71,9 @@ export function scanOutcomes(data: Buffer, path: string): ScannedPage {
     const extrasAt = line.indexOf('\t', tab + 1)
     if (extrasAt < 0) continue
     hasExtras = true
-    const { key, orderKey, ownId } = JSON.parse(line.slice(extrasAt + 1)) as OutcomeExtras
-    for (const each of [key, orderKey, ownId]) if (each !== undefined) keyHashes.push(hashKey(each))
+    const { key, orderKey, debounceKey, ownId } = JSON.parse(line.slice(extrasAt + 1)) as OutcomeExtras
+    for (const each of [key, orderKey, debounceKey, ownId])
+      if (each !== undefined) keyHashes.push(hashKey(each))
   }
   const retentionClass = retentionClassOf(shortestMs)
   return {

@@ -1,3 +1,4 @@
+import { Amendments } from './amendments.ts'
 import type { IdRanges } from './id-ranges.ts'
 import type { PackedOutcomes } from './outcome.ts'
 
@@ -33,7 +34,9 @@ export type StoredTotals = Pick<Volume, 'outcomes' | 'objects' | 'bytes'>
 export class OutcomeVolumes {
   /** The oldest first. Each change replaces the array, so a reader can keep it. */
   volumes: readonly Volume[] = []
-  /** The pages that have returned from the store. The next fold writes them. */
+  /** They also apply to the pages on the servers. Unlike the other fields, they follow from the log. */
+  readonly amendments = new Amendments()
+  /** The pages that have returned from the store, or were amended. The next fold writes them. */
   readonly returned: PackedOutcomes[] = []
   /** The next fold deletes these, because neither the ledger nor a reader needs them. */
   readonly freedPages: number[] = []

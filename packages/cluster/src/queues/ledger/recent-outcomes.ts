@@ -5,8 +5,8 @@ import type { Outcome } from './outcome.ts'
 import { RowIndex } from './row-index.ts'
 
 const FIRST_CAPACITY = 256
-/** The numbers of a row: the attempts and three times. */
-const NUMBERS = 4
+/** The numbers of a row: the attempts, three times, and the run time or -1. */
+const NUMBERS = 5
 /** The approximate overhead in a page of one outcome, and of one entry of its journal. */
 const LINE_BYTES = 24
 const ENTRY_LINE_BYTES = 160
@@ -25,7 +25,18 @@ export class RecentOutcomes {
   readonly #flows = new Map<number, Outcome['flow']>()
   readonly #rows = new RowIndex(this.#ids)
 
-  add({ id, name, status, value, attempts, addedAtMs, endedAtMs, expiresAtMs, flow }: Outcome): void {
+  add({
+    id,
+    name,
+    status,
+    value,
+    attempts,
+    addedAtMs,
+    endedAtMs,
+    expiresAtMs,
+    runMs = -1,
+    flow,
+  }: Outcome): void {
     const row = this.size++ as Row
     if (row === this.#ids.length) {
       this.#rows.keys = this.#ids = grown(this.#ids, 2 * row)
@@ -40,12 +51,20 @@ export class RecentOutcomes {
     this.#numbers[NUMBERS * row + 1] = addedAtMs
     this.#numbers[NUMBERS * row + 2] = endedAtMs
     this.#numbers[NUMBERS * row + 3] = expiresAtMs
+    this.#numbers[NUMBERS * row + 4] = runMs
     if (flow !== undefined) this.#flows.set(row, flow)
   }
 
   get(id: TaskId): Outcome | undefined {
     const row = this.#rows.find(id)
     return row === NONE ? undefined : this.#at(row)
+  }
+
+  /** Returns whether the outcome is here. */
+  setExpiry(id: TaskId, expiresAtMs: number): boolean {
+    const row = this.#rows.find(id)
+    if (row !== NONE) this.#numbers[NUMBERS * row + 3] = expiresAtMs
+    return row !== NONE
   }
 
   /** The oldest first. */
@@ -76,6 +95,7 @@ export class RecentOutcomes {
   }
 
   #at(row: Row): Outcome {
+    const runMs = this.#numbers[NUMBERS * row + 4]!
     return {
       id: this.#ids[row]!,
       name: this.#names[row]!,
@@ -85,6 +105,7 @@ export class RecentOutcomes {
       addedAtMs: this.#numbers[NUMBERS * row + 1]!,
       endedAtMs: this.#numbers[NUMBERS * row + 2]!,
       expiresAtMs: this.#numbers[NUMBERS * row + 3]!,
+      runMs: runMs < 0 ? undefined : runMs,
       flow: this.#flows.get(row),
     }
   }

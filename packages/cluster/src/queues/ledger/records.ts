@@ -6,6 +6,7 @@ import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
+import type { EndedHolds } from './catalogue.ts'
 import type { ShelfSummary } from './shelf.ts'
 import type { Rewind, TaskChange } from './task-changes.ts'
 import type { Details } from './task-table.ts'
@@ -16,7 +17,17 @@ export type LogRecord =
   | readonly [type: 'time', atMs: number, nextTicket?: number]
   | readonly [type: 'kind', number: number, kind: TaskKind]
   | readonly [type: 'forgetUnused']
-  | readonly [type: 'settings', queue: string, settings: Partial<QueueSettings>]
+  /**
+   * Releases before 0.5.0 ignore the last two fields. With `sinceMs`, new periods also apply to the ended tasks
+   * that had not expired at that time.
+   */
+  | readonly [
+      type: 'settings',
+      queue: string,
+      settings: Partial<QueueSettings>,
+      ended?: EndedHolds | null,
+      sinceMs?: number,
+    ]
   /** The producer's last frame, and the answer to it. */
   | readonly [type: 'frame', producer: number, number: number, notes: readonly ItemStatus[]]
   /** The text is the input. */
@@ -27,10 +38,12 @@ export type LogRecord =
       dueAtMs?: number,
       orderKey?: string | null,
       details?: Details,
+      /** The task comes from a shelf, and leaves in the same commit. Releases before 0.5.0 count it as added. */
+      isPicked?: true,
     ]
   | readonly [type: 'duplicate', id: TaskId, kind: number, firstId: TaskId]
-  /** The text is the value of the outcome. */
-  | readonly [type: 'end', id: TaskId, status: OutcomeStatus]
+  /** The text is the value of the outcome. A success without `runMs` has that of the success before it. */
+  | readonly [type: 'end', id: TaskId, status: OutcomeStatus, runMs?: number]
   /** The text is the error. The entries of `dropped` leave the journal. */
   | readonly [type: 'retry', id: TaskId, retry: Retry]
   /** The task becomes a dead letter. The text is the error. A retry repeats the entries of `causes`. */
@@ -52,8 +65,12 @@ export type LogRecord =
   | readonly [type: 'event', id: TaskId, event: string]
   /** Adds to the task's history. The release 0.3.0 ignores it. */
   | readonly [type: 'note', id: TaskId, note: Note]
+  /** An attempt has begun under a long rate limit. Releases before 0.5.0 ignore it. */
+  | readonly [type: 'start', id: TaskId, key: string | null]
   /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. See `OrderKeys`. */
   | readonly [type: 'keep' | 'pass', key: string]
+  /** Removes outcomes. Releases before 0.5.0 would fail at a new type, but take this record for a no-op. */
+  | readonly [type: 'pass', key: '', erased: readonly TaskId[]]
   /** The next five need format version 2. The text of `shelve` is the header, whose tasks lose their rows. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
@@ -69,6 +86,8 @@ export interface Retry {
   readonly attempts: number
   readonly dueAtMs: number
   readonly doubts: number | undefined
+  /** Absent if the number stays. Releases before 0.5.0 ignore it. */
+  readonly losses?: number | undefined
   readonly dropped: readonly string[]
   /** This key, or the `WHOLE_QUEUE`, waits until `dueAtMs`. Release 0.3.0 ignores it. */
   readonly hold?: string | undefined

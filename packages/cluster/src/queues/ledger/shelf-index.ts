@@ -85,6 +85,12 @@ export class ShelfIndex {
     return entry === NONE ? NONE : this.#shelves[entry]!
   }
 
+  /** The place of the first task with this fingerprint on its first shelf, or `Infinity`. */
+  firstPlace(fingerprint: Fingerprint): number {
+    const entry = this.#firsts.find(fingerprint)
+    return entry === NONE ? Infinity : this.#places[entry]!
+  }
+
   *all(fingerprint: Fingerprint): Generator<Row> {
     const first = this.#firsts.find(fingerprint)
     for (let entry = first; entry !== NONE; entry = this.#next[entry] === first ? NONE : this.#next[entry]!)

@@ -26,6 +26,8 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly lines: number
   /** How many entries the indexes of the leader need. */
   readonly entries: number
+  /** Set if the object has tasks that have left the shelf. The shelf returns by then, which erases them. */
+  readonly rewriteAtMs?: number | undefined
 }
 
 /** A key, and the place of its first task on the shelf. */

@@ -3,6 +3,7 @@ import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import { isReference } from '../../values/value-reference.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import type { Row } from './columns.ts'
+import { presentDueAtMs } from './expiry.ts'
 import {
   keyFingerprint,
   nameFingerprint,
@@ -12,10 +13,10 @@ import {
 } from './fingerprints.ts'
 import type { Journal } from './journal.ts'
 import { encodeGone } from './page.ts'
-import { boundsOf, digestOf } from './shelf-digest.ts'
+import { boundsOf, digestOf, placeOf } from './shelf-digest.ts'
 import type { ShelfObject } from './shelf-object.ts'
-import { encodeShelfHeader, type KeyEntry, type Shelf, type ShelfState, type ShelfSummary } from './shelf.ts'
-import type { Details, TaskTable } from './task-table.ts'
+import { encodeShelfHeader, type KeyEntry, type Shelf, type ShelfSummary } from './shelf.ts'
+import { sizeOfTask, type Details, type TaskFields, type TaskTable } from './task-table.ts'
 
 /** The object of a shelf, and those of its tasks that have stayed in the ledger. */
 export interface ShelfContent {
@@ -43,13 +44,29 @@ export function goneRowsOf(shelf: Shelf, { ids }: ShelfObject): string {
   return present === ids.length ? '' : encodeGone(ids.length, at => !own.has(ids[at]!))
 }
 
-/** Describes these rows of one kind, which must be in the order of their places. */
-export function describeShelved(
-  tasks: TaskTable,
-  rows: readonly Row[],
-  { object, state }: { readonly object: string; readonly state: ShelfState },
-): { readonly summary: ShelfSummary; readonly header: string } {
-  const kind = tasks.kinds[rows[0]!]!
+/** A task, and the size of its input. */
+export interface SizedTask extends TaskFields {
+  readonly inputBytes: number
+}
+
+export type ShelfPlace = Pick<ShelfSummary, 'object' | 'state' | 'rewriteAtMs'>
+
+export interface ShelfDescription {
+  readonly summary: ShelfSummary
+  readonly header: string
+}
+
+/** Like `describeTasks`, for rows. */
+export function describeShelved(tasks: TaskTable, rows: readonly Row[], place: ShelfPlace): ShelfDescription {
+  return describeTasks(
+    rows.map(row => Object.assign(tasks.fieldsOf(row), { inputBytes: tasks.inputBytesOf(row) })),
+    place,
+  )
+}
+
+/** Describes these tasks of one kind, which must be in the order of their places. */
+export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): ShelfDescription {
+  const [{ kind }, { state }] = [tasks[0]!, where]
   const [orders, keyPlaces] = [new Map<string, Ticket>(), new Map<string | undefined, Ticket>()]
   const names = new Map<Fingerprint, Ticket>()
   const sums = {
@@ -60,13 +77,9 @@ export function describeShelved(
     priority: -Infinity,
   }
   const isLive = state === 'waiting' || state === 'delayed'
-  for (const row of rows) {
-    const [place, orderKey, addedAtMs] = [
-      tasks.placeOf(row),
-      tasks.orderKeys[row]?.text,
-      tasks.addedAtMs[row]!,
-    ]
-    const { key, ownId, dedupKey, dedupUntilMs = 0, endedAtMs = 0 } = tasks.details[row] ?? {}
+  for (const task of tasks) {
+    const [place, { orderKey, addedAtMs, details }] = [placeOf(task), task]
+    const { key, ownId, dedupKey, dedupUntilMs = 0, endedAtMs = 0, options = kind.kind } = details ?? {}
     if (orderKey === undefined) {
       if (state === 'waiting' && !keyPlaces.has(key)) keyPlaces.set(key, place)
     } else if (isLive && !orders.has(orderKey)) orders.set(orderKey, place)
@@ -74,17 +87,16 @@ export function describeShelved(
     // Many dead letters may have the same key. Each add with that key would read all their shelves.
     if (dedupKey !== undefined && (isLive || dedupUntilMs > endedAtMs))
       names.set(nameFingerprint(kind.queue, 'dedupKey', dedupKey), place)
-    sums.bytes += tasks.sizeOf(row)
+    sums.bytes += sizeOfTask(task, task.inputBytes)
     sums.firstAddedAtMs = Math.min(sums.firstAddedAtMs, addedAtMs)
     sums.lastAddedAtMs = Math.max(sums.lastAddedAtMs, addedAtMs)
-    sums.dueAtMs = Math.min(sums.dueAtMs, Math.max(addedAtMs, tasks.dueAtMs[row]!))
-    sums.priority = Math.max(sums.priority, tasks.optionsOf(row).priority ?? 0)
+    sums.dueAtMs = Math.min(sums.dueAtMs, Math.max(addedAtMs, presentDueAtMs(task)))
+    sums.priority = Math.max(sums.priority, options.priority ?? 0)
   }
   if (state === 'remembered')
-    sums.dueAtMs = rows.reduce((last, row) => Math.max(last, tasks.dueAtMs[row]!), 0)
-  const ids = rows.map(row => tasks.ids[row]!).sort((a, b) => a - b)
-  const fields = rows.map(row => tasks.fieldsOf(row))
-  const digest = { ...digestOf(fields), ...boundsOf(fields, state === 'waiting') }
+    sums.dueAtMs = tasks.reduce((last, task) => Math.max(last, presentDueAtMs(task)), 0)
+  const ids = tasks.map(({ id }) => id).sort((a, b) => a - b)
+  const digest = { ...digestOf(tasks), ...boundsOf(tasks, state === 'waiting') }
   const { firstPlace } = digest
   const keys = {
     orders: Array.from(orders, ([key, place]): KeyEntry => [orderFingerprint(kind.queue, key), place]),
@@ -94,7 +106,7 @@ export function describeShelved(
   const entries = orders.size + keyPlaces.size + names.size + new Set(ids.map(rangeFingerprint)).size
   const counts = { lines: keyPlaces.size, entries }
   return {
-    summary: { object, state, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
+    summary: { ...where, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
     header: encodeShelfHeader(ids, keys, firstPlace),
   }
 }

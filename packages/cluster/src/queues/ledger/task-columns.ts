@@ -34,7 +34,7 @@ export function columnsOf(
     kinds: rows.map(row => tasks.kinds[row]!.number),
     inputBytes,
     dueAtMs: ifAny(rows.map(row => tasks.dueAtMs[row]!)),
-    orderKeys: ifAny(rows.map(row => tasks.orderKeys[row]?.text ?? null)),
+    orderKeys: ifAny(rows.map(row => tasks.storedOrderKeyOf(row) ?? null)),
     details: ifAny(rows.map(row => tasks.details[row] ?? null)),
   }
 }

@@ -1,4 +1,4 @@
-import { BATCH_BYTES } from '../model/limits.ts'
+import { BATCH_BYTES, jsonBytes } from '../model/limits.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 import type { KindEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
@@ -46,9 +46,9 @@ export function* packTasks(
     const [inputs, inputBytes]: [string[], number[]] = [[], []]
     let bytes = 0
     for (const row of rows.slice(start, start + MAX_PAGE_ROWS)) {
-      const [input, key, details] = [tasks.ownInputOf(row), tasks.orderKeys[row], tasks.details[row]]
+      const [input, key, details] = [tasks.ownInputOf(row), tasks.storedOrderKeyOf(row), tasks.details[row]]
       const own = Buffer.byteLength(input)
-      bytes += ROW_BYTES + own + jsonBytes(key?.text) + jsonBytes(details)
+      bytes += ROW_BYTES + own + jsonBytes(key) + jsonBytes(details)
       if (inputs.length > 0 && bytes > BATCH_BYTES) break
       inputs.push(input)
       inputBytes.push(own)
@@ -115,8 +115,4 @@ function lentColumnsOf(tasks: TaskTable, rows: readonly Row[]): LentColumns | un
     positions: rows.map((row, at) => (loans[at] === undefined ? 0 : tasks.loans.positionOf(row))),
     bytes: rows.map((row, at) => (loans[at] === undefined ? 0 : tasks.inputBytesOf(row))),
   }
-}
-
-function jsonBytes(value: unknown): number {
-  return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(value))
 }

@@ -10,6 +10,7 @@ import type { Journal } from './journal.ts'
 import { Loans } from './loans.ts'
 import { BlockCache } from './packed-inputs.ts'
 import type { Page } from './page.ts'
+import type { OwnPeriods } from './period-change.ts'
 import { RowIndex } from './row-index.ts'
 import type { ShelfSummary } from './shelf.ts'
 
@@ -22,7 +23,7 @@ const SHELF_BYTES = 256
 const SHELVED_KEY_BYTES = 24
 
 /** The optional fields of a task, as plain data. */
-export interface Details {
+export interface Details extends OwnPeriods {
   /** Only for a task of a mixed kind. */
   options?: RunOptions | undefined
   /** `dueAtMs` is a time of the servers' clock that the user has named, and not the end of a delay. */
@@ -31,6 +32,15 @@ export interface Details {
   dedupKey?: string | undefined
   dedupUntilMs?: number | undefined
   debounceKey?: string | undefined
+  /**
+   * The stored order key is only a copy of the `debounceKey`, and the row has none. Releases before 0.5.0 need that copy to run
+   * the tasks of a debounce key one at a time.
+   */
+  isUnordered?: true | undefined
+  /** The place that a debounced task had before its first retry. */
+  firstPlace?: Ticket | undefined
+  /** A later task with this dead letter's debounce key, which has succeeded. */
+  successorId?: TaskId | undefined
   /** The option `id`. See `Ledger.hasOldReader`. */
   ownId?: string | undefined
   /** Only in a remembered row: when the outcome of its task expires. */
@@ -57,6 +67,11 @@ export interface Details {
   attempts?: number | undefined
   /** See `AttemptHistory.doubts`. */
   doubts?: number | undefined
+  /** The option, and how many losses it has excused since the task's last progress. */
+  maxLosses?: number | undefined
+  losses?: number | undefined
+  /** The ticket of the last `start` record. */
+  startedTicket?: number | undefined
   /** The error of the last failed attempt, as JSON. */
   error?: string | undefined
   /** The original of a duplicate from the inbox. The producer knows only the duplicate's id. */
@@ -73,6 +88,8 @@ export interface Details {
    */
   errand?: { readonly type: 'add'; readonly firstId?: TaskId | undefined } | TaskCommand | undefined
   endedAtMs?: number | undefined
+  /** Only in a dead letter: its worker has said that no entry of the journal has caused the failure. */
+  hasNoCause?: true | undefined
   journal?: Journal | undefined
   history?: History | undefined
 }
@@ -95,7 +112,7 @@ export class TaskTable {
   ids = new Float64Array(FIRST_CAPACITY) as Column<TaskId>
   tickets = new Float64Array(FIRST_CAPACITY) as Column<Ticket>
   addedAtMs: Float64Array = new Float64Array(FIRST_CAPACITY)
-  /** When the task may start, or when a dead letter or a remembered key expires. 0: at once. */
+  /** When the task may start, or when a dead letter or a remembered key expires. 0: at once. See `presentDueAtMs`. */
   dueAtMs: Float64Array = new Float64Array(FIRST_CAPACITY)
   /** `undefined` in a free row. */
   readonly kinds: (KindEntry | undefined)[] = []
@@ -142,6 +159,21 @@ export class TaskTable {
   /** Tasks of one order key run in the order of their places. */
   placeOf(row: Row): Ticket {
     return this.details[row]?.place ?? this.tickets[row]!
+  }
+
+  /** Of two tasks with one debounce key, the later change has the higher number. */
+  versionOf(row: Row): Ticket {
+    return this.details[row]?.firstPlace ?? this.placeOf(row)
+  }
+
+  /** Whether the tasks with its order key or its debounce key run one at a time. */
+  isSerial(row: Row): boolean {
+    return (this.orderKeys[row] ?? this.details[row]?.debounceKey) !== undefined
+  }
+
+  /** See `Details.isUnordered`. */
+  storedOrderKeyOf(row: Row): string | undefined {
+    return this.orderKeys[row]?.text ?? this.details[row]?.debounceKey
   }
 
   /** Whether a debounced task has had an attempt. A new ticket or a journal shows that. */
@@ -308,7 +340,10 @@ export class TaskTable {
     page.liveBytes += this.#sizes[row]!
   }
 
-  #insert(task: TaskFields, inputBytes: number): Row {
+  #insert(stored: TaskFields, inputBytes: number): Row {
+    // A retry under an earlier release has dropped the debounce key.
+    const isUnordered = stored.details?.isUnordered === true && stored.details.debounceKey !== undefined
+    const task = isUnordered ? { ...stored, orderKey: undefined } : stored
     const { id, ticket, kind, addedAtMs, dueAtMs, orderKey, details } = task
     const row = this.#takeRow()
     this.ids[row] = id

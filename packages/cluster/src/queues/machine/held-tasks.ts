@@ -18,6 +18,15 @@ export class HeldTasks {
     return false
   }
 
+  /** Whether held tasks use up a concurrency that this ready task needs. */
+  countAgainst(id: TaskId): boolean {
+    const { ledger, tasks, ready } = this.#state
+    const row = ledger.findLive(id)
+    if (row === NONE || ready.phaseOf(row) !== Phase.ready) return false
+    const { name, settings } = tasks.kinds[row]!.queue
+    return (settings.concurrency ?? settings.keyConcurrency) !== undefined && this.existIn(name)
+  }
+
   has(id: TaskId): boolean {
     const row = this.#state.ledger.findLive(id)
     return row !== NONE && this.#state.ready.phaseOf(row) === Phase.held

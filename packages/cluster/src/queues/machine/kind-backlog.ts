@@ -6,9 +6,10 @@ import type {
   Item,
   Placement,
   Reporter,
+  Sibling,
   Supply,
 } from '../../dispatch/backlog.ts'
-import { EvenPlacement } from '../../dispatch/even-placement.ts'
+import { EvenPlacement, MIN_QUEUE_SHARE_MS } from '../../dispatch/even-placement.ts'
 import { assert } from '@conclave/core'
 import { splitCauses } from '../../tasks/failure-causes.ts'
 import type { AttemptResult } from '../../tasks/outcome.ts'
@@ -27,13 +28,12 @@ import { endTask, failTask, isAwaited } from '../rules/tasks/endings.ts'
 import { postponeTask } from '../rules/tasks/postponing.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { parkTask } from '../rules/flows/steps.ts'
+import { KindSibling } from './kind-sibling.ts'
 
 /** The assumed run time until the first results arrive. Until then, no worker fetches tasks ahead. */
 const FIRST_RUN_MS = 125
 /** Weight of a new result in the average. */
 const AVERAGE_WEIGHT = 0.1
-/** About the time of a round trip to a worker. */
-const MIN_SHARE_MS = 1
 /** How many tasks one step of the dispatcher may fail. */
 const MAX_REFUSED = 1_000
 
@@ -44,12 +44,13 @@ const ROLLOUT_CHECK_MS = 2_000
 /** The tasks of one kind, as the dispatcher sees them. The index of a task is its ticket. */
 export class KindBacklog implements Backlog {
   spec: BacklogSpec
-  readonly placement: Placement = new EvenPlacement(MIN_SHARE_MS)
+  readonly placement: Placement = new EvenPlacement(MIN_QUEUE_SHARE_MS)
   readonly waitMs = new Durations()
   readonly runMs = new Durations()
   averageRunMs = FIRST_RUN_MS
   readonly #state: QueueState
   readonly #track: Track
+  readonly #sibling: Sibling
   /** Since when no task could start, because the name is ambiguous. */
   #refusedAtMs: number | undefined
 
@@ -66,11 +67,17 @@ export class KindBacklog implements Backlog {
     }
     this.#state = state
     this.#track = track
+    this.#sibling = new KindSibling(state, track.kindQueue)
   }
 
   get isPaced(): boolean {
     const { rateLimit, keyRateLimit } = this.#track.kindQueue.kind.queue.settings
     return (rateLimit ?? keyRateLimit) !== undefined
+  }
+
+  get isLimited(): boolean {
+    const { concurrency, keyConcurrency } = this.#track.kindQueue.kind.queue.settings
+    return (concurrency ?? keyConcurrency) !== undefined
   }
 
   get state(): BacklogState {
@@ -79,12 +86,16 @@ export class KindBacklog implements Backlog {
 
   get priority(): number {
     const { kindQueue } = this.#track
-    if (!kindQueue.isMixed) return kindQueue.kind.kind.priority ?? 0
+    if (!kindQueue.isMixed) return kindQueue.priority
     return this.#state.ready.turns.firstKeyQueue(kindQueue, this.#state.ports.now())?.priority ?? 0
   }
 
   get turn(): number {
     return this.#state.ready.turns.turnOf(this.#track.kindQueue, this.#state.ports.now())
+  }
+
+  get sibling(): Sibling | undefined {
+    return this.#state.ready.turns.hasSiblings(this.#track.kindQueue) ? this.#sibling : undefined
   }
 
   get sharesLimits(): boolean {
@@ -93,7 +104,11 @@ export class KindBacklog implements Backlog {
 
   /** Whether other kinds have yet to hear of free capacity. Otherwise the kind that freed it would always win. */
   get awaitsRivals(): boolean {
-    return this.sharesLimits && this.#state.ready.turns.changed.has(this.#track.kindQueue)
+    return (
+      this.sibling === undefined &&
+      this.sharesLimits &&
+      this.#state.ready.turns.changed.has(this.#track.kindQueue)
+    )
   }
 
   get fencingToken(): bigint | undefined {
@@ -130,6 +145,14 @@ export class KindBacklog implements Backlog {
     return row === NONE ? kindQueue.kind.kind : tasks.optionsOf(row)
   }
 
+  isExclusive([ticket]: Item): boolean {
+    const { tasks } = this.#state
+    const row = this.#rowOf(ticket)
+    if (row === NONE) return false
+    const isLast = (tasks.details[row]?.attempts ?? 0) + 1 >= tasks.optionsOf(row).attempts
+    return isLast || this.isLimited || tasks.isSerial(row)
+  }
+
   isAwaited(ticket: Ticket): boolean {
     return isAwaited(this.#state, this.#state.tasks.rowOfTicket(ticket))
   }
@@ -164,10 +187,12 @@ export class KindBacklog implements Backlog {
   }
 
   adopt([ticket]: Item): boolean {
-    const { ready } = this.#state
+    const { ready, tasks, running } = this.#state
     const row = this.#rowOf(ticket)
     if (row === NONE) return false
-    if (!ready.isAssigned(row)) ready.assign(row)
+    if (ready.isAssigned(row)) return true
+    if (tasks.details[row]?.startedTicket === ticket) running.loggedStarts.add(ticket)
+    ready.assign(row)
     return true
   }
 
@@ -187,11 +212,13 @@ export class KindBacklog implements Backlog {
     this.runMs.add(runMs)
     const postponement = postponementOf({ end, json })
     state.log.beginGroup()
-    const isDetailed = this.#track.kindQueue.kind.queue.settings.keepDetails === true
+    const isDetailed =
+      this.#track.kindQueue.kind.queue.settings.keepDetails === true ||
+      state.running.progress.has(ticket as Ticket)
     if (end === 'succeeded') {
       if (isDetailed || state.tasks.details[row]?.history !== undefined)
         noteAttempt(state, row, end, { workerId, codeVersion, runMs, log })
-      endTask(state, row, [end, json], workerId)
+      endTask(state, row, [end, json, Math.round(runMs)], workerId)
       return 'keep'
     }
     const report = { workerId, codeVersion, runMs, log }
@@ -210,6 +237,8 @@ export class KindBacklog implements Backlog {
     const { ready, running, ports } = this.#state
     const row = this.#rowOf(ticket)
     running.listeners.delete(ticket as Ticket)
+    running.progress.delete(ticket as Ticket)
+    running.loggedStarts.delete(ticket)
     ready.withdraw(row)
     ready.place(row, ports.now())
     ready.putBack(row)
@@ -277,7 +306,7 @@ export class KindBacklog implements Backlog {
     if (row === NONE || ready.phaseOf(row) !== Phase.held) return
     const nowMs = ports.now()
     const atMs = nowMs - agoMs
-    ready.begin(row, atMs, nowMs)
+    this.#state.running.begin(row, atMs, nowMs)
     if (atMs < ready.turns.inheritedAtMs) return
     if (tasks.details[row]?.journal?.seen === undefined)
       this.waitMs.add(Math.max(0, atMs - Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row))))

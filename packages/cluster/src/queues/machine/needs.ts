@@ -22,10 +22,10 @@ export function* needsOf(state: QueueState, shelving: Shelving, id: TaskId): Gen
     }
     const phase = row === NONE ? Phase.none : ready.phaseOf(row)
     if (phase === Phase.roomless) state.flows.urge(row)
-    if (phase === Phase.behind && ready.order.firstBefore(row) === row) {
+    if (phase === Phase.behind && ready.order.blockerOf(row) === row) {
       fetch(state, shelving, ready.shelfWaits.firstOfOrder(row))
       yield OUTSIDE
-    } else if (phase === Phase.behind) rows.add(ready.order.firstBefore(row))
+    } else if (phase === Phase.behind) rows.add(ready.order.blockerOf(row))
     else if (phase === Phase.ready || phase === Phase.suspect) yield needOfReady(state, row)
     else if (phase === Phase.held || phase === Phase.running)
       yield { type: 'running', backlogId: tasks.kinds[row]!.id, index: tasks.tickets[row]! }

@@ -3,11 +3,13 @@
 // `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to the format of 0.3.0.
 
 import type { Need } from '../../dispatch/waits.ts'
+import type { AttemptLog } from '../../tasks/task-event.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import type { TaskEnd } from '../../tasks/outcome.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import { formatTaskId, taskIdAt, type TaskId, type Ticket } from '../../tasks/task-id.ts'
-import { targetOf } from '../admin/bulk-actions.ts'
+import { applyToDeadLetter, targetOf } from '../admin/bulk-actions.ts'
+import { Removals } from '../admin/removals.ts'
 import type { LiveTask, SearchState } from '../admin/search/task-views.ts'
 import type { ArchiveLimits } from '../archive/archive-machine.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
@@ -15,7 +17,7 @@ import { NONE } from '../ledger/columns.ts'
 import { excessOf } from '../ledger/compaction.ts'
 import { foldLedger, type Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
-import type { Outcome } from '../ledger/outcome.ts'
+import { awaitableUntilMs, type Outcome } from '../ledger/outcome.ts'
 import type { BulkAction, ControlRequest, Target } from '../model/control.ts'
 import { CAPACITY, RESERVE, type Capacity } from '../model/limits.ts'
 import type { Usage } from '../model/inbox-usage.ts'
@@ -40,7 +42,6 @@ import { adoptJob, endJob, followAllJobs } from '../rules/journals/child-jobs.ts
 import type { PendingCommit, LogPosition } from '../state/commit-log.ts'
 import { answerControl } from '../admin/control.ts'
 import { expireTask } from '../rules/tasks/dead-letters.ts'
-import { sweepDeadLetters } from '../admin/dead-sweeps.ts'
 import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
 import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from '../state/effects.ts'
@@ -59,6 +60,7 @@ import { restoreDeferred } from '../rules/cold/run-deferred.ts'
 import { StalledChildren } from '../rules/flows/stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from '../rules/flows/steps.ts'
+import { Reservations } from './reservations.ts'
 import { WayBack } from './way-back.ts'
 import { inputsOf, type WorkerInputs } from './worker-inputs.ts'
 
@@ -76,7 +78,7 @@ export interface FoldLimits {
   readonly archive?: ArchiveLimits
 }
 
-const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
+export const FOLD_LIMITS: FoldLimits = { commits: 1_000, bytes: 1024 * 1024, ageMs: 600_000 }
 /** A fold writes the whole manifest, so the log must be this many times larger. */
 const LOG_PER_MANIFEST = 4
 /** How many timers one call of `advance` handles, so that the leader stays responsive. */
@@ -91,7 +93,9 @@ export class QueueMachine {
   readonly inspection: Inspection
   readonly shelving: Shelving
   readonly reach: Reach
+  readonly removals: Removals
   readonly held: HeldTasks
+  readonly reservations: Reservations
   readonly wayBack: WayBack
   readonly #state: QueueState
   readonly #limits: FoldLimits
@@ -118,8 +122,10 @@ export class QueueMachine {
     ready.restore(ports.now())
     this.shelving = new Shelving(this.#state, limits.shelves ?? SHELF_LIMITS)
     this.reach = new Reach(this.#state)
+    this.removals = new Removals(this.#state)
     restoreDeferred(this.#state)
     this.held = new HeldTasks(this.#state)
+    this.reservations = new Reservations(this.#state)
     this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
   }
@@ -260,8 +266,8 @@ export class QueueMachine {
     return true
   }
 
-  sweepDeadLetters(request: SweepRequest): Swept {
-    return sweepDeadLetters(this.#state, this.shelving, request)
+  applyToDeadLetter(id: TaskId, request: SweepRequest): Swept {
+    return applyToDeadLetter(this.#state, id, request)
   }
 
   targetOf(action: BulkAction, task: LiveTask): Target | undefined {
@@ -287,6 +293,16 @@ export class QueueMachine {
     const { tasks, ready } = this.#state
     const row = tasks.rowOfTicket(ticket)
     if (row !== NONE && ready.isAssigned(row)) recordSteps(this.#state, row, requests, workerId)
+  }
+
+  /** Only the end of the attempt makes its progress durable. */
+  noteProgress(ticket: Ticket, json: string): void {
+    const { tasks, ready, running, feeds } = this.#state
+    const row = tasks.rowOfTicket(ticket)
+    if (row === NONE || !ready.isAssigned(row)) return
+    const progress = JSON.parse(json) as NonNullable<AttemptLog['progress']>
+    running.progress.set(ticket, progress)
+    feeds.onProgress(row, progress[1])
   }
 
   /** The file of this backlog's task may have a new name. */
@@ -409,7 +425,7 @@ export class QueueMachine {
   get #foldAtMs(): number {
     const { log, tasks, ledger, load } = this.#state
     if (this.#folding !== undefined) return Infinity
-    if (this.#isFoldWanted) return 0
+    if (this.#isFoldWanted || ledger.scrub.belowPage !== undefined) return 0
     if (load.excessBytes > 0 || load.isFoldFull) return 0
     const { commits, bytes } = this.#limits
     const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
@@ -418,12 +434,18 @@ export class QueueMachine {
     const isLong = log.commits >= commits || logBytes + tasks.unpagedBytes >= maxBytes
     // The first outcomes after a takeover must not wait for a fold.
     if (isLong && log.isDurable(1)) return 0
-    const needsAtMs = log.bytes > 0 ? 0 : (ledger.outcomePages[0]?.expiresAtMs ?? Infinity)
-    return Math.min(Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs), this.shelving.foldAtMs)
+    const needsAtMs = log.bytes > 0 ? 0 : Math.min(...ledger.outcomePages.map(page => page.expiresAtMs))
+    return Math.min(
+      Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs),
+      this.shelving.foldAtMs,
+      ledger.scrub.dueAtMs ?? Infinity,
+    )
   }
 
   #fold(): void {
     const state = this.#state
+    // The dispatcher may just have met the hold that this fold ends.
+    this.#wasOnHold ||= state.load.isOnHold
     forgetUnusedKinds(state)
     state.log.stamp()
     const fold = foldLedger(state.ledger, state.log.nextGeneration(), state.load.capacity)
@@ -471,7 +493,7 @@ export class QueueMachine {
   }
 
   #endingOf(id: TaskId, outcome: Outcome | undefined): Ending {
-    const isKept = outcome !== undefined && outcome.expiresAtMs > this.#state.ports.now()
+    const isKept = outcome !== undefined && awaitableUntilMs(outcome) > this.#state.ports.now()
     return isKept ? outcome : { id, status: 'missing', value: '' }
   }
 

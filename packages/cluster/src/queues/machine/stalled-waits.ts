@@ -37,7 +37,7 @@ export function stalledWaits(
   for (const id of subscribers.watchedBy(link)) {
     const row = ledger.findLive(id)
     const reason =
-      row === NONE ? reasonOfShelf(ledger.shelves.withId(id)) : reasonOfRow(ready.order.firstBefore(row))
+      row === NONE ? reasonOfShelf(ledger.shelves.withId(id)) : reasonOfRow(ready.order.blockerOf(row))
     if (reason === undefined) continue
     if (!byReason.has(reason)) byReason.set(reason, [])
     byReason.get(reason)!.push(id)

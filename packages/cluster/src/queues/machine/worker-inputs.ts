@@ -43,6 +43,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       journal: journal?.entries,
       inlineBytes,
       keepsLog,
+      mayBeLost: (tasks.details[row]?.maxLosses ?? 0) > 0 || undefined,
     }
     return encodeQueuedInput({ taskId, input, extras })
   })

@@ -30,7 +30,7 @@ export type ChangeAnswer =
   | { readonly type: 'applied' | 'unfit' | 'later' }
   | { readonly type: 'refused' | 'full'; readonly reason: string; readonly isUploadGone?: true }
 
-export type BulkAction = 'cancel' | 'retry' | 'discard' | 'runNow'
+export type BulkAction = 'cancel' | 'retry' | 'discard' | 'runNow' | 'remove'
 
 /** An action, and the tasks that it applies to. */
 export interface Selection {
@@ -52,20 +52,28 @@ export type ShelfTarget = readonly [id: TaskId, sampleId: TaskId, count: number]
 export interface Selected {
   readonly targets: readonly Target[]
   readonly next?: number | undefined
+  /** The size of the tasks. Absent before 0.5.0. */
+  readonly bytes?: number
 }
 
-export interface ApplyRequest extends Selection {
+/** What the audit log says about an action. */
+export interface Audited {
+  /** Only in the first request of an action: the number of all its targets. */
+  readonly total?: number | undefined
+  readonly by: string
+  /** Default: the name of the bulk method, such as `queue.retryAll`. */
+  readonly auditAs?: string
+}
+
+export interface ApplyRequest extends Selection, Audited {
   readonly type: 'apply'
   readonly targets: readonly Target[]
   /** The delay of the first target, and what each further target adds to it. */
   readonly spread?: { readonly firstMs: number; readonly stepMs: number } | undefined
-  /** Only in the first request of an action: the number of all its targets. */
-  readonly total?: number | undefined
-  readonly by: string
 }
 
 /** Discards dead letters without reading them. It is answered like `apply`. */
-export interface DiscardShelvesRequest extends Pick<ApplyRequest, 'queue' | 'total' | 'by'> {
+export interface DiscardShelvesRequest extends Pick<Selection, 'queue'>, Audited {
   readonly type: 'discardShelves'
   readonly targets: readonly ShelfTarget[]
 }
@@ -79,10 +87,30 @@ export interface Applied {
 /** The answer to `removeQueue`. A number is the `from` of the next request. */
 export type Removal = 'removed' | 'hasTasks' | number
 
+/** Removes the newest outcomes that match, after the position `from`. It came with 0.5.0. */
+export interface RemoveOutcomesRequest extends Omit<Selection, 'action'> {
+  readonly type: 'removeOutcomes'
+  readonly from: { readonly after?: number; readonly afterMs?: number }
+  readonly by: string
+}
+
+/** The answer to `removeOutcomes`. `next` is the `from` of the next request. */
+export interface RemovedOutcomes {
+  readonly count: number | 'busy'
+  readonly next: RemoveOutcomesRequest['from'] | undefined
+}
+
 export type ControlRequest =
   /** Answered with the id of the task that has this own id. */
   | { readonly type: 'resolve'; readonly address: TaskAddress }
   | ChangeRequest
   | ApplyRequest
   | DiscardShelvesRequest
+  /** Ends what `RetryLaterError`s have asked of one key, or else of the queue and all keys. It came with 0.5.0. */
+  | {
+      readonly type: 'endHolds'
+      readonly queue: string
+      readonly key?: string | undefined
+      readonly by: string
+    }
   | { readonly type: 'removeQueue'; readonly queue: string; readonly from: number; readonly by: string }

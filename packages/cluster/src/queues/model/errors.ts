@@ -42,7 +42,10 @@ export class TaskFailedError extends ConclaveError {
   /** What its last attempt threw. */
   readonly error: TaskError
   constructor(taskId: string, error: TaskError) {
-    super(`task ${taskId} has failed: ${summaryOf(error)}`, { code: 'TASK_FAILED' })
+    super(`task ${taskId} has failed: ${summaryOf(error)}`, {
+      code: 'TASK_FAILED',
+      outcome: error.name === 'WorkerLostError' ? 'unknown' : 'not-applied',
+    })
     this.taskId = taskId
     this.error = error
   }

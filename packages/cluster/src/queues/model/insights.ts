@@ -1,4 +1,5 @@
 import type { TaskError } from '../../tasks/task-error.ts'
+import type { QueueFailure } from './views.ts'
 
 /** The tasks of one name whose last errors are alike. The filter `{ task, errorPattern }` chooses them. */
 export interface FailureGroup {
@@ -51,9 +52,33 @@ export interface TaskTransition {
     | 'changed'
     | 'discarded'
   readonly id: string
+  /** The option `id` of its add. */
+  readonly ownId?: string
   readonly task: string
   /** By the servers' clock. */
   readonly atMs: number
+  /** The attempt that has caused `retrying` or `failed`. Absent after a `RetryLaterError`. */
+  readonly failure?: QueueFailure
+  /** For `succeeded`, with the option `results`. */
+  readonly result?: unknown
+  /** Replaces a `result` of more than 256 KiB, which only `QueuedTask.result` fetches. */
+  readonly resultBytes?: number
+}
+
+/** A running task has called `progress`. Of the calls within 100 ms, only the first and the last appear. */
+export interface TaskProgress extends Pick<TaskTransition, 'id' | 'ownId' | 'task' | 'atMs'> {
+  readonly type: 'progress'
+  readonly progress: unknown
+}
+
+/** The options of `Queue.events`. */
+export interface QueueEventsOptions<Progress extends boolean = boolean> {
+  /** Each `succeeded` event has its result. Default false. */
+  readonly results?: boolean | undefined
+  /** Adds the events of the type `progress`. Default false. */
+  readonly progress?: Progress | undefined
+  /** Ends the loop. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** An event of `Queue.events`. `missed` marks a possible gap, after a slow read or a change of leader. */

@@ -35,3 +35,7 @@ export const MAX_KINDS = 10_000
 export const BATCH_BYTES = 256 * 1024
 /** The servers refuse a request of 1 MiB. The rest is for the paths and the access lists of a transaction. */
 export const MAX_RECORD_BYTES = 1_000_000
+
+export function jsonBytes(value: unknown): number {
+  return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(value))
+}

@@ -7,11 +7,12 @@ import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { TaskAddress } from '../../tasks/own-id.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
-import type { ControlRequest } from './control.ts'
+import type { ControlRequest, RemoveOutcomesRequest } from './control.ts'
 import type { Note } from './notes.ts'
-import type { Question } from './questions.ts'
+import type { Question, Search } from './questions.ts'
 import type { QueueChanges } from './queue-settings.ts'
-import type { QueuedTaskState, QueueFailure } from './views.ts'
+import { isNewFilter } from './task-filter.ts'
+import type { QueuedTaskInfo, QueuedTaskState, QueueFailure } from './views.ts'
 
 /** A change that is applied exactly once, like an add. The line of `send` is the event's value. */
 export type Command =
@@ -37,6 +38,8 @@ export interface Frame {
   readonly firstId: TaskId
   readonly kinds: readonly TaskKind[]
   readonly items: readonly FrameItem[]
+  /** Set by a hub: why no queue has room for these adds. */
+  readonly whyFull?: string | undefined
 }
 
 /** The fate of an item that was not simply applied. Records and messages list these as `notes`. */
@@ -72,21 +75,12 @@ export function isCommand(item: FrameItem): item is Command {
 /** `moved`: a duplicate, or a debounced task. Its value is the id of the task that stands for it. */
 export type OutcomeStatus = 'succeeded' | 'failed' | 'cancelled' | 'moved'
 
+type Decoded = 'id' | 'state' | 'parentId' | 'error' | 'steps' | 'history'
+
 /** The answer to `inspect`. The input, the result and the error are still encoded. */
-export interface TaskView {
+export interface TaskView extends Omit<QueuedTaskInfo, Decoded> {
   readonly id: TaskId
-  readonly queue: string
-  readonly task: string
   readonly state: QueuedTaskState | 'moved'
-  readonly attempts: number
-  readonly addedAtMs: number
-  readonly dueAtMs?: number | undefined
-  readonly endedAtMs?: number | undefined
-  readonly orderKey?: string | undefined
-  readonly key?: string | undefined
-  readonly ownId?: string | undefined
-  readonly priority?: number | undefined
-  readonly restarts?: number | undefined
   readonly parentId?: TaskId | undefined
   readonly input?: string | undefined
   readonly result?: string | undefined
@@ -97,6 +91,8 @@ export interface TaskView {
 
 export interface TaskViews {
   readonly views: readonly TaskView[]
+  /** Where each task is in the list. Absent before 0.5.0. */
+  readonly positions?: readonly Pick<Search, 'after' | 'afterMs'>[]
   readonly next: number | undefined
   /** For outcomes: when the last of these tasks has ended. */
   readonly nextAtMs?: number | undefined
@@ -108,7 +104,11 @@ export interface TaskViews {
 export type Request =
   | Question
   | ControlRequest
-  | { readonly type: 'stats'; readonly queue?: string | undefined }
+  | RemoveOutcomesRequest
+  /** Answered with whether the task has existed. It came with 0.5.0. */
+  | { readonly type: 'remove'; readonly id: TaskId; readonly by: string }
+  /** A hub sets `hidesKeys` for a caller that may read only figures. */
+  | { readonly type: 'stats'; readonly queue?: string | undefined; readonly hidesKeys?: true }
   | { readonly type: 'inspect'; readonly id: TaskId }
   /** A plain `search`, as 0.3.0 knows it. */
   | {
@@ -125,7 +125,7 @@ export type Request =
   | { readonly type: 'stalledWaits' }
   /** Asks which of these owners no longer need their large values. */
   | { readonly type: 'unusedOwners'; readonly owners: readonly string[] }
-  /** Without `id`: the dead letters of the queue. `before` continues an earlier request. */
+  /** Without `id`, as clients before 0.5.0 send it: all dead letters. `before` continues an earlier request. */
   | {
       readonly type: 'retry' | 'discard'
       readonly queue: string
@@ -133,6 +133,42 @@ export type Request =
       readonly before?: number | undefined
       readonly by?: string
     }
+
+/** These change nothing. A hub closes all other requests to its narrow scopes. */
+export const READING_REQUESTS: ReadonlySet<string> = new Set<Request['type']>([
+  'stats',
+  'inspect',
+  'resolve',
+  'list',
+  'listEnded',
+  'search',
+  'count',
+  'failureGroups',
+  'backlogByKey',
+  'findByKey',
+  'select',
+  'changes',
+  'stalledWaits',
+])
+
+/** A request with fields that a leader before 0.5.0 would ignore. Such a leader answers this with `null`. */
+interface Guarded {
+  readonly type: 'guarded'
+  readonly request: Request
+}
+
+export function guard(request: Request): Request | Guarded {
+  const isNew =
+    request.type === 'changes'
+      ? request.onlyFailures || request.results || request.progress
+      : 'filter' in request &&
+        (isNewFilter(request.filter) || ('action' in request && request.action === 'remove'))
+  return isNew === true ? { type: 'guarded', request } : request
+}
+
+export function unguard(request: Request | Guarded): Request {
+  return request.type === 'guarded' ? request.request : request
+}
 
 export type SweepRequest = Extract<Request, { type: 'retry' | 'discard' }>
 
@@ -151,10 +187,16 @@ export type ProducerMessage = {
 } &
   /** With `watch`, the producer also watches each task that the frame adds. That saves it a message. */
   (
-    | { readonly type: 'frame'; readonly frame: Frame; readonly watch?: true | undefined }
+    | {
+        readonly type: 'frame'
+        readonly frame: Frame
+        readonly watch?: true | undefined
+        /** Set by a hub that does not trust the sender: the session that must own the producer and its ids. */
+        readonly seat?: string | undefined
+      }
     | { readonly type: 'watch' | 'unwatch'; readonly ids: readonly TaskId[] }
-    | { readonly type: 'request'; readonly number: number; readonly request: Request }
-    /** Replaces the list of queues whose failures the producer wants. `null`: all queues. */
+    | { readonly type: 'request'; readonly number: number; readonly request: Request | Guarded }
+    /** How releases before 0.5.0 subscribe to `failure`. It replaces the list of queues. `null`: all. */
     | { readonly type: 'follow'; readonly queues: readonly string[] | null }
   )
 

@@ -2,6 +2,7 @@ import type { TaskId } from '../../tasks/task-id.ts'
 import type { Selection } from './control.ts'
 import type { TaskTransition } from './insights.ts'
 import type { Filter } from './task-filter.ts'
+import type { QueueFailure } from './views.ts'
 
 /** Asks for a page of tasks. */
 export interface Search {
@@ -23,7 +24,32 @@ export interface FeedPosition {
   readonly next: number
 }
 
-export type Change = readonly [type: TaskTransition['type'], id: TaskId, task: string, atMs: number]
+/** Chooses the changes of a feed. */
+export interface FeedTopic {
+  /** Absent: all queues, which needs `onlyFailures`. */
+  readonly queue: string | undefined
+  readonly onlyFailures?: boolean | undefined
+  readonly results?: boolean | undefined
+  readonly progress?: boolean | undefined
+}
+
+/** Absent before 0.5.0. */
+export interface ChangeDetails {
+  readonly ownId?: string | undefined
+  /** The encoded result of `succeeded`, or the JSON of `progress`. */
+  readonly value?: string | undefined
+  /** The error is JSON. */
+  readonly failure?:
+    (Omit<QueueFailure, 'id' | 'task' | 'atMs' | 'error'> & { readonly error: string }) | undefined
+}
+
+export type Change = readonly [
+  type: TaskTransition['type'] | 'progress',
+  id: TaskId,
+  task: string,
+  atMs: number,
+  details?: ChangeDetails,
+]
 
 /** The answer to `changes`. */
 export interface Changes extends FeedPosition {
@@ -42,7 +68,7 @@ export function isUnfinished(answer: unknown): answer is Unfinished {
 /** Requests that change nothing. A leader of the release 0.3.0 answers them with `null`. */
 export type Question =
   | ({ readonly type: 'search' } & Search)
-  | { readonly type: 'count' | 'failureGroups'; readonly queue: string; readonly filter: Filter }
+  | { readonly type: 'count' | 'failureGroups'; readonly queue: string | undefined; readonly filter: Filter }
   | { readonly type: 'backlogByKey'; readonly queue: string; readonly limit: number }
   | { readonly type: 'findByKey'; readonly key: string; readonly limit: number }
   /** Answered with `Selected`. With `isCount`, it is an aggregate that counts all targets. */
@@ -50,4 +76,4 @@ export type Question =
   /** Answered with a `ShelfTarget` for each shelf whose tasks all match. */
   | (Selection & { readonly type: 'selectShelves' })
   /** With a position, the leader waits some seconds for a change. */
-  | { readonly type: 'changes'; readonly queue: string; readonly from: FeedPosition | undefined }
+  | (FeedTopic & { readonly type: 'changes'; readonly from: FeedPosition | undefined })

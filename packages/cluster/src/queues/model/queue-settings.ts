@@ -16,13 +16,23 @@ export interface QueueSettings {
   readonly maxBytes: number
   /**
    * How long the outcome of a task can be read, in milliseconds. Without a store, all queues share 64 MiB for
-   * this. Default one hour.
+   * this. With 0, only a waiting `result()` gets the outcome. A change also applies to the outcomes that exist.
+   * Default one hour.
    */
   readonly retentionMs: number
-  /** How many milliseconds a dead letter stays. With 0, a failure is a plain outcome. Default 14 days. */
+  /**
+   * How many milliseconds a dead letter stays. With 0, a failure is a plain outcome. A change also applies to the
+   * dead letters that exist. Default 14 days.
+   */
   readonly deadLetterMs: number
+  /** The queue keeps only this many outcomes. The older ones expire a moment later. Default: no limit. */
+  readonly maxOutcomes?: number | undefined
+  /** Like `maxOutcomes`, for dead letters. Default: no limit. */
+  readonly maxDeadLetters?: number | undefined
   /** Whether outcomes also keep the input, and each attempt's times, worker and logs. Default `false`. */
   readonly keepDetails?: boolean | undefined
+  /** Whether tasks with different names or options take turns, instead of beginning in the order of their adds. Default `false`. */
+  readonly namesTakeTurns?: boolean | undefined
 }
 
 /** `null` restores the default. */
@@ -52,6 +62,7 @@ export function isStricter(after: QueueSettings, before: QueueSettings): boolean
     (after[name].max !== before[name]?.max || after[name].durationMs !== before[name].durationMs)
   return (
     after.isPaused ||
+    after.namesTakeTurns !== before.namesTakeTurns ||
     isLower('concurrency') ||
     isLower('keyConcurrency') ||
     isNew('rateLimit') ||

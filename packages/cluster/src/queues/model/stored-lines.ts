@@ -3,7 +3,7 @@ import { failsChecksum, withChecksum } from '../../znodes/checksum.ts'
 import { JoinedLines } from '../../znodes/joined-lines.ts'
 import { CorruptQueueError } from './errors.ts'
 
-/** The default format version of the znodes below `queues`. See docs/guides/upgrading.md. */
+/** The default format version of the znodes below `queues`. See docs/reference/rules/formats.md. */
 const QUEUE_FORMAT = 1
 export const NEWEST_QUEUE_FORMAT = 2
 const NEWLINE = 10

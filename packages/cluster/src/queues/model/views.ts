@@ -1,8 +1,12 @@
 import type { EntryKind } from '../../tasks/journal-entry.ts'
+import type { QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { Omissible } from '../../tasks/step-functions.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import type { FailedStepAttempt, HistoryEntry } from './history.ts'
 import type { QueueSettings } from './queue-settings.ts'
+import type { QueueWait } from './waits.ts'
+
+export * from './waits.ts'
 
 /**
  * - `waiting`: for a worker, a limit, or an earlier task with its `orderKey`.
@@ -27,7 +31,7 @@ export interface TaskCounts {
   /** Tasks that have failed for good. */
   readonly failed: number
   readonly cancelled: number
-  /** Failed attempts that another attempt has followed. */
+  /** Failed attempts of tasks and steps that another attempt follows. */
   readonly retried: number
 }
 
@@ -74,6 +78,8 @@ export interface QueueStats extends TaskCounts {
   readonly stored?: StoredTasks | undefined
   /** How many of the waiting tasks are flows that wait for room. Absent under a leader of 0.3.0. */
   readonly waitingForRoom?: number | undefined
+  /** What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason. Absent if nothing does. */
+  readonly waits?: readonly QueueWait[] | undefined
   /** How long the oldest waiting task has been due. 0 if none waits. */
   readonly oldestWaitingMs: number
   readonly tasks: readonly TaskNameStats[]
@@ -117,10 +123,32 @@ export interface QueuedTaskInfo extends Omissible<{
   /** How many attempts have ended. A recorded step, and a retry of a dead letter, begin the count again. */
   readonly attempts: number
   readonly addedAtMs: number
+  /** When its latest attempt has begun. For a parked flow, this may be the start of its first step. */
+  readonly startedAtMs?: number | undefined
+  /** The last value that any attempt has passed to `progress`. It lags by up to 100 ms. */
+  readonly progress?: unknown
+  /** How the task runs. Absent for an outcome from before 0.5.0. */
+  readonly options?:
+    | Pick<
+        QueuedTaskOptions,
+        | 'attempts'
+        | 'maxLosses'
+        | 'backoff'
+        | 'timeoutMs'
+        | 'priority'
+        | 'needs'
+        | 'retentionMs'
+        | 'deadLetterMs'
+      >
+    | undefined
   /** When a delayed task may start, or a dead letter is removed. */
   readonly dueAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
+  /** Why a waiting or delayed task has not begun. Absent under a leader before 0.5.0. */
+  readonly waits?: readonly QueueWait[] | undefined
   readonly orderKey?: string | undefined
+  /** The option `debounceKey` of its add. */
+  readonly debounceKey?: string | undefined
   readonly key?: string | undefined
   /** Only until the task has an outcome. Absent if it is 0. */
   readonly priority?: number | undefined

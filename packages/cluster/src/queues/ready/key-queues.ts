@@ -1,18 +1,19 @@
 import { NONE, type Row } from '../ledger/columns.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from './indexed-heap.ts'
+import type { Positions } from './positions.ts'
 import { RowHeaps, type RowHeap } from './row-heaps.ts'
 import { RowLists, type RowList } from './row-lists.ts'
 
 const OUT = -1
-/** Bounds the work for each returned task. */
-const MAX_PASSED = 1_024
 
-/** The ready tasks of one key and one kind: by priority, then the oldest first. */
+/** The ready tasks of one key and one kind: by priority, then by position. */
 export interface KeyQueue<Owner> extends RowList, RowHeap {
   readonly roundRobin: RoundRobin<Owner>
   readonly owner: Owner
   length: number
-  /** The priority of `head`. It stays 0 unless the kind is mixed. */
+  /** The row that has joined last, or `NONE`. Tasks return from a worker or a shelf together with their neighbours. */
+  newest: Row
+  /** The priority of `head`. */
   priority: number
   /** Among key queues of equal priority, the lowest number goes first. Numbers of different round robins can be compared. */
   turn: number
@@ -24,6 +25,8 @@ export interface KeyQueue<Owner> extends RowList, RowHeap {
 export interface RoundRobin<Owner> {
   /** Whether its tasks differ in their priority. */
   readonly isMixed: boolean
+  /** That of all its tasks, unless it is mixed. */
+  readonly priority: number
   /** A heap. */
   readonly keyQueues: KeyQueue<Owner>[]
   /** The tasks in these key queues. */
@@ -40,10 +43,12 @@ const TURN_ORDER: HeapOrder<KeyQueue<unknown>> = {
 export class KeyQueues<Owner> {
   readonly #lists = new RowLists()
   readonly #heaps: RowHeaps
+  readonly #positions: Positions
   #lastTurn = 0
 
-  constructor(priorityOf: (row: Row) => number) {
-    this.#heaps = new RowHeaps(priorityOf)
+  constructor(priorityOf: (row: Row) => number, positions: Positions) {
+    this.#positions = positions
+    this.#heaps = new RowHeaps(priorityOf, positions.precedes)
   }
 
   grow(capacity: number): void {
@@ -64,40 +69,58 @@ export class KeyQueues<Owner> {
       tail: NONE,
       rows: undefined,
       length: 0,
-      priority: 0,
+      newest: NONE,
+      priority: roundRobin.priority,
       turn,
       index: OUT,
     }
   }
 
+  /** The row must have its position. */
   push(keyQueue: KeyQueue<Owner>, row: Row): void {
-    this.#rowsOf(keyQueue).push(keyQueue, row)
+    if (keyQueue.roundRobin.isMixed) this.#heaps.push(keyQueue, row)
+    else this.#lists.insertSorted(keyQueue, row, this.#positions.precedes, keyQueue.newest)
+    keyQueue.newest = row
     this.#count(keyQueue, 1)
   }
 
   /** An empty key queue drops out. */
   remove(keyQueue: KeyQueue<Owner>, row: Row): void {
-    this.#rowsOf(keyQueue).remove(keyQueue, row)
+    if (keyQueue.roundRobin.isMixed) this.#heaps.remove(keyQueue, row)
+    else this.#lists.remove(keyQueue, row)
+    if (keyQueue.newest === row) keyQueue.newest = NONE
     this.#count(keyQueue, -1)
   }
 
-  /** Moves a task before the others of its priority. */
-  putFirst(keyQueue: KeyQueue<Owner>, row: Row): void {
-    this.#rowsOf(keyQueue).remove(keyQueue, row)
-    this.#rowsOf(keyQueue).unshift(keyQueue, row)
+  /** Compares the first tasks of two key queues. */
+  precedes(a: KeyQueue<Owner>, b: KeyQueue<Owner>): boolean {
+    return a.priority === b.priority ? this.#positions.precedes(a.head, b.head) : a.priority > b.priority
   }
 
-  /** Moves a task that a worker has returned to the front, but behind the returned tasks that `precede` it. */
-  putBack(keyQueue: KeyQueue<Owner>, row: Row, precedes: (other: Row) => boolean): void {
-    const rows = this.#rowsOf(keyQueue)
-    const earlier: Row[] = []
-    rows.remove(keyQueue, row)
-    while (keyQueue.head !== NONE && earlier.length < MAX_PASSED && precedes(keyQueue.head)) {
-      earlier.push(keyQueue.head)
-      rows.remove(keyQueue, keyQueue.head)
+  /**
+   * The first task of a key queue has changed. Among the key queues of `all` its key's kinds, an earlier task must never
+   * have a later turn.
+   */
+  align(keyQueue: KeyQueue<Owner>, all: readonly KeyQueue<Owner>[]): void {
+    let [ofEarlier, ofLater] = [-Infinity, Infinity]
+    for (const other of all) {
+      if (other === keyQueue) continue
+      if (this.precedes(other, keyQueue)) ofEarlier = Math.max(ofEarlier, other.turn)
+      else ofLater = Math.min(ofLater, other.turn)
     }
-    rows.unshift(keyQueue, row)
-    for (const each of earlier.reverse()) rows.unshift(keyQueue, each)
+    this.passTurn(keyQueue, Math.min(ofLater, Math.max(ofEarlier, keyQueue.turn)))
+  }
+
+  /**
+   * The first task of a key queue starts, which uses up the turn of `all` key queues of its key. An earlier task keeps its turn: it waits for
+   * other workers, and would starve otherwise. Returns whether there is no such task.
+   */
+  passSharedTurn(keyQueue: KeyQueue<Owner>, all: readonly KeyQueue<Owner>[], turn: number): boolean {
+    let isFirst = true
+    for (const other of all)
+      if (other !== keyQueue && this.precedes(other, keyQueue)) isFirst = false
+      else this.passTurn(other, turn)
+    return isFirst
   }
 
   isOut(keyQueue: KeyQueue<Owner>): boolean {
@@ -122,10 +145,6 @@ export class KeyQueues<Owner> {
   passTurn(keyQueue: KeyQueue<Owner>, turn: number = this.newTurn()): void {
     keyQueue.turn = turn
     if (keyQueue.index !== OUT) heapUpdate(keyQueue.roundRobin.keyQueues, TURN_ORDER, keyQueue)
-  }
-
-  #rowsOf({ roundRobin }: KeyQueue<Owner>): RowLists | RowHeaps {
-    return roundRobin.isMixed ? this.#heaps : this.#lists
   }
 
   #count(keyQueue: KeyQueue<Owner>, change: number): void {

@@ -28,6 +28,30 @@ export class OrderKeys {
     return this.#tasks.orderKeys[row]?.head ?? row
   }
 
+  /** Like `firstBefore`, but an earlier task with its debounce key also counts. */
+  blockerOf(row: Row): Row {
+    const first = this.firstBefore(row)
+    const key = this.#tasks.details[row]?.debounceKey
+    if (first !== row || key === undefined) return first
+    return this.#tasks.kinds[row]!.queue.debounceKeys.liveOf(key)[0] ?? row
+  }
+
+  /** Returns the task that an add with this debounce key could replace, or `NONE`. */
+  latestUntried(queue: QueueEntry, debounceKey: string): Row {
+    const tasks = this.#tasks
+    const isUntried = (row: Row): boolean => !tasks.hasBegun(row) && tasks.details[row]!.errand === undefined
+    return queue.debounceKeys.liveOf(debounceKey).findLast(isUntried) ?? NONE
+  }
+
+  /** Returns the later task that should replace this task, unless a worker has it, or `NONE`. */
+  replacementOf(row: Row): Row {
+    const tasks = this.#tasks
+    const key = tasks.details[row]?.debounceKey
+    if (key === undefined || tasks.hasBegun(row)) return NONE
+    const latest = this.latestUntried(tasks.kinds[row]!.queue, key)
+    return latest !== NONE && tasks.placeOf(latest) > tasks.placeOf(row) ? latest : NONE
+  }
+
   /** When the first of these blocks ends. */
   get passAtMs(): number {
     return this.#kept.size === 0 ? Infinity : this.#kept.values().next().value!
@@ -40,7 +64,9 @@ export class OrderKeys {
   }
 
   keptUntilMs(row: Row): number {
-    return this.#kept.size === 0 ? 0 : (this.#kept.get(this.nameOf(row) ?? '') ?? 0)
+    return this.#kept.size === 0
+      ? 0
+      : Math.max(0, ...this.namesOf(row).map(name => this.#kept.get(name) ?? 0))
   }
 
   /** Forgets the keys whose time is over, and yields their names. */
@@ -84,9 +110,11 @@ export class OrderKeys {
     return wasFirst ? key.head : NONE
   }
 
-  /** Identifies the task's key among all queues. The name of a queue contains no slash. */
-  nameOf(row: Row): string | undefined {
-    const key = this.#tasks.orderKeys[row]
-    return key && `${this.#tasks.kinds[row]!.queue.name}/${key.text}`
+  /** Identifies the task's order key and debounce key among all queues. The name of a queue contains no slash. */
+  namesOf(row: Row): string[] {
+    const { kinds, orderKeys, details } = this.#tasks
+    const [{ name }, debounceKey] = [kinds[row]!.queue, details[row]?.debounceKey]
+    const names = orderKeys[row] === undefined ? [] : [`${name}/${orderKeys[row].text}`]
+    return debounceKey === undefined ? names : [...names, `/${name}/${debounceKey}`]
   }
 }

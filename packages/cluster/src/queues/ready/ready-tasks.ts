@@ -5,8 +5,10 @@
 
 import { assert } from '@conclave/core'
 import { isSuspect } from '../../tasks/retry-rules.ts'
+import type { Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Row } from '../ledger/columns.ts'
+import { presentDueAtMs } from '../ledger/expiry.ts'
 import { nextDueAtMs, resumeAtMs } from '../ledger/journal.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
@@ -41,6 +43,9 @@ export const Phase = {
 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]
 
+/** The key queue of a task with an order key and no `key`, in a queue without limits per key. */
+const Sharing = { allOrderKeys: 0, newOrderKeys: 1, none: 2 } as const
+
 /** What `ReadyTasks` knows about the tasks of one kind. */
 export interface Track {
   readonly kindQueue: KindQueue
@@ -58,6 +63,8 @@ export class ReadyTasks {
   readonly timers: RowTimers
   readonly shelfWaits: ShelfWaits
   readonly tracks = new Map<KindEntry, Track>()
+  /** These tasks wait in the phase `behind`, because an absent worker may have them. See `Reservations`. */
+  readonly reserved = new Set<Ticket>()
   /** See `QueuePorts.leadMs`. */
   readonly leadMs: () => number
   /** By this time, the workers have said which tasks they hold from earlier leaders. */
@@ -66,8 +73,7 @@ export class ReadyTasks {
   /** The queues with limits per key. In all others, the order keys share one key queue. */
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
-  /** 1 if the task belongs in the key queue `NEW_ORDER_KEYS`. */
-  #beginsKey: Uint8Array = new Uint8Array(0)
+  #sharing: Uint8Array = new Uint8Array(0)
   /** Grows on demand, because most rows of a large backlog have never run. */
   #startedAtMs: Float64Array = new Float64Array(0)
   /** The turn that each held task has used up. */
@@ -98,6 +104,10 @@ export class ReadyTasks {
     return this.#phases[row] === Phase.held || this.#phases[row] === Phase.running
   }
 
+  isReserved(row: Row): boolean {
+    return this.reserved.size > 0 && this.reserved.has(this.#tasks.tickets[row] as Ticket)
+  }
+
   /** When the attempt at a running task began. */
   startedAtMsOf(row: Row): number {
     return this.#startedAtMs[row]!
@@ -106,6 +116,7 @@ export class ReadyTasks {
   /** Returns the task's `dueAtMs` by the clock of the queues. */
   dueAtMsOf(row: Row): number {
     const { dueAtMs, details } = this.#tasks
+    if (details[row]?.state !== undefined) return presentDueAtMs(this.#tasks.fieldsOf(row))
     return details[row]?.hasFixedStart ? dueAtMs[row]! + this.leadMs() : dueAtMs[row]!
   }
 
@@ -116,13 +127,24 @@ export class ReadyTasks {
     for (const row of this.#rowsInOrder(isMoved)) this.place(row, nowMs)
   }
 
+  /** The `periodChanges` of the queue have changed. */
+  moveExpiries(queue: QueueEntry): void {
+    const { kinds, details } = this.#tasks
+    for (let row = FIRST_ROW; row < kinds.length; row++) {
+      if (kinds[row]?.queue !== queue || this.phaseOf(row) < Phase.dead) continue
+      const { state } = details[row]!.shelf ?? details[row]!
+      if (state === 'dead' || state === 'remembered') this.timers.set(row, this.dueAtMsOf(row))
+    }
+  }
+
   /** Tasks take turns by this key. */
   keyOf(row: Row): string | undefined {
     const { details, orderKeys, kinds } = this.#tasks
     const key = details[row]?.key
     if (key !== undefined || orderKeys[row] === undefined) return key
-    if (this.#withKeyLimits.has(kinds[row]!.queue)) return orderKeys[row].text
-    return this.#beginsKey[row] === 1 ? NEW_ORDER_KEYS : ALL_ORDER_KEYS
+    if (this.#sharing[row] === Sharing.none || this.#withKeyLimits.has(kinds[row]!.queue))
+      return orderKeys[row].text
+    return this.#sharing[row] === Sharing.newOrderKeys ? NEW_ORDER_KEYS : ALL_ORDER_KEYS
   }
 
   /** The settings of the queue have changed. */
@@ -185,7 +207,8 @@ export class ReadyTasks {
   /** A task is new in the ledger, or lives again. */
   enter(row: Row): void {
     this.#grow()
-    this.#beginsKey[row] = Number(this.#join(row) && this.shelfWaits.overtakes(row))
+    this.#sharing[row] =
+      this.#join(row) && this.shelfWaits.overtakes(row) ? Sharing.newOrderKeys : Sharing.allOrderKeys
   }
 
   /** Places the tasks of a shelf that has returned, and the rows that have waited for it. The tasks are in the order of their places. */
@@ -193,7 +216,7 @@ export class ReadyTasks {
     this.#grow()
     this.order.joinAmong(rows.filter(row => this.#tasks.details[row]?.state === undefined))
     for (const row of rows) {
-      this.#beginsKey[row] = 0
+      this.#sharing[row] = Sharing.allOrderKeys
       this.#set(row, Phase.behind)
     }
     this.reconsiderBehind(waiting.length === 0 ? rows : [...new Set([...rows, ...waiting])], nowMs)
@@ -215,11 +238,12 @@ export class ReadyTasks {
     this.shelfWaits.review()
   }
 
-  /** No task of these kinds starts, unless the store is down. */
+  /** No task of these kinds or of their siblings starts, unless the store is down. */
   awaitInputs(kinds: ReadonlySet<KindEntry>): void {
+    const queues = new Set(Array.from(kinds, kind => kind.queue))
     for (const [kind, track] of this.tracks) {
       if (track.awaitsInputs) this.turns.changed.add(track.kindQueue)
-      track.awaitsInputs = kinds.has(kind)
+      track.awaitsInputs = this.turns.hasSiblings(track.kindQueue) ? queues.has(kind.queue) : kinds.has(kind)
     }
   }
 
@@ -287,9 +311,8 @@ export class ReadyTasks {
     const tasks = this.#tasks
     const details = tasks.details[row]
     const dueAtMs = this.dueAtMsOf(row)
-    if (details?.state !== undefined)
-      return this.#wait(row, Phase[details.state], details.shelf?.state === 'waiting' ? Infinity : dueAtMs)
-    if (this.#waitsForOthers(row)) return this.#wait(row, Phase.behind, Infinity)
+    if (details?.state !== undefined) return this.#wait(row, Phase[details.state], dueAtMs)
+    if (this.#waitsForOthers(row) || this.isReserved(row)) return this.#wait(row, Phase.behind, Infinity)
     if (details?.journal?.seen !== undefined) {
       const atMs = resumeAtMs(details.journal)
       if (atMs > nowMs) return this.#wait(row, Phase.parked, Math.min(atMs, nextDueAtMs(details.journal)))
@@ -298,13 +321,15 @@ export class ReadyTasks {
     if (startsAtMs > nowMs) return this.#wait(row, Phase.delayed, startsAtMs)
     if (tasks.loans.isUnread(row)) return this.#wait(row, Phase.behind, Infinity)
     const { kindQueue, suspects } = this.#trackOf(row)
+    this.#joinNamesakes(row, kindQueue)
     if (details !== undefined && isSuspect(tasks.optionsOf(row), details)) {
       this.#wait(row, Phase.suspect, Infinity)
       suspects.add(row)
       return void this.turns.changed.add(kindQueue)
     }
     if (this.shelfWaits.holdsForKey(row)) return this.#wait(row, Phase.behind, Infinity)
-    this.#wait(row, Phase.ready, this.#isOutdated(row) ? this.reportedAtMs : Infinity)
+    this.turns.positions.set(row, this.#positionOf(row))
+    this.#wait(row, Phase.ready, this.order.replacementOf(row) === NONE ? Infinity : this.reportedAtMs)
     this.turns.push(kindQueue, this.keyOf(row), row)
   }
 
@@ -312,15 +337,20 @@ export class ReadyTasks {
   passShelves(row: Row): void {
     const { orderKeys, details, loans } = this.#tasks
     if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return
-    if (loans.isUnread(row)) return
+    if (loans.isUnread(row) || this.isReserved(row) || this.order.blockerOf(row) !== row) return
     this.#set(row, Phase.ready)
+    this.turns.positions.set(row, this.#endOf(row))
     this.turns.push(this.#trackOf(row).kindQueue, this.keyOf(row), row)
   }
 
   /** A worker gets the task. */
   assign(row: Row): void {
     const isReady = this.phaseOf(row) === Phase.ready
-    if (!isReady) this.withdraw(row)
+    if (!isReady) {
+      this.withdraw(row)
+      this.turns.positions.set(row, this.#tasks.placeOf(row))
+    }
+    this.turns.positions.save(row)
     if (row >= this.#usedTurns.length) {
       this.#usedTurns = grown(this.#usedTurns, 2 * row + 1)
       this.#startedAtMs = grown(this.#startedAtMs, 2 * row + 1)
@@ -334,9 +364,9 @@ export class ReadyTasks {
     this.watchJournal(row)
   }
 
-  /** A held task began at `atMs`. */
-  begin(row: Row, atMs: number, nowMs: number): void {
-    this.turns.begin(this.#trackOf(row).kindQueue, this.keyOf(row), nowMs)
+  /** A held task began at `atMs`. `isLogged`: an earlier leader has logged this start. */
+  begin(row: Row, atMs: number, nowMs: number, isLogged: boolean): void {
+    this.turns.begin(this.#trackOf(row).kindQueue, this.keyOf(row), nowMs, isLogged)
     this.#startedAtMs[row] = atMs
     this.#usedTurns[row] = Infinity
     this.#set(row, Phase.running)
@@ -345,15 +375,7 @@ export class ReadyTasks {
   /** A worker has had the task in vain. If it is ready, it gets its place back, and its turn unless it had begun. */
   putBack(row: Row): void {
     if (this.phaseOf(row) !== Phase.ready) return
-    const tasks = this.#tasks
-    const precedes = (other: Row): boolean => tasks.placeOf(other) < tasks.placeOf(row)
-    this.turns.putBack(
-      this.#trackOf(row).kindQueue,
-      this.keyOf(row),
-      row,
-      this.#usedTurns[row] ?? 0,
-      precedes,
-    )
+    this.turns.putBack(this.#trackOf(row).kindQueue, this.keyOf(row), row, this.#usedTurns[row] ?? 0)
   }
 
   /** Sets the timer of a running flow, whose sleeps and waits may end during the attempt. */
@@ -374,11 +396,25 @@ export class ReadyTasks {
         phase === Phase.unwritten ||
         phase >= Phase.dead ||
         (this.isAssigned(row) && this.shelfWaits.isIndexing) ||
-        (phase === Phase.behind && loans.isUnread(row))
+        (phase === Phase.behind && (loans.isUnread(row) || this.isReserved(row)))
       )
         continue
       assert(this.#waitsForOthers(row) === (phase === Phase.behind), 'only the first task of a key goes on')
     }
+  }
+
+  /** A task stands where it was added. It joins at the end if it has waited for a time, for its steps or for its order key. */
+  #positionOf(row: Row): number {
+    const { orderKeys, dueAtMs, details } = this.#tasks
+    const place = this.#tasks.placeOf(row)
+    const isFromShelf = this.phaseOf(row) === Phase.behind
+    const isNew = dueAtMs[row] === 0 && details[row]?.journal === undefined
+    return orderKeys[row] === undefined && (isNew || isFromShelf) ? place : Math.max(place, this.#endOf(row))
+  }
+
+  /** The position behind the tasks of this task's key queue that are in the ledger. */
+  #endOf(row: Row): number {
+    return Math.min(this.turns.positions.last, this.shelfWaits.storedFrom(row) - 1)
   }
 
   /** Returns `false` if the task is behind another task. */
@@ -388,25 +424,34 @@ export class ReadyTasks {
 
   #waitsForOthers(row: Row): boolean {
     const isDeferred = this.#tasks.details[row]?.errand !== undefined
-    return this.order.firstBefore(row) !== row || this.shelfWaits.holdsForOrder(row) || isDeferred
+    return this.order.blockerOf(row) !== row || this.shelfWaits.holdsForOrder(row) || isDeferred
   }
 
-  /** Whether a later add with the same debounce key will replace this task, unless a worker reports it. */
-  #isOutdated(row: Row): boolean {
-    const tasks = this.#tasks
-    const key = tasks.details[row]?.debounceKey
-    return (
-      key !== undefined &&
-      !tasks.hasBegun(row) &&
-      (tasks.kinds[row]!.queue.debounceKeys.get(key) ?? row) !== row
-    )
+  /** An order key is the default `key`. So it needs its own key queue while it has a hold, or while other tasks have it as their `key`. */
+  #joinNamesakes(row: Row, kindQueue: KindQueue): void {
+    const { orderKeys, details } = this.#tasks
+    const { queue } = kindQueue.kind
+    if (queue.orderKeys.size === 0) return
+    const key = details[row]?.key
+    if (key === undefined) {
+      const text = orderKeys[row]?.text
+      if (text !== undefined && (queue.holds.has(text) || this.turns.hasKey(kindQueue, text)))
+        this.#sharing[row] = Sharing.none
+      return
+    }
+    const first = this.order.firstOf(queue, key)
+    if (first === NONE || this.phaseOf(first) !== Phase.ready) return
+    const from = this.keyOf(first)
+    this.#sharing[first] = Sharing.none
+    const to = this.keyOf(first)
+    if (from !== to) this.turns.move(this.#trackOf(first).kindQueue, { from, to }, first, false)
   }
 
   #grow(): void {
     const { capacity } = this.#tasks
     if (this.#phases.length >= capacity) return
     this.#phases = grown(this.#phases, capacity)
-    this.#beginsKey = grown(this.#beginsKey, capacity)
+    this.#sharing = grown(this.#sharing, capacity)
     for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
   }
 

@@ -2,7 +2,7 @@ import { grown, NONE, type Row } from '../ledger/columns.ts'
 import { heapPush, heapRemove, type HeapOrder } from './indexed-heap.ts'
 
 export interface RowHeap {
-  /** The row with the highest priority. Among equals, it is the oldest. */
+  /** The row with the highest priority. Among equals, it has the first position. */
   head: Row
   rows: Row[] | undefined
 }
@@ -10,20 +10,20 @@ export interface RowHeap {
 /** Like `RowLists`, for tasks with different priorities. The columns stay empty until a heap is used. */
 export class RowHeaps {
   #priorities = new Float64Array(0)
-  #places = new Float64Array(0)
   #indexes = new Int32Array(0)
-  #lastPlace = 0
+  readonly #precedes: (a: Row, b: Row) => boolean
   readonly #priorityOf: (row: Row) => number
   readonly #order: HeapOrder<Row> = {
     precedes: (a, b) =>
       this.#priorities[a] === this.#priorities[b]
-        ? this.#places[a]! < this.#places[b]!
+        ? this.#precedes(a, b)
         : this.#priorities[a]! > this.#priorities[b]!,
     indexOf: row => this.#indexes[row]!,
     setIndex: (row, index) => void (this.#indexes[row] = index),
   }
 
-  constructor(priorityOf: (row: Row) => number) {
+  constructor(priorityOf: (row: Row) => number, precedes: (a: Row, b: Row) => boolean) {
+    this.#precedes = precedes
     this.#priorityOf = priorityOf
   }
 
@@ -32,29 +32,18 @@ export class RowHeaps {
     return this.#priorities[head]!
   }
 
-  push(heap: RowHeap, row: Row): void {
-    this.#insert(heap, row, ++this.#lastPlace)
-  }
-
-  /** Puts the row before the others of its priority. */
-  unshift(heap: RowHeap, row: Row): void {
-    this.#insert(heap, row, -++this.#lastPlace)
-  }
-
   remove(heap: RowHeap, row: Row): void {
     heapRemove(heap.rows!, this.#order, row)
     heap.head = heap.rows![0] ?? NONE
   }
 
-  #insert(heap: RowHeap, row: Row, place: number): void {
-    if (row >= this.#places.length) {
+  push(heap: RowHeap, row: Row): void {
+    if (row >= this.#indexes.length) {
       const length = 2 ** Math.ceil(Math.log2(row + 1))
       this.#priorities = grown(this.#priorities, length)
-      this.#places = grown(this.#places, length)
       this.#indexes = grown(this.#indexes, length)
     }
     this.#priorities[row] = this.#priorityOf(row)
-    this.#places[row] = place
     heapPush((heap.rows ??= []), this.#order, row)
     heap.head = heap.rows[0]!
   }

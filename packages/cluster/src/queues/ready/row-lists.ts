@@ -33,6 +33,17 @@ export class RowLists {
     this.#next[row] = next
   }
 
+  /** Keeps the list sorted. The search begins at both ends, and at `near`, which is in the list or `NONE`. */
+  insertSorted(list: RowList, row: Row, precedes: (a: Row, b: Row) => boolean, near: Row): void {
+    if (list.tail === NONE || !precedes(row, list.tail)) return this.push(list, row)
+    let [low, high] = [list.head, list.tail]
+    if (near !== NONE && precedes(row, near)) high = near
+    else if (near !== NONE) low = near
+    for (; !precedes(row, low); low = this.#next[low]!, high = this.#previous[high]!)
+      if (!precedes(row, high)) return this.insert(list, row, this.#next[high]!)
+    this.insert(list, row, low)
+  }
+
   after(row: Row): Row {
     return this.#next[row]!
   }

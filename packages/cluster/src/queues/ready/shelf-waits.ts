@@ -13,6 +13,8 @@ const INDEX_STEPS = 32
 export class ShelfWaits {
   /** The shelves that contain the next task of some key. */
   readonly wanted = new Map<KindEntry, Set<Shelf>>()
+  /** The shelves for which a worker with room waits, instead of taking a later task of another kind. */
+  readonly blocking = new Set<Shelf>()
   /** The keys that may be running out of ready tasks, and whether a task has started. `Demand` clears this. */
   readonly touched = new Map<KindEntry, Map<string | undefined, boolean>>()
   /** While the store does not answer, only order keys wait for it. */
@@ -88,6 +90,24 @@ export class ShelfWaits {
     return this.#hold(row, this.#shelves.indexes.keys.before(fingerprint, priority, tasks.placeOf(row)))
   }
 
+  /** Returns the first shelf of another kind that has an earlier task with this task's key. */
+  precedingOf(kind: KindEntry, row: Row): Shelf | undefined {
+    const tasks = this.#tasks
+    if (!this.#shelves.byKind.has(kind) || tasks.orderKeys[row] !== undefined || this.isStoreDown)
+      return undefined
+    const { keys } = this.#shelves.indexes
+    const fingerprint = keyFingerprint(kind, tasks.details[row]?.key)
+    const before = keys.before(fingerprint, tasks.optionsOf(row).priority ?? 0, tasks.placeOf(row))
+    return before === NONE ? undefined : this.#shelves.at(keys.first(fingerprint))
+  }
+
+  /** The place from which the task's key queue continues on shelves, or `Infinity`. */
+  storedFrom(row: Row): number {
+    const { kinds, orderKeys, details } = this.#tasks
+    if (kinds[row]!.queue.shelvedBytes === 0 || orderKeys[row] !== undefined) return Infinity
+    return this.#shelves.indexes.keys.firstPlace(keyFingerprint(kinds[row]!, details[row]?.key))
+  }
+
   /** Notes the task's key in `touched`. Call this at each change of its phase. */
   touch(row: Row, isStart = false): void {
     const tasks = this.#tasks
@@ -138,6 +158,7 @@ export class ShelfWaits {
 
   /** Forgets a shelf, and returns the rows that have waited for it. Some rows may have been reused since. */
   release(shelf: Shelf): Row[] {
+    this.blocking.delete(shelf)
     const wanted = this.wanted.get(shelf.kind)
     if (wanted?.delete(shelf) === true && wanted.size === 0) this.wanted.delete(shelf.kind)
     const [rows, mark] = [[] as Row[], shelf.row + 1]

@@ -5,6 +5,7 @@ import type { RateLimit } from '../../tasks/task-options.ts'
 import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import { KeyQueues, type KeyQueue, type RoundRobin } from './key-queues.ts'
+import { Positions } from './positions.ts'
 
 /**
  * Each order key has at most one ready task. So without limits per key, they can share one key queue, and still take turns. That
@@ -21,7 +22,7 @@ export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 interface Group {
   readonly gate: Gate
   readonly key: string | undefined
-  /** One for each kind, in the order of their turns. */
+  /** One for each kind. With `namesTakeTurns`, they are in the order of their turns. */
   keyQueues: KeyQueue<Group>[]
   /** The tasks with workers, and how many of them have not begun. */
   running: number
@@ -33,12 +34,16 @@ interface Group {
   hasOutsider: boolean
 }
 
+export type Usage = Readonly<Pick<Group, 'running' | 'held' | 'limiter'>>
+
 /** The limits of one queue. */
 interface Gate {
   readonly queue: QueueEntry
   readonly kindQueues: Set<KindQueue>
   /** See `suspend`. */
   suspensions: number
+  /** Set while all key queues of this key have the latest turn of the queue. Passing it again would change nothing. */
+  lastGroup: Group | undefined
   readonly groups: Map<string | undefined, Group>
   /** The tasks with workers, and how many of them have not begun. */
   running: number
@@ -57,11 +62,13 @@ export interface KindQueue extends RoundRobin<Group> {
 
 /**
  * Chooses among the tasks that are ready: keys take turns, within the limits of the queue and of each key. Within a key, the
- * kinds take turns. Only the dispatcher knows which kinds have a worker, so it compares the first key queues of the kind queues.
+ * tasks keep their order, or else the kinds take turns.
+ * Only the dispatcher knows which kinds have a worker, so it compares the first key queues of the kind queues.
  */
 export class Turns {
   /** The kind queues that may have gained tasks to start. Their owner clears this. */
   readonly changed = new Set<KindQueue>()
+  readonly positions = new Positions()
   readonly #keyQueues: KeyQueues<Group>
   readonly #gates = new WeakMap<QueueEntry, Gate>()
   readonly #timers = new TimeQueue<Group | Gate>()
@@ -69,7 +76,7 @@ export class Turns {
   inheritedAtMs = -Infinity
 
   constructor(priorityOf: (row: Row) => number) {
-    this.#keyQueues = new KeyQueues(priorityOf)
+    this.#keyQueues = new KeyQueues(priorityOf, this.positions)
   }
 
   get nextAtMs(): number {
@@ -78,6 +85,7 @@ export class Turns {
 
   grow(capacity: number): void {
     this.#keyQueues.grow(capacity)
+    this.positions.grow(capacity)
   }
 
   openKind(kind: KindEntry): KindQueue {
@@ -87,6 +95,7 @@ export class Turns {
         queue,
         kindQueues: new Set(),
         suspensions: 0,
+        lastGroup: undefined,
         groups: new Map(),
         running: 0,
         held: 0,
@@ -98,6 +107,7 @@ export class Turns {
       kind,
       gate: this.#gates.get(queue)!,
       isMixed,
+      priority: kind.kind.priority ?? 0,
       keyQueues: [],
       ready: 0,
       lastTurn: 0,
@@ -111,6 +121,7 @@ export class Turns {
     this.changed.delete(kindQueue)
   }
 
+  /** The row must have its position. */
   push(kindQueue: KindQueue, key: string | undefined, row: Row): void {
     const group = this.#groupOf(kindQueue.gate, key)
     let keyQueue = keyQueueOf(group, kindQueue)
@@ -118,32 +129,39 @@ export class Turns {
       keyQueue = this.#keyQueues.open(kindQueue, group)
       // `Array.push` would allocate 17 elements, and a queue can have a million keys.
       group.keyQueues = group.keyQueues.concat(keyQueue)
+      kindQueue.gate.lastGroup = undefined
     }
     this.#keyQueues.push(keyQueue, row)
+    if (keyQueue.head === row) this.#align(keyQueue)
     this.#keyQueues.enter(keyQueue)
     this.changed.add(kindQueue)
   }
 
   remove(kindQueue: KindQueue, key: string | undefined, row: Row): void {
-    this.#tidy(this.#take(kindQueue, key, row))
-  }
-
-  /** Moves a ready task to the front of its key queue. */
-  putFirst(kindQueue: KindQueue, key: string | undefined, row: Row): void {
-    this.#keyQueues.putFirst(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!, row)
-  }
-
-  /** Gives a ready task the place and the `turn` that it had before a worker got it. */
-  putBack(
-    kindQueue: KindQueue,
-    key: string | undefined,
-    row: Row,
-    turn: number,
-    precedes: (other: Row) => boolean,
-  ): void {
     const keyQueue = keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!
-    this.#keyQueues.putBack(keyQueue, row, precedes)
-    this.#keyQueues.passTurn(keyQueue, Math.min(keyQueue.turn, turn))
+    const wasFirst = keyQueue.head === row
+    this.#take(keyQueue, row)
+    if (wasFirst && keyQueue.length > 0) this.#align(keyQueue)
+    this.#tidy(keyQueue.owner)
+  }
+
+  /** Moves a ready task before the others of its key and priority. */
+  putFirst(kindQueue: KindQueue, key: string | undefined, row: Row): void {
+    this.#keyQueues.remove(keyQueueOf(kindQueue.gate.groups.get(key)!, kindQueue)!, row)
+    this.positions.setFirst(row)
+    this.push(kindQueue, key, row)
+  }
+
+  /** Gives a ready task the position and the `turn` that it had before a worker got it. */
+  putBack(kindQueue: KindQueue, key: string | undefined, row: Row, turn: number): void {
+    const group = kindQueue.gate.groups.get(key)!
+    const own = keyQueueOf(group, kindQueue)!
+    this.#keyQueues.remove(own, row)
+    this.positions.restore(row)
+    this.push(kindQueue, key, row)
+    for (const keyQueue of keepsOrder(kindQueue.gate) ? group.keyQueues : [own])
+      this.#keyQueues.passTurn(keyQueue, Math.min(keyQueue.turn, turn))
+    kindQueue.gate.lastGroup = undefined
     kindQueue.lastTurn = Math.min(kindQueue.lastTurn, turn)
   }
 
@@ -157,6 +175,23 @@ export class Turns {
   /** How many keys of the kind queue's queue have tasks that are ready or run. */
   keysOf({ gate }: KindQueue): number {
     return gate.groups.size
+  }
+
+  /** Whether the key has tasks that are ready or run, outside of the key queues that order keys share. */
+  hasKey({ gate }: KindQueue, key: string): boolean {
+    return gate.groups.has(key)
+  }
+
+  /** How much of its limits a key has used, or else the whole queue. */
+  usageOf(queue: QueueEntry, key?: string): Usage | undefined {
+    const gate = this.#gates.get(queue)
+    return key === undefined ? gate : gate?.groups.get(key)
+  }
+
+  /** Yields the keys that have ready tasks. */
+  *readyKeysOf(queue: QueueEntry): Generator<string> {
+    for (const { key, keyQueues } of this.#gates.get(queue)?.groups.values() ?? [])
+      if (key !== undefined && keyQueues.length > 0) yield key
   }
 
   /** How many tasks of a key are ready. */
@@ -205,6 +240,11 @@ export class Turns {
     return hasRoom
   }
 
+  /** Whether the tasks of the kind queue have a common order with those of other kinds. */
+  hasSiblings({ gate }: KindQueue): boolean {
+    return gate.kindQueues.size > 1 && keepsOrder(gate)
+  }
+
   /** Whether the kind queue competes with other kind queues for the limits of its queue, or of its keys. */
   sharesLimits({ gate }: KindQueue): boolean {
     if (gate.kindQueues.size === 1) return false
@@ -222,9 +262,9 @@ export class Turns {
     return keyQueues[0]
   }
 
-  /** The kind queue with the lowest number comes first. Under shared limits that is the turn of a key, and otherwise that of the kind queue. */
+  /** The kind queue with the lowest number comes first. If names take turns for shared limits, that is the turn of a key. */
   turnOf(kindQueue: KindQueue, nowMs: number): number {
-    return this.sharesLimits(kindQueue)
+    return this.sharesLimits(kindQueue) && !keepsOrder(kindQueue.gate)
       ? (this.firstKeyQueue(kindQueue, nowMs)?.turn ?? 0)
       : kindQueue.lastTurn
   }
@@ -237,24 +277,31 @@ export class Turns {
   /** A worker gets the task, and the next key has its turn. Returns the used turn. `row` is `NONE` unless the task is ready. */
   assign(kindQueue: KindQueue, key: string | undefined, row: Row): number {
     const group = this.#groupOf(kindQueue.gate, key)
-    const turn = row === NONE ? 0 : keyQueueOf(group, kindQueue)!.turn
-    if (row !== NONE) this.#take(kindQueue, key, row)
+    const own = keyQueueOf(group, kindQueue)
+    const turn = row === NONE ? 0 : own!.turn
+    const { gate } = kindQueue
+    kindQueue.lastTurn = this.#keyQueues.newTurn()
+    if (!keepsOrder(gate)) this.#passTurnOfName(group, kindQueue)
+    else if (own !== undefined && gate.lastGroup !== group)
+      gate.lastGroup = this.#keyQueues.passSharedTurn(own, group.keyQueues, kindQueue.lastTurn)
+        ? group
+        : undefined
+    if (row !== NONE) this.#take(own!, row)
     count(group, 1, 1)
-    this.#passTurn(group, kindQueue)
     return turn
   }
 
   /** A held task has begun. The rate limits count from now, which is never before the real start. */
-  begin({ gate }: KindQueue, key: string | undefined, nowMs: number): void {
+  begin({ gate }: KindQueue, key: string | undefined, nowMs: number, isLogged = false): void {
     const group = gate.groups.get(key)!
     const { rateLimit, keyRateLimit } = gate.queue.settings
     count(group, 0, -1)
     if (rateLimit !== undefined) {
-      this.#limiterOf(gate, rateLimit).start(nowMs)
+      this.#limiterOf(gate, rateLimit).start(nowMs, isLogged)
       this.#rateOf(gate, rateLimit, nowMs)
     }
     if (keyRateLimit === undefined || key === undefined) return
-    this.#limiterOf(group, keyRateLimit).start(nowMs)
+    this.#limiterOf(group, keyRateLimit).start(nowMs, isLogged)
     this.#rateOf(group, keyRateLimit, nowMs)
     group.startedAtMs = nowMs
   }
@@ -280,9 +327,13 @@ export class Turns {
     const gate = this.#gates.get(queue)
     if (gate === undefined) return
     gate.hasTimer = false
+    gate.lastGroup = undefined
     for (const group of gate.groups.values()) {
       group.hasTimer = false
-      for (const keyQueue of group.keyQueues) this.#giveTurn(keyQueue)
+      for (const keyQueue of group.keyQueues) {
+        if (keepsOrder(gate)) this.#keyQueues.passTurn(keyQueue, group.keyQueues[0]!.turn)
+        this.#giveTurn(keyQueue)
+      }
     }
     this.#changeAll(gate)
   }
@@ -290,6 +341,15 @@ export class Turns {
   /** The queue, or one of its keys, must wait. */
   onHold(queue: QueueEntry): void {
     this.#changeAll(this.#gates.get(queue)!)
+  }
+
+  /** The hold of this key or of the `WHOLE_QUEUE` has ended early, or else all holds. */
+  endHolds(queue: QueueEntry, key: string | undefined): void {
+    if (key === undefined || key === WHOLE_QUEUE) return this.reconsider(queue)
+    const group = this.#gates.get(queue)?.groups.get(key)
+    if (group === undefined) return
+    group.hasTimer = false
+    this.#resume(group)
   }
 
   advance(nowMs: number): void {
@@ -323,19 +383,21 @@ export class Turns {
     return group
   }
 
-  #take(kindQueue: KindQueue, key: string | undefined, row: Row): Group {
-    const group = kindQueue.gate.groups.get(key)!
-    const keyQueue = keyQueueOf(group, kindQueue)!
+  #take(keyQueue: KeyQueue<Group>, row: Row): void {
+    const group = keyQueue.owner
     this.#keyQueues.remove(keyQueue, row)
     if (keyQueue.length === 0) group.keyQueues = group.keyQueues.filter(each => each !== keyQueue)
-    return group
+  }
+
+  #align(keyQueue: KeyQueue<Group>): void {
+    const { keyQueues, gate } = keyQueue.owner
+    if (keyQueues.length > 1 && keepsOrder(gate)) this.#keyQueues.align(keyQueue, keyQueues)
   }
 
   /** Under shared limits, a key with many task names must get no more turns than a key with one name. */
-  #passTurn(group: Group, kindQueue: KindQueue): void {
+  #passTurnOfName(group: Group, kindQueue: KindQueue): void {
     const { keyQueues } = group
     const own = keyQueueOf(group, kindQueue)
-    kindQueue.lastTurn = this.#keyQueues.newTurn()
     if (own !== undefined && own !== keyQueues.at(-1))
       keyQueues.push(...keyQueues.splice(keyQueues.indexOf(own), 1))
     if (this.sharesLimits(kindQueue)) for (const keyQueue of keyQueues) this.#keyQueues.passTurn(keyQueue)
@@ -378,7 +440,8 @@ export class Turns {
 
   #limiterOf(owner: Group | Gate, limit: RateLimit): RateLimiter {
     if (owner.limiter === undefined) {
-      owner.limiter = new RateLimiter(limit)
+      const past = 'gate' in owner ? owner.gate.queue.starts.of(owner.key) : owner.queue.starts.of(undefined)
+      owner.limiter = new RateLimiter(limit, past)
       owner.limiter.inherit(this.inheritedAtMs)
     }
     owner.limiter.limit = limit
@@ -404,6 +467,10 @@ export class Turns {
   #changeAll(gate: Gate): void {
     for (const kindQueue of gate.kindQueues) this.changed.add(kindQueue)
   }
+}
+
+function keepsOrder({ queue }: Gate): boolean {
+  return queue.settings.namesTakeTurns !== true
 }
 
 function keyQueueOf({ keyQueues }: Group, kindQueue: KindQueue): KeyQueue<Group> | undefined {

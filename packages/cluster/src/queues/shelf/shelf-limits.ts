@@ -19,3 +19,6 @@ export const SHELF_LIMITS: ShelfLimits = {
 }
 
 export const MAX_SHELF_TASKS = 8_192
+
+/** For this long, the object of a shelf may keep the bytes of a task that has left it. */
+export const REWRITE_MS = 3_600_000

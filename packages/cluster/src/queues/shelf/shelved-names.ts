@@ -1,5 +1,7 @@
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import { ownIdUntilMsOf } from '../ledger/expiry.ts'
 import type { NameType } from '../ledger/fingerprints.ts'
+import type { PeriodChanges } from '../ledger/period-change.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { TaskFields } from '../ledger/task-table.ts'
 
@@ -27,13 +29,17 @@ export class ShelvedNames {
   /** The three fields of each holder. */
   readonly #holders: Float64Array
 
+  /** The times of the holders are valid while the queue has this object. */
+  readonly periodChanges: PeriodChanges | undefined
+
   constructor(tasks: readonly TaskFields[]) {
+    this.periodChanges = tasks[0]?.kind.queue.periodChanges
     const entries: [key: string, id: TaskId, place: Ticket, untilMs: number][] = []
-    for (const { id, ticket, dueAtMs, details = {} } of tasks) {
-      const { state, place = ticket, ownId, dedupKey, ownIdUntilMs = dueAtMs, dedupUntilMs = 0 } = details
+    for (const task of tasks) {
+      const { id, ticket, details = {} } = task
+      const { state, place = ticket, ownId, dedupKey, dedupUntilMs = 0 } = details
       const isLive = state === undefined
-      if (ownId !== undefined)
-        entries.push([nameKeyOf('ownId', ownId), id, place, isLive ? Infinity : ownIdUntilMs])
+      if (ownId !== undefined) entries.push([nameKeyOf('ownId', ownId), id, place, ownIdUntilMsOf(task)])
       if (dedupKey !== undefined)
         entries.push([nameKeyOf('dedupKey', dedupKey), id, place, isLive ? Infinity : dedupUntilMs])
     }

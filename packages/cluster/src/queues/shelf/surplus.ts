@@ -11,6 +11,11 @@ import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'
 
 /** At most this many large keys get shelves of their own. The other tasks stay in the order of their adds. */
 const MAX_SORTED_KEYS = 512
+/**
+ * Applications cancel delayed tasks by their own ids, and the cost of a pick grows with the tasks of its shelf. Each
+ * shelf takes memory, so only the first shelves of a queue are this small.
+ */
+const SMALL_SHELVES = { tasks: 512, queueBytes: 256 * 1024 * 1024 }
 
 /** The rows for one shelf. They have one kind. */
 export interface Bundle {
@@ -32,9 +37,11 @@ export function shelfStateOf(
   row: Row,
 ): ShelfState | undefined {
   if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
+  if (ready.isReserved(row)) return undefined
   const phase = ready.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
-  if (tasks.dueAtMs[row]! <= nowMs + limits.soonMs) return undefined
+  if ((phase === Phase.delayed ? tasks.dueAtMs[row]! : ready.dueAtMsOf(row)) <= nowMs + limits.soonMs)
+    return undefined
   if (phase === Phase.delayed) return 'delayed'
   return phase === Phase.dead ? 'dead' : phase === Phase.remembered ? 'remembered' : undefined
 }
@@ -117,9 +124,15 @@ function bundle({ tasks, limits }: LedgerView, state: ShelfState, rows: readonly
   const bundles: Bundle[] = []
   for (let end = rows.length, start = end; end > 0; end = start) {
     let bytes = 0
-    while (start > 0 && bytes < limits.shelfBytes && end - start < MAX_SHELF_TASKS)
+    const maxTasks =
+      state === 'delayed' && isLikelyPicked(tasks, rows[end - 1]!) ? SMALL_SHELVES.tasks : MAX_SHELF_TASKS
+    while (start > 0 && bytes < limits.shelfBytes && end - start < maxTasks)
       bytes += tasks.sizeOf(rows[--start]!)
     if (4 * bytes >= limits.shelfBytes || start > 0) bundles.push({ state, rows: rows.slice(start, end) })
   }
   return bundles.reverse()
+}
+
+function isLikelyPicked({ details, kinds }: TaskTable, row: Row): boolean {
+  return details[row]?.ownId !== undefined && kinds[row]!.queue.shelvedBytes < SMALL_SHELVES.queueBytes
 }

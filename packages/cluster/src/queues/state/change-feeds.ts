@@ -4,12 +4,9 @@ import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { LogRecord } from '../ledger/records.ts'
 import type { Shelf } from '../ledger/shelf.ts'
-import type { Change, Changes, FeedPosition } from '../model/questions.ts'
+import { ChangeFeed } from '../model/change-feed.ts'
+import type { Change, ChangeDetails, FeedTopic } from '../model/questions.ts'
 import type { CommitLog } from './commit-log.ts'
-
-/** A reader that is further behind misses changes. */
-export const FEED_LENGTH = 65_536
-const CHANGES_PER_ANSWER = 8_192
 
 const TYPES: Readonly<Partial<Record<LogRecord[0], Change[0]>>> = {
   retry: 'retrying',
@@ -28,94 +25,105 @@ export interface FeedSource {
   readonly ready: { leadMs(): number }
 }
 
-interface Feed {
-  readonly id: number
-  /** A ring: the change with the number `n` is at `n % FEED_LENGTH`. */
-  readonly changes: Change[]
-  next: number
-  readonly waiters: Set<() => void>
-}
+type Facts = ChangeDetails & { readonly agoMs?: number }
+type Failure = NonNullable<ChangeDetails['failure']>
 
-/**
- * Keeps the latest changes of the queues that somebody follows. Readers ask for them, so a slow reader costs the leader no more
- * than a fast one. Without a reader, it costs nothing.
- */
+/** Turns records into changes, for the topics that somebody follows. Without a reader, it costs nothing. */
 export class ChangeFeeds {
   readonly #state: FeedSource
-  readonly #feeds = new Map<string, Feed>()
+  /** By the queue of the topic. */
+  readonly #feeds = new Map<string | undefined, { readonly topic: FeedTopic; readonly feed: ChangeFeed }[]>()
+  #failure: Failure | undefined
 
   constructor(state: FeedSource) {
     this.#state = state
   }
 
-  /** Without a position, the reader starts at the present. The changes may not be durable yet. */
-  read(queue: string, from: FeedPosition | undefined): Changes {
-    const feed = this.#open(queue)
-    const oldest = Math.max(0, feed.next - FEED_LENGTH)
-    const wanted = from === undefined ? feed.next : from.feed === feed.id ? from.next : -1
-    const start = Math.max(oldest, wanted)
-    const next = Math.min(feed.next, start + CHANGES_PER_ANSWER)
-    const changes = Array.from({ length: next - start }, (_, at) => feed.changes[(start + at) % FEED_LENGTH]!)
-    return { feed: feed.id, next, hasMissed: start > wanted, changes }
+  /** The changes of the feed may not be durable yet. */
+  open(topic: FeedTopic): ChangeFeed {
+    const { ports, log } = this.#state
+    const others = this.#feeds.get(topic.queue) ?? []
+    const known = others.find(each => isSameTopic(each.topic, topic))
+    if (known !== undefined) return known.feed
+    const feed = new ChangeFeed(Math.floor(ports.random() * 2 ** 50))
+    this.#feeds.set(topic.queue, [...others, { topic, feed }])
+    log.onRecord = (record, text) => this.#onRecord(record, text)
+    return feed
   }
 
-  /** Calls `wake` at the next change of the queue. Returns a function that ends the wait. */
-  onChange(queue: string, wake: () => void): () => void {
-    const { waiters } = this.#open(queue)
-    waiters.add(wake)
-    return () => waiters.delete(wake)
+  /** Call this just before the records that retry or fail a task, because they lack these facts. */
+  explainFailure(failure: Failure): void {
+    if (this.#feeds.size > 0) this.#failure = failure
   }
 
   onStarted(row: Row, agoMs: number): void {
-    if (this.#feeds.size > 0)
-      this.#push('started', this.#state.tasks.ids[row]!, this.#state.tasks.kinds[row], agoMs)
+    if (this.#feeds.size > 0) this.#pushRow('started', row, { agoMs })
+  }
+
+  onProgress(row: Row, value: unknown): void {
+    if (this.#feeds.size > 0) this.#pushRow('progress', row, { value: JSON.stringify(value) })
+  }
+
+  /** Whether somebody follows all changes of this queue. */
+  isFollowed(queue: string): boolean {
+    return this.#feeds.get(queue)?.some(({ topic }) => topic.onlyFailures !== true) === true
   }
 
   /** No record names the dead letters of a shelf that is discarded as a whole. */
   onDiscarded(shelf: Shelf): void {
-    if (this.#feeds.has(shelf.kind.queue.name))
+    if (this.isFollowed(shelf.kind.queue.name))
       for (const id of shelf.ids()) this.#push('discarded', id, shelf.kind)
   }
 
-  close(queue: string): void {
-    this.#feeds.delete(queue)
+  close(topic: FeedTopic): void {
+    const others = this.#feeds.get(topic.queue)!.filter(each => !isSameTopic(each.topic, topic))
+    if (others.length > 0) this.#feeds.set(topic.queue, others)
+    else this.#feeds.delete(topic.queue)
     if (this.#feeds.size === 0) this.#state.log.onRecord = undefined
   }
 
-  #open(queue: string): Feed {
-    const { ports, log } = this.#state
-    if (!this.#feeds.has(queue)) {
-      const id = Math.floor(ports.random() * 2 ** 50)
-      this.#feeds.set(queue, { id, changes: [], next: 0, waiters: new Set() })
-      log.onRecord = record => this.#onRecord(record)
-    }
-    return this.#feeds.get(queue)!
-  }
-
   /** The ledger has not applied the record yet. */
-  #onRecord(record: LogRecord): void {
+  #onRecord(record: LogRecord, text: string): void {
     const { tasks, ledger } = this.#state
     if (record[0] === 'add') {
-      if ((record[5]?.state ?? record[5]?.errand) === undefined)
-        this.#push('added', record[1], ledger.catalogue.kinds.get(record[2]))
+      if ((record[5]?.state ?? record[5]?.errand ?? record[6]) === undefined)
+        this.#push('added', record[1], ledger.catalogue.kinds.get(record[2]), { ownId: record[5]?.ownId })
       return
     }
     const type = typeOf(record)
-    const id = record[1] as TaskId
-    const row = type === undefined ? NONE : ledger.find(id)
+    const row = type === undefined ? NONE : ledger.find(record[1] as TaskId)
     const isDuplicate = type === 'discarded' && tasks.details[row]?.errand !== undefined
-    if (type !== undefined && !isDuplicate) this.#push(type, id, tasks.kinds[row])
+    if (type === undefined || isDuplicate) return
+    const retryAtMs = record[0] === 'retry' ? record[2].dueAtMs - this.#state.ready.leadMs() : undefined
+    const failure = type === 'failed' || type === 'retrying' ? this.#failure : undefined
+    if (failure !== undefined) this.#failure = undefined
+    const value = type === 'succeeded' ? text : undefined
+    this.#pushRow(type, row, { failure: failure && { ...failure, retryAtMs }, value })
   }
 
-  #push(type: Change[0], id: TaskId, kind: KindEntry | undefined, agoMs = 0): void {
-    const feed = kind && this.#feeds.get(kind.queue.name)
-    if (feed === undefined) return
-    const atMs = Math.floor(this.#state.ports.now() - agoMs) - this.#state.ready.leadMs()
-    feed.changes[feed.next++ % FEED_LENGTH] = [type, id, kind!.kind.task, atMs]
-    if (feed.waiters.size === 0) return
-    for (const wake of feed.waiters) wake()
-    feed.waiters.clear()
+  #pushRow(type: Change[0], row: Row, facts: Facts): void {
+    const { ids, kinds, details } = this.#state.tasks
+    this.#push(type, ids[row]!, kinds[row], { ...facts, ownId: details[row]?.ownId })
   }
+
+  #push(type: Change[0], id: TaskId, entry: KindEntry | undefined, facts: Facts = {}): void {
+    if (entry === undefined) return
+    const { agoMs = 0, failure, ownId } = facts
+    const { queue, task } = entry.kind
+    const own = this.#feeds.get(queue) ?? []
+    for (const { topic, feed } of failure ? own.concat(this.#feeds.get(undefined) ?? []) : own) {
+      if (topic.onlyFailures === true && failure === undefined) continue
+      if (type === 'progress' && topic.progress !== true) continue
+      const value = type === 'progress' || topic.results === true ? facts.value : undefined
+      const atMs = Math.floor(this.#state.ports.now() - agoMs) - this.#state.ready.leadMs()
+      const isPlain = (failure ?? ownId ?? value) === undefined
+      feed.push(isPlain ? [type, id, task, atMs] : [type, id, task, atMs, { failure, ownId, value }])
+    }
+  }
+}
+
+function isSameTopic(a: FeedTopic, b: FeedTopic): boolean {
+  return a.onlyFailures === b.onlyFailures && a.results === b.results && a.progress === b.progress
 }
 
 function typeOf(record: LogRecord): Change[0] | undefined {

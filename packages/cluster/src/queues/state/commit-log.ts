@@ -58,8 +58,10 @@ export class CommitLog {
   #open: PendingCommit
   readonly #firstTicket: number
   #previous: LogRecord | undefined
+  #runMs: number | undefined
   #isWriting = false
   #durableSerial = 0
+  #groupDepth = 0
   /** When the open commit must be written, unless something waits for it. */
   #openUntilMs = Infinity
   /** The size of the log behind the last fold. */
@@ -69,7 +71,7 @@ export class CommitLog {
   replayBytes: number
   unwrittenBytes = 0
   /** Sees each record before the ledger applies it. */
-  onRecord: ((record: LogRecord) => void) | undefined = undefined
+  onRecord: ((record: LogRecord, text: string) => void) | undefined = undefined
 
   constructor(
     ledger: Ledger,
@@ -112,7 +114,17 @@ export class CommitLog {
   beginGroup(): void {
     // Skip to this term's first ticket now, because a rule may derive a child's id from it before it writes.
     if (this.#ledger.nextTicket < this.#firstTicket) this.stamp()
-    if (this.#open.bytes >= BATCH_BYTES) this.#seal(this.#open.generation)
+    if (this.#groupDepth === 0 && this.#open.bytes >= BATCH_BYTES) this.#seal(this.#open.generation)
+  }
+
+  /** All records of `work` join the open group, even if its rules begin groups of their own. */
+  inOneGroup<Result>(work: () => Result): Result {
+    this.#groupDepth++
+    try {
+      return work()
+    } finally {
+      this.#groupDepth--
+    }
   }
 
   write(record: LogRecord, text = ''): void {
@@ -125,6 +137,11 @@ export class CommitLog {
     const untilMs = Math.min(this.#openUntilMs, this.#now() + OUTCOME_WAIT_MS)
     this.write(record, text)
     this.#openUntilMs = untilMs
+  }
+
+  /** Whether the next `end` record may omit this run time. A commit never depends on an earlier commit. */
+  impliesRunMs(runMs: number): boolean {
+    return this.#open.lines.length > 0 && this.#runMs === runMs
   }
 
   /** Writes a record with an earlier time. A frame of the inbox counts from the time at which it was written. */
@@ -188,6 +205,8 @@ export class CommitLog {
     const head = encodeRecord(record, this.#open.lines.length > 0 ? this.#previous : undefined)
     const bytes = (head === '' ? IMPLIED_BYTES : Buffer.byteLength(head)) + Buffer.byteLength(text) + 2
     this.#previous = record
+    if (record[0] === 'end' && record[3] !== undefined) this.#runMs = record[3]
+    else if (this.#open.lines.length === 0) this.#runMs = undefined
     if (this.#open.lines.length === 0) {
       this.#open.ticket = this.#ledger.nextTicket
       this.#ledger.changedQueues.clear()
@@ -197,7 +216,7 @@ export class CommitLog {
     this.bytes += bytes
     this.replayBytes += Math.min(bytes, FULLY_COUNTED_BYTES + (bytes - FULLY_COUNTED_BYTES) / 4)
     this.unwrittenBytes += bytes
-    this.onRecord?.(record)
+    this.onRecord?.(record, text)
     this.#ledger.apply(record, text)
     this.#open.format = this.#ledger.storedFormat
   }

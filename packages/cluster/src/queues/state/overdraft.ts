@@ -68,7 +68,7 @@ export class Overdraft {
     for (let row = ledger.findLive(holder); row !== NONE && !chain.has(row);) {
       chain.add(row)
       ready.passShelves(row)
-      const first = ready.order.firstBefore(row)
+      const first = ready.order.blockerOf(row)
       row = first !== row ? first : (liveChildrenOf(this.#state, row)[0] ?? NONE)
     }
     return [...chain]

@@ -3,7 +3,6 @@
 // from starting, and `Effects` holds back the answers. Each interface below adds what one more group of rules
 // needs. Only `ColdState` can see the store.
 
-import type { Holder } from '../../dispatch/backlog.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/worker-table.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Begun } from '../../znodes/segment.ts'
@@ -20,11 +19,11 @@ import { Effects } from './effects.ts'
 import { FlowGate } from './flow-gate.ts'
 import { FormatPolicy } from './format-policy.ts'
 import { Load } from './load.ts'
-import { RunningAttempts } from './running-attempts.ts'
+import { RunningAttempts, type WorkerPorts } from './running-attempts.ts'
 import { Subscribers } from './subscribers.ts'
 import { UnwrittenRows } from './unwritten-rows.ts'
 
-export interface QueuePorts {
+export interface QueuePorts extends WorkerPorts {
   /** The time of the queues, in milliseconds. It follows the servers' clock, but never goes back. */
   readonly now: () => number
   /** How far `now` is ahead of the servers' clock, after somebody has set that clock. Default 0. */
@@ -33,9 +32,10 @@ export interface QueuePorts {
   readonly random: () => number
   /** The dispatcher has changed something, so `takeEffects` must be called soon. */
   readonly onChange: () => void
+  /** Why no worker can run the tasks of a backlog. */
+  readonly stallOf?: (backlogId: string) => string | undefined
   /** See `DispatchMachine.foresee`. */
   readonly foresee?: (backlogId: string, tickets: readonly Ticket[]) => Begun | undefined
-  readonly holderOf?: (backlogId: string, ticket: Ticket) => Holder | undefined
 }
 
 /** Tells `ReadyTasks` and the dispatcher about the kinds of the catalogue. */
@@ -70,6 +70,7 @@ export interface WaitState extends LogState {
 export interface EndingState extends WaitState {
   readonly load: Load
   readonly subscribers: Subscribers
+  readonly feeds: ChangeFeeds
 }
 
 /** For rules that add tasks or steps. */
@@ -88,9 +89,7 @@ export interface ColdState extends AdmissionState {
   readonly pins: Pins
 }
 
-export interface QueueState extends ColdState {
-  readonly feeds: ChangeFeeds
-}
+export interface QueueState extends ColdState {}
 
 export function newQueueState(
   ledger: Ledger,
@@ -106,7 +105,7 @@ export function newQueueState(
   return {
     ...base,
     unwritten: new UnwrittenRows(log, ready, tasks),
-    running: new RunningAttempts(ledger, log, ready, ports.now),
+    running: new RunningAttempts(ledger, log, ready, ports),
     jobsOfTasks: new Map(),
     subscribers: new Subscribers(),
     flows: new FlowGate(base),

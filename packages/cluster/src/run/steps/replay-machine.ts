@@ -263,8 +263,13 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
       // A further attempt would get the same error from a child, a job, a wait, or a step that has had its attempts.
       const isFinal = thrownBy !== undefined && !isRepeatable(this.#entries.get(thrownBy)!)
       const causes = causesOf([...this.#calls.values()], thrown, this.#last)
+      // Even an empty list says something: no caught failure is the cause, however similar its error is.
+      const hasCauses =
+        causes.unhandled.length + causes.others.length > 0 ||
+        this.#ended.some(each => each?.end!.status === 'failed')
+      const failure: Ending = isFinal ? { ...ending, end: 'unrecoverable' } : ending
       this.#finish = {
-        ending: withCauses(isFinal ? { ...ending, end: 'unrecoverable' } : ending, causes),
+        ending: hasCauses ? withCauses(failure, causes) : failure,
         // The next attempt would run the siblings of a failed step again, while they still run here.
         waitsForSteps: names
           .map(name => this.#entries.get(name)!)

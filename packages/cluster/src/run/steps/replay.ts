@@ -196,7 +196,7 @@ export class Replay {
     const name = typeof task === 'function' ? this.#ports.nameOf(task) : (task as string)
     if (name !== undefined || typeof task !== 'function') return name!
     throw new UsageError(
-      `${caller} cannot run the function '${task.name}', because no task module exports it`,
+      `${caller} cannot run the function '${task.name}', because no task module exports it, and it is no handler of this worker`,
     )
   }
 
@@ -207,7 +207,7 @@ export class Replay {
       else if (effect.type === 'load') this.#load(effect.name, effect.reference)
       else if (effect.type === 'send') this.#ports.send(effect.requests)
       else {
-        this.#runs?.abort(new TaskAbortedError('unneeded'))
+        this.#runs?.abort(new TaskAbortedError('ended'))
         this.#postponed?.clear()
         this.#ports.end(effect.ending)
       }

@@ -1,4 +1,4 @@
-import { checkOptions, UsageError } from '@conclave/core'
+import { UsageError } from '@conclave/core'
 import { traceOfSpawn } from '../../tasks/queue-diagnostics.ts'
 import type { MapOptions } from '../../tasks/mapped-job.ts'
 import {
@@ -20,6 +20,7 @@ import type { RestartOptions, SpawnOptions, StepOptions, WaitForOptions } from '
 import type { Restart } from '../../tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import type { ChildCall, JobCall, StepCall } from './replay-events.ts'
+import { reviewOptions } from '../../tasks/ignored-options.ts'
 
 // These functions check the arguments of a task's calls. They throw `UsageError`.
 
@@ -109,7 +110,7 @@ export function sleepCall(name: string, ms: number): StepCall {
 
 export function eventCall(name: string, options: WaitForOptions = {}): StepCall {
   checkName('a wait', name)
-  checkOptions('waitFor', options, { timeoutMs: true, event: true })
+  reviewOptions('waitFor', options, { timeoutMs: true, event: true })
   const { event = name, timeoutMs = DEFAULT_EVENT_TIMEOUT_MS } = options
   checkName('an event', event)
   return { kind: 'event', name, event, timeoutMs: periodOf(`timeoutMs of the wait '${name}'`, timeoutMs) }

@@ -5,12 +5,12 @@ import { withMiddleware, type TaskMiddleware } from '../../tasks/middleware.ts'
 import { RETURNED, type Ending } from '../../tasks/outcome.ts'
 import { PROGRAM_GRACE_MS, type AbortReason } from '../../tasks/task-abort.ts'
 import { describeThrown, failureOf } from '../../tasks/task-error.ts'
-import { MAX_CALL_CHARS } from '../../tasks/task.ts'
+import { functionNameOf, MAX_CALL_CHARS } from '../../tasks/task.ts'
 import { decodeValue, encodeValue, encodingOf } from '../../tasks/value-encoding.ts'
 import { resultOwnerOf } from '../../values/queued-owner.ts'
 import { ThreadValues } from '../../values/thread-values.ts'
 import { isLarge, isReference } from '../../values/value-reference.ts'
-import { IDLE, type ThreadOutcome } from '../run-events.ts'
+import { IDLE, type AttemptSpec, type ThreadOutcome } from '../run-events.ts'
 import { ThreadMemory } from '../thread-memory.ts'
 import type { ThreadChunk, ThreadCommand, ThreadData, ThreadMessage } from '../thread-messages.ts'
 import { RunningAttempt, type ContextServices } from './attempt.ts'
@@ -29,12 +29,25 @@ const STALE = new Error('the session has expired')
 
 export interface HostOptions extends Pick<ThreadData, 'workerId' | 'isShared' | 'memory' | 'valuesFolder'> {
   readonly tasks: Pick<LoadedTasks, 'find' | 'nameOf'>
+  /** Present in the thread of an application. `tasks` then gets the names that `nameIn` returns. */
+  readonly handlers?: HostedHandlers
   readonly resources: ThreadResources
   readonly send: (message: ThreadMessage) => void
   /** Runs inside the middleware that the thread's modules have defined. */
   readonly middleware?: readonly TaskMiddleware[]
   readonly observer?: AttemptObserver
+  readonly claim?: StartGate | undefined
 }
+
+/** What a host must know about the names of handlers. */
+export interface HostedHandlers {
+  nameIn(spec: AttemptSpec): string
+  /** Returns `JobRecord.handlerQueue` for a map over this task. */
+  queueOf(task: string): string | undefined
+}
+
+/** Returns whether an attempt may begin. After `false`, the node takes back all attempts that have not begun. */
+export type StartGate = (chunk: ThreadChunk, at: number) => boolean
 
 /** Follows the attempts of a host. An aborted attempt may never end. */
 export interface AttemptObserver {
@@ -64,7 +77,7 @@ export class AttemptHost {
   #isClosed = false
 
   constructor(data: HostOptions) {
-    const { tasks, send } = data
+    const { tasks, handlers, send } = data
     this.#options = data
     this.#resources = data.resources
     this.#send = send
@@ -78,7 +91,7 @@ export class AttemptHost {
     const steps = new StepHost({
       permit: this.#permit,
       values: this.#values,
-      jobsOf: attempt => this.#jobs.portsOf(attempt),
+      jobsOf: attempt => this.#jobs.portsOf(attempt, task => handlers?.queueOf(task)),
       send,
       wakeNode: () => this.#wakeNodeSoon(),
       end: (attempt, ending) => this.#end(attempt, ending),
@@ -87,7 +100,18 @@ export class AttemptHost {
       currentStep,
     })
     this.#waits = new AttemptWaits(waits => send({ type: 'waits', waits }))
-    this.#services = { output: this.output, steps, waits: this.#waits }
+    this.#services = {
+      output: this.output,
+      steps,
+      waits: this.#waits,
+      nameIn: spec => handlers?.nameIn(spec) ?? functionNameOf(spec.task),
+      failsLateEnds: !data.isShared || handlers !== undefined,
+    }
+  }
+
+  /** The attempts for which a closing worker waits. */
+  get running(): RunningAttempt[] {
+    return [...this.#waiting.values()].filter(({ isAborted }) => !isAborted)
   }
 
   /** Lets the node see which attempt blocks a shared thread. This slows down each callback of the thread. */
@@ -125,7 +149,7 @@ export class AttemptHost {
   async #runChunk(chunk: ThreadChunk): Promise<void> {
     for (let at = 0; at < chunk.ids.length; at++) {
       while (this.#mustWait(chunk, at)) await this.#permit.renewal()
-      if (!this.#memory.begin(chunk.firstTicket + at)) break
+      if (this.#isRefused(chunk, at) || !this.#memory.begin(chunk.firstTicket + at)) break
       const attempt = new RunningAttempt(chunk, at, this.#services)
       this.#run(attempt)
       // The promise of a task that parks never settles.
@@ -135,6 +159,14 @@ export class AttemptHost {
       if (attempt.holdsOthers) break
     }
     if (!this.#options.isShared) this.#send({ type: 'outcomes' })
+  }
+
+  /** A host with a claim shares its node's thread, so nobody voids the ticket in between. */
+  #isRefused(chunk: ThreadChunk, at: number): boolean {
+    const { claim } = this.#options
+    return (
+      claim !== undefined && (((chunk.firstTicket + at) | 0) !== this.#memory.nextTicket || !claim(chunk, at))
+    )
   }
 
   /** Tickets begin in order, so a chunk also waits behind an earlier chunk. A refusal withdraws both. */
@@ -194,8 +226,8 @@ export class AttemptHost {
   /** Returns the text of the result. */
   #call(attempt: RunningAttempt, input: string): string | Promise<string> {
     const call = (): string | Promise<string> => {
-      const { tasks, middleware, observer } = this.#options
-      const task = tasks.find(attempt.spec.task)
+      const { tasks, handlers, middleware, observer } = this.#options
+      const task = tasks.find(handlers?.nameIn(attempt.spec) ?? attempt.spec.task)
       const decoded = decodeValue(input)
       attempt.calledWith = decoded
       observer?.onCalled(attempt)
@@ -253,7 +285,7 @@ export class AttemptHost {
     this.output.reportDropped()
     const wasFilling = this.#memory.isFilling
     // In the shared memory, the outcome could overtake the messages with the attempt's last lines.
-    const followsLog = attempt.hasLog && isLogWanted(outcome, attempt.line)
+    const followsLog = attempt.hasLog && (attempt.hasReportedProgress || isLogWanted(outcome, attempt.line))
     if (followsLog || !this.#memory.write(outcome)) this.#send({ type: 'outcomes', outcome })
     else if (!wasFilling && this.#memory.isFilling) this.#send({ type: 'outcomes' })
     else if (this.#options.isShared && !this.#mayWait(attempt, outcome)) this.#wakeNodeSoon()

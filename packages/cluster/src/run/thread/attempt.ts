@@ -1,14 +1,15 @@
 import { format } from 'node:util'
-import { realClock } from '@conclave/core'
+import { realClock, UsageError } from '@conclave/core'
 import type { JournalEntry } from '../../tasks/journal-entry.ts'
 import type { AttemptEnd, Ending } from '../../tasks/outcome.ts'
 import { diagnoseAttempt, type AttemptDiagnostics } from '../../tasks/queue-diagnostics.ts'
 import { decodeQueuedInput, type QueuedExtras } from '../../tasks/queued-input.ts'
-import { holdsOthers } from '../../tasks/retry-later.ts'
-import { abortErrorOf, type AbortReason } from '../../tasks/task-abort.ts'
+import { holdsOthers, postponementOf } from '../../tasks/retry-later.ts'
+import { abortErrorOf, endOfAborted, type AbortReason } from '../../tasks/task-abort.ts'
 import type { StepFunctions } from '../../tasks/step-functions.ts'
 import type { WaitTarget } from '../../tasks/task-wait.ts'
-import { functionNameOf, type TaskContext } from '../../tasks/task.ts'
+import type { TaskContext } from '../../tasks/task.ts'
+import { INTERRUPTED, mayBeginAgain } from '../interruptions.ts'
 import type { AttemptSpec, ThreadOutcome } from '../run-events.ts'
 import type { Replay } from '../steps/replay.ts'
 import type { Origin, ThreadChunk } from '../thread-messages.ts'
@@ -22,6 +23,10 @@ export interface OpenWait {
 
 /** What the attempts of a host share. */
 export interface ContextServices {
+  /** Returns `TaskContext.task`. */
+  readonly nameIn: (spec: AttemptSpec) => string
+  /** Whether an attempt that ends after its timeout fails, even if no abort has reached it. */
+  readonly failsLateEnds: boolean
   readonly waits: {
     begin(attempt: RunningAttempt, wait: OpenWait): () => void
   }
@@ -57,6 +62,11 @@ export class RunningAttempt {
   holdsOthers = false
   /** Set once an attempt at a queued task has told or printed something. */
   hasLog = false
+  hasReportedProgress = false
+  /** Set once the leader gets a step that has succeeded. That step resets the count of attempts. */
+  hasProgress = false
+  /** The task has been told that this is its last attempt. */
+  #isDeclaredLast = false
   /** Set once the task uses steps. */
   replay: Replay | undefined = undefined
   /** The failure of an error that the attempt's code has not caught. It replaces what the task returns. */
@@ -65,6 +75,7 @@ export class RunningAttempt {
   programs: Set<{ kill(signal: NodeJS.Signals): unknown }> | undefined = undefined
   #startedAtMs = realClock.nowMs()
   #end: AttemptEnd | undefined
+  #isDiagnosed = false
   #controller: AbortController | undefined
   #aborted: AbortReason | undefined
 
@@ -72,10 +83,10 @@ export class RunningAttempt {
   constructor(chunk: ThreadChunk, at: number, services: ContextServices) {
     this.id = chunk.ids[at]!
     this.index = chunk.indexes[at]!
-    this.spec = chunk.spec
+    this.spec = chunk.specs?.[at] ?? chunk.spec
     this.services = services
     this.line = chunk.inputs[at]!
-    const queued = chunk.spec.queue === undefined ? undefined : decodeQueuedInput(chunk.inputs[at]!)
+    const queued = this.spec.queue === undefined ? undefined : decodeQueuedInput(chunk.inputs[at]!)
     this.input = queued?.input ?? chunk.inputs[at]!
     const news = chunk.news?.[at]?.flatMap(line => JSON.parse(line) as JournalEntry[])
     this.journal =
@@ -83,15 +94,15 @@ export class RunningAttempt {
     this.extras = queued?.extras
     this.inlineBytes = queued?.extras?.inlineBytes
     const place = {
-      jobId: queued?.taskId ?? chunk.spec.ownerId,
+      jobId: queued?.taskId ?? this.spec.ownerId,
       index: queued === undefined ? this.index : 0,
     }
     this.context = new Context(this, place, chunk.numbers[at]!, services)
     this.diagnostics =
       queued &&
       diagnoseAttempt(() => ({
-        queue: chunk.spec.queue!,
-        task: chunk.spec.task,
+        queue: this.spec.queue!,
+        task: this.spec.task,
         taskId: queued.taskId,
         attempt: this.context.attempt,
         workerId: this.context.workerId,
@@ -115,6 +126,15 @@ export class RunningAttempt {
     return this.#aborted !== undefined
   }
 
+  /** Whether the leader would plan no further attempt after a failure. */
+  get isLast(): boolean {
+    if (this.spec.lane === 'call') return true
+    return (
+      (this.hasProgress ? 1 : this.context.attempt) >=
+      (this.extras?.maxAttempts ?? this.spec.attempts ?? Infinity)
+    )
+  }
+
   get origin(): Origin {
     return { id: this.id, name: nameOf(this), isRunning: this.isRunning }
   }
@@ -128,6 +148,22 @@ export class RunningAttempt {
     return this.#controller.signal
   }
 
+  /** The answer `true` binds. Otherwise a step that undoes the task's work would earn it further attempts. */
+  declareIfLast(): boolean {
+    if (this.spec.queue === undefined) throw new UsageError('isLastAttempt works only in a task of a queue')
+    if (this.#aborted === undefined) return (this.#isDeclaredLast ||= this.isLast)
+    if (this.#aborted === 'timeout' || this.#aborted === 'crashed') return this.isLast
+    return this.failsByAbort
+  }
+
+  /** Whether the worker has had to stop an attempt that must not begin again. */
+  get failsByAbort(): boolean {
+    return (
+      (this.#aborted === 'leaving' || this.#aborted === 'cutOff') &&
+      !mayBeginAgain({ spec: this.spec, input: this.line })
+    )
+  }
+
   /** The wait for resources is no part of the run time. */
   restartClock(): void {
     this.#startedAtMs = realClock.nowMs()
@@ -136,124 +172,114 @@ export class RunningAttempt {
   abort(reason: AbortReason): void {
     this.#aborted ??= reason
     this.#controller?.abort(abortErrorOf(this.#aborted, this.spec.timeoutMs))
+    // The task may never end, and what it returns does not count.
+    this.#diagnose(
+      this.crash ?? (this.failsByAbort ? INTERRUPTED : endOfAborted(this.#aborted, this.spec.timeoutMs)),
+    )
   }
 
   end(ending: Ending): ThreadOutcome {
-    const { end, json } = this.crash ?? ending
+    const { end: given, json } = this.crash ?? ending
+    const isFinal = this.#isDeclaredLast && given === 'failed' && postponementOf(ending) === undefined
+    const end = isFinal ? 'unrecoverable' : given
     this.#end = end
     this.holdsOthers = this.spec.queue !== undefined && holdsOthers({ end, json })
-    this.diagnostics?.onEnded?.({ end, json })
-    return { id: this.id, end, json, runMs: this.runMs }
+    const { runMs, spec } = this
+    const isLate = this.services.failsLateEnds && runMs > spec.timeoutMs
+    this.#diagnose(isLate ? endOfAborted('timeout', spec.timeoutMs) : { end, json })
+    return { id: this.id, end, json, runMs }
+  }
+
+  #diagnose(ending: Ending): void {
+    if (!this.#isDiagnosed) this.diagnostics?.onEnded?.(ending)
+    this.#isDiagnosed = true
   }
 }
 
-/** What a task sees of its attempt. */
+/** What a task sees of its attempt. All members are own and enumerable, so that `{ ...context }` has them. */
 class Context implements TaskContext {
+  /** All contexts share one getter, and so keep one hidden class. */
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get(this: Context) {
+      return this.#running.signal
+    },
+  }
+
   readonly jobId: string
   readonly index: number
   readonly attempt: number
   readonly workerId: string
   readonly fencingToken: bigint
+  readonly leaderToken: bigint
+  readonly task: string
+  readonly queue: string | undefined
+  readonly taskId: string | undefined
+  readonly restarts: number
+  readonly maxAttempts: number | undefined
+  readonly addedAtMs: number | undefined
+  readonly ownId: string | undefined
+  readonly key: string | undefined
+  readonly orderKey: string | undefined
+  readonly dedupKey: string | undefined
+  readonly debounceKey: string | undefined
+  declare readonly signal: AbortSignal
+  readonly progress: TaskContext['progress']
+  readonly log: TaskContext['log']
+  readonly isLastAttempt: () => boolean
+  readonly step: StepFunctions['step']
+  readonly spawn: StepFunctions['spawn']
+  readonly map: StepFunctions['map']
+  readonly sleep: StepFunctions['sleep']
+  readonly restart: StepFunctions['restart']
+  readonly waitFor: StepFunctions['waitFor']
+  readonly toJSON = contextToJson
   readonly #running: RunningAttempt
-  readonly #services: ContextServices
 
   constructor(
     running: RunningAttempt,
     { jobId, index }: Pick<TaskContext, 'jobId' | 'index'>,
     attempt: number,
-    services: ContextServices,
+    { nameIn, output, steps }: ContextServices,
   ) {
+    const { spec, extras } = running
+    this.#running = running
     this.jobId = jobId
     this.index = index
     this.attempt = attempt
-    this.workerId = services.output.workerId
-    this.fencingToken = running.spec.fencingToken
-    this.#running = running
-    this.#services = services
+    this.workerId = output.workerId
+    this.fencingToken = spec.fencingToken
+    this.leaderToken = spec.leaderToken
+    this.task = nameIn(spec)
+    this.queue = spec.queue
+    this.taskId = spec.queue === undefined ? undefined : jobId
+    this.restarts = extras?.restarts ?? 0
+    this.maxAttempts = extras?.maxAttempts
+    this.addedAtMs = extras?.addedAtMs
+    this.ownId = extras?.ownId
+    this.key = extras?.key
+    this.orderKey = extras?.orderKey
+    this.dedupKey = extras?.dedupKey
+    this.debounceKey = extras?.debounceKey
+    this.progress = value => output.progress(running, value)
+    this.log = (...values) => output.log(running, format(...values))
+    this.isLastAttempt = () => running.declareIfLast()
+    this.step = steps.functionOf(running, 'step')
+    this.spawn = steps.functionOf(running, 'spawn')
+    this.map = steps.functionOf(running, 'map')
+    this.sleep = steps.functionOf(running, 'sleep')
+    this.restart = steps.functionOf(running, 'restart')
+    this.waitFor = steps.functionOf(running, 'waitFor')
+    Object.defineProperty(this, 'signal', Context.#SIGNAL)
   }
+}
 
-  get task(): string {
-    return functionNameOf(this.#running.spec.task)
-  }
-
-  get maxAttempts(): number | undefined {
-    return this.#running.extras?.maxAttempts
-  }
-
-  get addedAtMs(): number | undefined {
-    return this.#running.extras?.addedAtMs
-  }
-
-  get ownId(): string | undefined {
-    return this.#running.extras?.ownId
-  }
-
-  get restarts(): number {
-    return this.#running.extras?.restarts ?? 0
-  }
-
-  get key(): string | undefined {
-    return this.#running.extras?.key
-  }
-
-  get orderKey(): string | undefined {
-    return this.#running.extras?.orderKey
-  }
-
-  get dedupKey(): string | undefined {
-    return this.#running.extras?.dedupKey
-  }
-
-  get debounceKey(): string | undefined {
-    return this.#running.extras?.debounceKey
-  }
-
-  get queue(): string | undefined {
-    return this.#running.spec.queue
-  }
-
-  get taskId(): string | undefined {
-    return this.queue === undefined ? undefined : this.jobId
-  }
-
-  get leaderToken(): bigint {
-    return this.#running.spec.leaderToken
-  }
-
-  get signal(): AbortSignal {
-    return this.#running.signal
-  }
-
-  // Getters, so that tasks can write `{ log, progress }` for their context.
-  get progress(): TaskContext['progress'] {
-    return value => this.#services.output.progress(this.#running, value)
-  }
-
-  get log(): TaskContext['log'] {
-    return (...values) => this.#services.output.log(this.#running, format(...values))
-  }
-
-  get step(): StepFunctions['step'] {
-    return this.#services.steps.functionOf(this.#running, 'step')
-  }
-
-  get spawn(): StepFunctions['spawn'] {
-    return this.#services.steps.functionOf(this.#running, 'spawn')
-  }
-
-  get map(): StepFunctions['map'] {
-    return this.#services.steps.functionOf(this.#running, 'map')
-  }
-
-  get sleep(): StepFunctions['sleep'] {
-    return this.#services.steps.functionOf(this.#running, 'sleep')
-  }
-
-  get restart(): StepFunctions['restart'] {
-    return this.#services.steps.functionOf(this.#running, 'restart')
-  }
-
-  get waitFor(): StepFunctions['waitFor'] {
-    return this.#services.steps.functionOf(this.#running, 'waitFor')
-  }
+/** JSON has no form for the tokens, the functions and the signal. `this` may be a copy with further fields. */
+function contextToJson(this: object): object {
+  return Object.fromEntries(
+    Object.entries(this)
+      .filter(([name, value]) => name !== 'signal' && typeof value !== 'function')
+      .map(([name, value]) => [name, typeof value === 'bigint' ? String(value) : value]),
+  )
 }

@@ -8,7 +8,7 @@ interface StepScope {
 }
 
 /** All hosts of a thread share one storage, because each storage slows down every promise of the thread. */
-export const attemptScope: AsyncLocalStorage<RunningAttempt | StepScope> = new AsyncLocalStorage()
+export const attemptScope: AsyncLocalStorage<RunningAttempt | StepScope | undefined> = new AsyncLocalStorage()
 
 /** Returns the attempt whose code runs. */
 export function currentAttempt(): RunningAttempt | undefined {

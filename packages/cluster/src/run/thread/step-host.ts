@@ -113,6 +113,9 @@ export class StepHost {
         this.#planTurn()
       },
       send: requests => {
+        attempt.hasProgress ||= requests.requests.some(
+          each => each.kind === 'step' && each.status === 'succeeded',
+        )
         this.#mail ??= { ids: [], lines: [] }
         this.#mail.ids.push(id)
         this.#mail.lines.push(JSON.stringify(requests))

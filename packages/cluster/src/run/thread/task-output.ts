@@ -1,5 +1,5 @@
-import { realClock } from '@conclave/core'
-import { MAX_EVENT_CHARS, queuedEventsId, type TaskEvent } from '../../tasks/task-event.ts'
+import { realClock, type Timer } from '@conclave/core'
+import { MAX_EVENT_CHARS, queuedEventsId } from '../../tasks/task-event.ts'
 import type { TaskContext } from '../../tasks/task.ts'
 import type { AttemptSpec } from '../run-events.ts'
 import type { ThreadMemory } from '../thread-memory.ts'
@@ -15,6 +15,7 @@ const MESSAGE_SIZE = 1_024
 interface Author {
   readonly id: number
   hasLog: boolean
+  hasReportedProgress: boolean
   readonly spec: AttemptSpec
   readonly context: TaskContext
 }
@@ -32,6 +33,9 @@ export class TaskOutput {
   #sent = 0
   /** The number of events that the node has not got, by their owner. */
   readonly #dropped = new Map<string, Omit<OwnedEvents, 'events'> & { readonly count: number }>()
+  /** The last progress of a queued task must arrive, even if it has exceeded the limit. */
+  readonly #lateProgress = new Map<Author, NewEvent>()
+  #lateTimer: Timer | undefined
 
   constructor(workerId: string, memory: ThreadMemory, send: (message: ThreadMessage) => void) {
     this.workerId = workerId
@@ -46,7 +50,13 @@ export class TaskOutput {
   progress(author: Author, value: unknown): void {
     const json = jsonOf(value)
     if (json === undefined || json.length > MAX_EVENT_CHARS) return this.#drop(author)
-    this.#post(this.#admit(author, { type: 'progress', value: JSON.parse(json) }))
+    author.hasReportedProgress = true
+    const event: NewEvent = { type: 'progress', value: JSON.parse(json) }
+    this.#lateProgress.delete(author)
+    const owned = this.#admit(author, event)
+    if (owned !== undefined || author.context.taskId === undefined) return this.#post(owned)
+    this.#lateProgress.set(author, event)
+    this.#lateTimer ??= realClock.setTimer(PERIOD_MS, () => this.reportDropped(), { unref: true })
   }
 
   /** Lets the node print what the thread prints. What an attempt prints is also one of its events. */
@@ -80,6 +90,10 @@ export class TaskOutput {
     for (const { count, ...origin } of this.#dropped.values())
       this.#post({ ...origin, events: [{ type: 'dropped', count, workerId: this.workerId }] })
     this.#dropped.clear()
+    for (const [author, event] of this.#lateProgress) this.#post(placed(author, event))
+    this.#lateProgress.clear()
+    this.#lateTimer?.cancel()
+    this.#lateTimer = undefined
   }
 
   /** Returns `undefined` if the event exceeds the limit. */
@@ -94,9 +108,7 @@ export class TaskOutput {
       this.#drop(author)
       return undefined
     }
-    const { index, attempt, workerId } = author.context
-    const placed: TaskEvent = { ...event, index, attempt, workerId, atMs: realClock.wallMs() }
-    return { ...claim(author), events: [placed] }
+    return placed(author, event)
   }
 
   #drop(author: Author): void {
@@ -112,6 +124,11 @@ export class TaskOutput {
     if (size > 0) this.#memory.reserveOutput(size)
     this.#send({ type: 'output', size, printed, owned })
   }
+}
+
+function placed(author: Author, event: NewEvent): OwnedEvents {
+  const { index, attempt, workerId } = author.context
+  return { ...claim(author), events: [{ ...event, index, attempt, workerId, atMs: realClock.wallMs() }] }
 }
 
 /** Returns whom the next event belongs to, and marks that attempt. */

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
-import { checkOptions, deferred, realClock, orAborted, type Deferred } from '@conclave/core'
-import { parseResult, splitLines } from '../../znodes/segment.ts'
+import { deferred, realClock, orAborted, type Deferred } from '@conclave/core'
 import { encodeInput } from '../../tasks/job-input.ts'
 import {
   inOrder,
@@ -16,10 +15,11 @@ import type { TaskError } from '../../tasks/task-error.ts'
 import { waitLending } from '../../tasks/task-wait.ts'
 import { decodeValue } from '../../tasks/value-encoding.ts'
 import type { ThreadValues } from '../../values/thread-values.ts'
-import type { JobAnswer, JobQuestion } from '../job-questions.ts'
+import { parsedResultsOf, type JobAnswer, type JobQuestion } from '../job-questions.ts'
 import type { JobPorts } from '../steps/replay.ts'
 import type { JobCall } from '../steps/replay-events.ts'
 import type { RunningAttempt } from './attempt.ts'
+import { reviewOptions } from '../../tasks/ignored-options.ts'
 
 /** The limits of one message with inputs. The node handles it without a pause. */
 const BATCH_INPUTS = 4_096
@@ -46,9 +46,9 @@ export class ThreadJobs {
     this.#asked.delete(number)
   }
 
-  portsOf(attempt: RunningAttempt): JobPorts {
+  portsOf(attempt: RunningAttempt, handlerQueueOf?: (task: string) => string | undefined): JobPorts {
     return {
-      submit: (call, inputs) => this.#submit(attempt, call, inputs),
+      submit: (call, inputs) => this.#submit(attempt, call, inputs, handlerQueueOf?.(call.task)),
       open: summary => this.#open(summary),
     }
   }
@@ -57,12 +57,13 @@ export class ThreadJobs {
     attempt: RunningAttempt,
     { name, task, options }: JobCall,
     inputs: MapInputs<unknown>,
+    handlerQueue: string | undefined,
   ): Promise<string> {
     const { id: attemptId, signal, context } = attempt
     const parentId = context.taskId!
     const jobId = jobIdOf(parentId, name, attempt.extras?.epoch)
     // A first attempt finds a failed job only if somebody has retried the task as a dead letter.
-    const job = { jobId, parentId, task, options, mayRetry: context.attempt === 1 }
+    const job = { jobId, parentId, handlerQueue, task, options, mayRetry: context.attempt === 1 }
     const { upload } = await whenOpen(orAborted(this.#ask({ type: 'open', attemptId, job }), signal))
     if (upload === undefined) return job.jobId
     let lines: string[] = []
@@ -89,7 +90,7 @@ export class ThreadJobs {
 
   #open(summary: JobSummary): MappedJob<unknown> {
     const outcomes = (options: ResultOptions = {}): AsyncGenerator<TaskOutcome<unknown>, void, undefined> => {
-      checkOptions('outcomes', options, RESULT_OPTIONS)
+      reviewOptions('outcomes', options, RESULT_OPTIONS)
       const stored = this.#read(summary.id, options.signal)
       return options.ordered === true ? inOrder(stored) : stored
     }
@@ -100,15 +101,14 @@ export class ThreadJobs {
     jobId: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<TaskOutcome<unknown>, void, undefined> {
-    const place = `a result segment of job ${jobId}`
     let next = this.#ask({ type: 'results', jobId, segment: 0 })
     for (let number = 1; ; number++) {
-      const { segment, isRetried } = await orAborted(next, signal)
-      if (segment === undefined) return
+      const answer = await orAborted(next, signal)
+      const results = parsedResultsOf(answer, jobId)
+      if (results === undefined) return
       next = this.#ask({ type: 'results', jobId, segment: number })
-      for (const line of splitLines(Buffer.from(segment.buffer, segment.byteOffset, segment.length), place)) {
-        const result = parseResult(line, place)
-        if (isRetried === true && result.end === 'failed') continue
+      for (const result of results) {
+        if (answer.isRetried === true && result.end === 'failed') continue
         const large = result.isReference && (await this.#values.load(jobId, JSON.stringify(result.value)))
         yield toOutcome(large === false ? result : { ...result, value: decodeValue(large) })
       }

@@ -12,7 +12,7 @@ export type Action =
   | { readonly type: 'configure'; readonly queue: string; readonly changes: QueueChanges }
   | { readonly type: 'retryDead' | 'discardDead'; readonly queue: string }
   | { readonly type: 'cancel' | 'retry' | 'discard'; readonly target: number }
-  | { readonly type: 'runNow'; readonly target: number }
+  | { readonly type: 'runNow' | 'removeTask'; readonly target: number }
   | { readonly type: 'change'; readonly target: number; readonly changes: Changes }
   /** Retries with an input whose program throws no more, and from the first lone step that has succeeded. */
   | { readonly type: 'correct'; readonly target: number }
@@ -21,12 +21,14 @@ export type Action =
   | { readonly type: 'send'; readonly target: number; readonly event: string }
   /** An attempt that has begun does nothing until this action lets it run to its end. */
   | { readonly type: 'work'; readonly target: number }
+  /** An attempt reaches its `timeoutMs`. */
+  | { readonly type: 'timeOut'; readonly target: number }
   | { readonly type: 'wait' }
   /** Another worker replaces the worker without labels. */
   | { readonly type: 'killWorker' }
   | { readonly type: 'addGpuWorker' }
 
-export type BulkMethod = 'cancelAll' | 'retryAll' | 'discardAll' | 'runAllNow'
+export type BulkMethod = 'cancelAll' | 'retryAll' | 'discardAll' | 'runAllNow' | 'removeAll'
 
 /** `input` stands for the program of the task without its failures. */
 export interface Changes {

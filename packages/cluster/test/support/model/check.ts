@@ -1,20 +1,32 @@
 import fc from 'fast-check'
 import { HISTORIES } from './histories.ts'
 import { MODES, play, type Mode } from './play.ts'
+import { MANY_SLOTS } from './slots.ts'
 
-/** Each kind of history in each mode. */
-export const CASES = Object.keys(HISTORIES).flatMap(kind => MODES.map(mode => [kind, mode] as const))
+/** Each kind of history in each mode, on workers with one slot and with many. A hub changes nothing for these workers. */
+export const CASES = Object.keys(HISTORIES).flatMap(kind =>
+  MODES.flatMap(mode =>
+    (mode === 'hub' ? [MANY_SLOTS] : [1, MANY_SLOTS]).map(slots => [kind, mode, slots] as const),
+  ),
+)
 
-/** All modes get the same histories. The error has the shrunk history. */
-export async function checkModel(kind: string, mode: Mode, seed: number, count: number): Promise<void> {
+/**
+ * All modes get the same histories. Only a run with `CONCLAVE_SEED` shrinks a failing history. That takes minutes,
+ * and the test's timeout would hide the disagreement.
+ */
+export async function checkModel(
+  [kind, mode, slots]: readonly [string, Mode, number],
+  seed: number,
+  count: number,
+): Promise<void> {
   const { CONCLAVE_SEED = seed, CONCLAVE_SEEDS = count, CONCLAVE_NO_SHRINKING } = process.env
   await fc.assert(
-    fc.asyncProperty(HISTORIES[kind]!, history => play(history, mode)),
+    fc.asyncProperty(HISTORIES[kind]!, history => play(history, mode, slots)),
     {
       seed: Number(CONCLAVE_SEED),
       numRuns: Number(CONCLAVE_SEEDS),
       unbiased: true,
-      endOnFailure: CONCLAVE_NO_SHRINKING !== undefined,
+      endOnFailure: process.env.CONCLAVE_SEED === undefined || CONCLAVE_NO_SHRINKING !== undefined,
     },
   )
 }

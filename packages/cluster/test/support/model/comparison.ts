@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf } from '@conclave/core'
+import { queuesOf } from '../../../src/queues/client/queues.ts'
 import type { HistoryEntry } from '../../../src/queues/model/history.ts'
 import type { QueuedTaskInfo, QueueStats } from '../../../src/queues/model/views.ts'
-import { HOUR_MS } from './actions.ts'
+import { HOUR_MS, type Input } from './actions.ts'
 import { isLive, successorOf, type End, type Entry, type Model, type Queue, type Task } from './model.ts'
 import type { HeldAttempt } from './programs.ts'
 import type { System } from './system.ts'
@@ -22,6 +23,8 @@ export interface Handle {
   readonly task: Task
   /** What the latest call of `result()` has given so far. */
   result?: { outcome?: unknown }
+  /** A call has got the result of a task that was gone at its end. Later calls may be too late. */
+  hasLastResult?: boolean
 }
 
 export function agree(what: string, actual: unknown, expected: unknown): void {
@@ -54,8 +57,9 @@ export class Comparison {
   }
 
   /** Lets a few seconds pass, if the system needs them to catch up. An attempt that must not begin fails at once. */
-  async settle(): Promise<void> {
+  async settle(hadHeldTasks = false): Promise<void> {
     const { world } = this.#system
+    this.#model.trim()
     for (const [round, ms] of PATIENCE_MS.entries()) {
       await world.advance(ms)
       const seen = await world.passing(this.#look())
@@ -67,7 +71,7 @@ export class Comparison {
         if (round === PATIENCE_MS.length - 1) throw error
       }
     }
-    this.#judgeTurns()
+    this.#judgeTurns(hadHeldTasks)
   }
 
   /** The lists of ended tasks read all outcomes, so they are compared only once. */
@@ -89,6 +93,31 @@ export class Comparison {
         ))
           agree(`whether a filter finds ${task.label}`, found.includes(this.idOf(task)!), true)
       }
+    await world.passing(this.#compareMixedList())
+  }
+
+  /** One list has the tasks and the outcomes of all queues. */
+  async #compareMixedList(): Promise<void> {
+    const queues = queuesOf(this.#system.observer.connection)
+    const state = ['waiting', 'delayed', 'running', 'parked', 'succeeded', 'cancelled'] as const
+    const expected = this.#model.tasks.filter(task => isLive(task) || state.some(each => each === task.state))
+    const pages = [await queues.tasks({ state, limit: 7 })]
+    for (let after; (after = pages.at(-1)!.next) !== undefined;)
+      pages.push(await queues.tasks({ state, limit: 7, after }))
+    const ids = pages.flatMap(({ tasks }) => tasks.map(({ id }) => id))
+    agree('the list of all queues', ids.sort(), expected.map(task => this.idOf(task)!).sort())
+    agree('the count before a day', await queues.count({ state, until: '2099-01-31' }), expected.length)
+    agree('the count since a day', await queues.count({ state, since: '2099-01-31' }), 0)
+    for (const task of expected.filter(isLive)) {
+      const input = await this.#system.observer.queue(task.queue.name).task(this.idOf(task)!).input()
+      agree(`the input of ${task.label}`, (input as Input).label, task.label)
+    }
+    for (const key of new Set(expected.flatMap(({ options }) => options.id ?? options.key ?? []))) {
+      const { length } = expected.filter(({ options }) =>
+        [options.key, options.orderKey, options.debounceKey].includes(key),
+      )
+      agree(`the count of the key ${key}`, await queues.count({ state, key, matchOwnIds: false }), length)
+    }
   }
 
   async #look() {
@@ -137,22 +166,25 @@ export class Comparison {
       if (task === undefined) throw new Error(`the unknown task ${attempt.taskId} has begun`)
       const obstacle = this.#model.obstacleOf(task, 'may', attempt.labels)
       if (obstacle !== undefined) throw new Error(`${task.label} has begun, despite this: ${obstacle}`)
-      this.#model.begin(task)
+      this.#model.begin(task, [...attempt.labels][0])
       this.#begun.push(task)
       this.attempts.set(task, attempt)
     }
   }
 
-  #judgeTurns(): void {
+  /** A held task has used the turn of its key when its worker fetched it, and the model does not see that moment. */
+  #judgeTurns(hadHeldTasks: boolean): void {
     const { contenders } = this.#model
     for (const other of this.#model.tasks)
       if (!contenders.includes(other) || !this.#contenders.includes(other)) other.overtakenBy = []
       else
         for (const task of this.#begun) {
-          const reason = this.#model.overtake(task, other)
+          const reason = this.#model.overtake(task, other, !hadHeldTasks)
           if (reason !== undefined)
             throw new Error(`${task.label} has begun before ${other.label}, although ${reason}`)
         }
+    // A key whose next task does not fit into the front joins the round when that task is back.
+    for (const task of contenders) if (this.#system.isInStore(this.idOf(task)!)) task.overtakenBy = []
     this.#contenders = contenders
     this.#begun.length = 0
   }
@@ -189,7 +221,10 @@ export class Comparison {
     const states = this.#model.statesOf(task)
     if (!states.includes(info?.state ?? 'gone'))
       agree(`the state of ${what}`, info?.state ?? 'gone', states.join(' or '))
-    agree(`the result of ${what}`, handle.result!.outcome, RESULT_ERRORS[state] ?? valueOf(end))
+    const { outcome } = handle.result!
+    if (!(handle.hasLastResult && outcome === 'TASK_NOT_FOUND'))
+      agree(`the result of ${what}`, outcome, RESULT_ERRORS[task.lastState ?? state] ?? valueOf(end))
+    handle.hasLastResult = task.lastState !== undefined
     agree(`the runs of ${what}`, this.#system.programs.runs.get(this.idOf(task)!) ?? {}, task.runs)
     if (info === undefined) return
     const { id, queue, attempts, parentId, result, error, steps } = info
@@ -202,6 +237,14 @@ export class Comparison {
       },
     )
     if (state === 'dead' || state === 'failed') agree(`the error of ${what}`, error?.name, end!.error)
+    const runOf = ({ attempts: most = 3, priority = 0, backoff }: Task['options']) => [
+      most,
+      priority,
+      backoff?.delayMs,
+    ]
+    agree(`the options of ${what}`, runOf(info.options!), runOf(task.options))
+    if (state === 'running' || state === 'succeeded')
+      agree(`whether ${what} shows its start`, info.startedAtMs! >= info.addedAtMs, true)
     agree(`the history of ${what}`, info.history.flatMap(wordOf), task.history)
     if (!isLive(task)) return
     // The guide does not say what the journal shows of a wait whose event has gone to another wait. A task that waits for
@@ -230,12 +273,11 @@ interface Seen {
   }[]
 }
 
-/** The model does not know the attempts that a worker holds in advance. */
 function wordOf(entry: HistoryEntry): string | [] {
   if (entry.type !== 'attempt') return entry.type === 'action' ? entry.action : entry.type
   return entry.error?.name ?? (entry.state === 'succeeded' ? entry.state : [])
 }
 
-function valueOf(end: End | undefined): unknown {
+export function valueOf(end: End | undefined): unknown {
   return end !== undefined && 'value' in end ? end.value : undefined
 }

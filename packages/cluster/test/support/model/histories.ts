@@ -19,6 +19,8 @@ interface Mix {
   readonly weights: Readonly<Record<'work' | 'add' | 'configure' | 'send' | 'killWorker', number>>
   /** Adds own ids, changes, actions on many tasks, and flows that start afresh. */
   readonly hasControl?: true
+  /** Adds removals, the periods of single tasks, and more changes of the queue's periods. */
+  readonly hasRemovals?: true
 }
 
 /** Each period ends in the middle of a `wait`, so the minutes that other actions take never matter. */
@@ -33,6 +35,7 @@ const options = [
   // With any jitter, this backoff ends within one `wait`.
   some('backoff', fc.constant({ delayMs: 50 * MINUTE_MS, maxDelayMs: 50 * MINUTE_MS })),
   some('delayMs', period, 6),
+  some('timeoutMs', period),
   some('priority', fc.constantFrom(1, -1)),
   some('needs', fc.constant(['gpu']), 12),
   some('key', fc.constantFrom('a', 'b'), 2),
@@ -41,7 +44,7 @@ const keys = fc.oneof(
   { withCrossShrink: true },
   fc.constant({}),
   only('orderKey', fc.constantFrom('o', 'p')),
-  only('debounceKey', fc.constantFrom('d', 'e')),
+  only('debounceKey', fc.constantFrom('d', 'o')),
   merged(
     only('dedupKey', fc.constantFrom('u', 'v')),
     some('dedupMs', period, 1),
@@ -61,6 +64,14 @@ const changes = fc.oneof(
     only('retentionMs', fc.constantFrom(2.5 * HOUR_MS, null)),
   ),
 )
+
+const keeping = fc.oneof(
+  only('retentionMs', fc.constantFrom(30 * MINUTE_MS, 2.5 * HOUR_MS)),
+  only('deadLetterMs', fc.constantFrom(30 * MINUTE_MS, 2.5 * HOUR_MS, 0)),
+  only('maxDeadLetters', fc.constantFrom(1, 2, null)),
+)
+const ownPeriod = fc.constantFrom(0, 90 * MINUTE_MS)
+const ownPeriods = merged(some('retentionMs', ownPeriod, 2), some('deadLetterMs', ownPeriod, 2))
 
 const taskChanges = fc.oneof(
   only('delayMs', fc.constantFrom(0, 30 * MINUTE_MS)),
@@ -87,10 +98,17 @@ export const HISTORIES: Readonly<Record<string, fc.Arbitrary<Action[]>>> = {
     weights: { work: 16, add: 7, configure: 2, send: 2, killWorker: 0 },
     hasControl: true,
   }),
+  removals: history({
+    maxStages: 1,
+    attempts: fewAttempts,
+    weights: { work: 20, add: 12, configure: 1, send: 1, killWorker: 0 },
+    hasControl: true,
+    hasRemovals: true,
+  }),
   // A lost task runs its last attempt alone on a worker, which the model does not know. So no task gets that far.
   crashes: history({
     maxStages: 1,
-    attempts: only('attempts', fc.constantFrom(50, 1)),
+    attempts: merged(only('attempts', fc.constantFrom(50, 1)), some('maxLosses', fc.constantFrom(1, 2), 1)),
     weights: { work: 8, add: 4, configure: 2, send: 1, killWorker: 2 },
   }),
 }
@@ -112,12 +130,20 @@ function history(mix: Mix): fc.Arbitrary<Action[]> {
     of(['work'], weights.work, { target }),
     of(['add', 'addMany'], weights.add, { queue, tasks }),
     of(['wait'], 3),
+    of(['timeOut'], 2, { target }),
     configure,
     of(['retry', 'cancel', 'retry', 'discard'], 4, { target }),
     of(['retryDead', 'discardDead'], 1, { queue }),
     of(['send'], weights.send, { target, event }),
     of(['killWorker'], weights.killWorker),
     of(['addGpuWorker'], 1),
+    ...(mix.hasRemovals
+      ? [
+          of(['removeTask'], 6, { target }),
+          of(['removeAll'], 1, { queue, filter: some('task', fc.constant('work'), 1) }),
+          of(['configure'], 5, { queue, changes: keeping }),
+        ]
+      : []),
     ...(mix.hasControl
       ? [
           of(['runNow', 'correct', 'correct'], 5, { target }),
@@ -152,7 +178,16 @@ function task(mix: Mix, depth: number): fc.Arbitrary<NewTask> {
       .map(withLastStep),
   })
   if (!mix.hasControl || depth > 0) return plain
-  return fc.tuple(plain, fc.constantFrom(undefined, 'i', 'j/k'), isRare).map(withControl)
+  const controlled = fc.tuple(plain, fc.constantFrom(undefined, 'i', 'j/k'), isRare).map(withControl)
+  if (!mix.hasRemovals) return controlled
+  // The model does not know when the id of a replaced task expires.
+  return fc
+    .tuple(controlled, ownPeriods)
+    .map(([added, periods]) =>
+      added.options.debounceKey === undefined
+        ? { ...added, options: { ...added.options, ...periods } }
+        : added,
+    )
 }
 
 /** The model forgets a replaced task too early for an own id, and learns the ids of children only from a journal. */

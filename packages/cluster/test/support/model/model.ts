@@ -10,6 +10,7 @@ import {
   type Changes,
   type NewTask,
 } from './actions.ts'
+import { hasFreeSlot, type Workers } from './slots.ts'
 
 // What the guides of queues, steps, changes and history promise, with no log, no leader and no speed. The guides leave open which
 // of several tasks begins next. So the model is told of each attempt, and judges whether it may begin, or must.
@@ -43,13 +44,23 @@ export interface Task extends NewTask {
   /** The number of attempts that have ended. */
   attempts: number
   hasBegun: boolean
+  /** How many deaths of its workers `maxLosses` has excused. */
+  losses: number
+  /** The label of the worker of its last attempt. */
+  worker?: string | undefined
   holdsDedupKey: boolean
   /** The removal of its queue frees the id of an outcome. */
   ownId: string | undefined
   /** The keys that have had a turn since the task has been a contender, and since the last turn of its own key. */
   overtakenBy: (string | undefined)[]
   end?: End | undefined
+  /** When, and as which of all ends, the task has ended. */
+  ended?: { readonly atMs: number; readonly order: number }
+  /** The state of a task that was gone at its end. A caller that waits still learns of it. */
+  lastState?: string | undefined
   replacedBy?: Task
+  /** The first later task with the debounce key of this dead letter that has succeeded. */
+  outdatedBy?: Task | undefined
   journal: Entry[]
   /** The names of the errors of its attempts, and what people have done to it. */
   readonly history: string[]
@@ -80,6 +91,11 @@ export class Model {
   readonly queues = new Map<string, Queue>()
   readonly tasks: Task[] = []
   #ends = 0
+  readonly #workers: Workers
+
+  constructor(workers: Workers) {
+    this.#workers = workers
+  }
 
   queue(name: string): Queue {
     const totals = { added: 0, succeeded: 0, failed: 0, cancelled: 0, retried: 0 }
@@ -102,6 +118,7 @@ export class Model {
       ...{
         attempts: 0,
         hasBegun: false,
+        losses: 0,
         holdsDedupKey: true,
         ownId: id,
         overtakenBy: [],
@@ -131,7 +148,13 @@ export class Model {
 
   configure(queue: Queue, changes: QueueChanges): void {
     const entries = Object.entries({ ...queue.settings, ...changes }).filter(([, value]) => value !== null)
+    const before = queue.settings
     queue.settings = { ...DEFAULTS, ...Object.fromEntries(entries) }
+    for (const task of queue.tasks) if (hasEnded(task)) task.dueAtMs = expiryOf(task, before)
+    this.#expire()
+    // Order keys share their turns unless the queue has limits per key.
+    if ('keyConcurrency' in changes || 'keyRateLimit' in changes)
+      for (const task of queue.tasks) task.overtakenBy = []
     if ('rateLimit' in changes || 'keyRateLimit' in changes)
       for (const start of queue.starts) start.isCertain = false
   }
@@ -147,8 +170,10 @@ export class Model {
   }
 
   /** The task goes on from what has failed, also inside children. */
-  retry(task: Task): boolean {
+  retry(task: Task, hasNewInput = false): boolean {
     if (task.state !== 'dead') return false
+    if (!hasNewInput && this.#replaceDead(task)) return true
+    task.outdatedBy = undefined
     task.history.push('retry')
     for (const entry of causesOf(task)) {
       const { child } = entry
@@ -157,7 +182,7 @@ export class Model {
       else if (child !== undefined && child.end!.error === undefined) this.#settle(entry, child.end!)
       else task.journal = task.journal.filter(each => each !== entry)
     }
-    Object.assign(task, { state: 'waiting', dueAtMs: this.nowMs, attempts: 0, end: undefined })
+    Object.assign(task, { state: 'waiting', dueAtMs: this.nowMs, attempts: 0, losses: 0, end: undefined })
     task.queue.tasks = [...task.queue.tasks.filter(each => each !== task), task]
     this.wait(0)
     return true
@@ -192,7 +217,7 @@ export class Model {
         task.events.push({ event: call.event, value: end.value as number })
     task.events.sort((a, b) => a.value - b.value)
     task.journal = task.journal.filter(entry => !repeated.includes(entry))
-    this.retry(task)
+    this.retry(task, true)
   }
 
   /** The queue must be empty. Its outcomes stay. */
@@ -207,6 +232,24 @@ export class Model {
     if (task.state !== 'dead') return false
     Object.assign(task, { state: 'gone', holdsDedupKey: false })
     return true
+  }
+
+  /** Its children stay, but those that have not ended are cancelled with it. */
+  removeTask(task: Task): boolean {
+    const exists = task.state !== 'gone'
+    this.cancel(task)
+    Object.assign(task, { state: 'gone', holdsDedupKey: false, lastState: undefined })
+    return exists
+  }
+
+  /** Only a leader enforces `maxDeadLetters`. */
+  trim(): void {
+    for (const { tasks, settings } of this.queues.values()) {
+      const dead = tasks
+        .filter(({ state }) => state === 'dead')
+        .sort((a, b) => b.ended!.order - a.ended!.order)
+      for (const task of dead.slice(settings.maxDeadLetters ?? Infinity)) task.state = 'gone'
+    }
   }
 
   /** Returns whether the task can still get the event. A dead letter keeps it for its retry. */
@@ -227,22 +270,21 @@ export class Model {
       if (isLive(task))
         for (const entry of due.sort((a, b) => a.dueAtMs - b.dueAtMs))
           this.#settle(entry, entry.call.kind === 'sleep' ? { value: null } : { error: 'EventTimeoutError' })
-      else if (task.state !== 'replaced' && task.dueAtMs <= this.nowMs) task.state = 'gone'
     }
+    this.#expire()
+  }
+
+  #expire(): void {
+    for (const task of this.tasks) if (hasEnded(task) && task.dueAtMs <= this.nowMs) task.state = 'gone'
   }
 
   // Attempts
 
-  /** A new leader knows neither the turns nor the recent starts, and counts the attempts that may run as starts. */
+  /** A new leader does not know the turns. It may record a start again whose record has died with the old leader. */
   changeLeader(): void {
-    for (const { starts, tasks } of this.queues.values()) {
-      for (const start of starts) start.isCertain = false
-      for (const task of tasks) task.overtakenBy = []
-      for (const task of tasks.filter(
-        each => each.state === 'running' || (isLive(each) && each.options.attempts === 1),
-      ))
-        starts.push({ key: keyOf(task), atMs: this.nowMs, isCertain: false })
-    }
+    for (const task of this.tasks) task.overtakenBy = []
+    for (const task of this.tasks.filter(({ state }) => state === 'running'))
+      task.queue.starts.push({ key: keyOf(task), atMs: this.nowMs, isCertain: false })
   }
 
   /** Says what keeps a task from beginning. Without an obstacle, it `may` begin, or it `must`. */
@@ -276,23 +318,36 @@ export class Model {
     }
     if (settings.isPaused) return 'isPaused'
     if (running.length >= (settings.concurrency ?? Infinity)) return 'concurrency'
-    return isAtRate(settings.rateLimit, starts) ? 'rateLimit' : undefined
+    if (isAtRate(settings.rateLimit, starts)) return 'rateLimit'
+    return hasFreeSlot(task, this.tasks, this.labels, this.#workers) ? undefined : 'slots'
   }
 
-  /** The tasks that only the settings of their whole queue hold back. */
+  /** The tasks that only the slots, or the settings of their whole queue, hold back. */
   get contenders(): Task[] {
     const isHeld = (task: Task) =>
-      ['isPaused', 'concurrency', 'rateLimit'].includes(this.obstacleOf(task, 'must', new Set()) ?? '')
+      ['isPaused', 'concurrency', 'rateLimit', 'slots'].includes(
+        this.obstacleOf(task, 'must', new Set()) ?? '',
+      )
     return this.tasks.filter(isHeld)
   }
 
   /** `task` has begun while `other` was a contender. Says why that was unfair. */
-  overtake(task: Task, other: Task): string | undefined {
+  overtake(task: Task, other: Task, usesTurn: boolean): string | undefined {
     const [priority, otherPriority] = [task, other].map(({ options }) => options.priority ?? 0)
     if (task.queue === other.queue && keyOf(task) === keyOf(other)) other.overtakenBy = []
     if (task.queue !== other.queue || priority! > otherPriority!) return undefined
     if (priority! < otherPriority!) return 'it has a lower priority'
-    if (keyOf(task) === keyOf(other)) return undefined
+    if (keyOf(task) === keyOf(other)) {
+      const isLater = this.tasks.indexOf(task) > this.tasks.indexOf(other) && !task.history.includes('change')
+      return isLater &&
+        isInPlace(other) &&
+        task.parent === undefined &&
+        !task.history.includes('WorkerLostError')
+        ? 'it was added later'
+        : undefined
+    }
+    // A task that has waited for a label has kept its turn.
+    if (!usesTurn || task.options.needs !== undefined) return undefined
     const isFirstOfKey =
       this.contenders.find(
         each =>
@@ -305,8 +360,8 @@ export class Model {
     return undefined
   }
 
-  begin(task: Task): void {
-    Object.assign(task, { state: 'running', hasBegun: true })
+  begin(task: Task, worker: string | undefined): void {
+    Object.assign(task, { state: 'running', worker, hasBegun: true })
     task.queue.starts.push({ key: keyOf(task), atMs: this.nowMs, isCertain: true })
   }
 
@@ -326,7 +381,7 @@ export class Model {
       const end = endOfStage(task)
       const [first] = calls
       if (end === undefined || (at === parkedAt && first!.kind !== 'step'))
-        return void Object.assign(task, { state: 'parked', attempts: 0 })
+        return void Object.assign(task, { state: 'parked', attempts: 0, losses: 0 })
       if (join === 'race') this.#endRace(task, end)
       if (end.error !== undefined && !isCaught) return this.#fail(task, end.error, !isRepeated(first!))
       task.passed = Math.max(task.passed, at < stages.length - 1 || end.error ? end.order : 0)
@@ -347,17 +402,25 @@ export class Model {
         state: 'waiting',
         dueAtMs: this.nowMs,
         attempts: 0,
+        losses: 0,
         journal: [],
       })
     }
     task.attempts++
     task.history.push('succeeded')
+    for (const each of task.queue.tasks)
+      if (each.state === 'dead' && this.#outdates(task, each)) each.outdatedBy ??= task
     this.#end(task, 'succeeded', { value: [task.label, ...values] })
+  }
+
+  timeOut(task: Task): void {
+    this.#fail(task, 'TaskTimeoutError', false)
   }
 
   /** The worker of an attempt has died. The next attempt needs no backoff. */
   lose(task: Task): void {
     const { journal } = task
+    if (task.losses++ < (task.options.maxLosses ?? 0)) task.attempts--
     this.#fail(task, 'WorkerLostError', false)
     if (isLive(task)) Object.assign(task, { journal, dueAtMs: this.nowMs })
   }
@@ -381,9 +444,11 @@ export class Model {
     task.journal.push(entry)
     if (call.kind === 'step') {
       let run = count(task, name)
-      for (let left = (call.attempts ?? 1) - 1; left > 0 && run <= call.failures; left--)
+      for (let left = (call.attempts ?? 1) - 1; left > 0 && run <= call.failures; left--) {
         run = count(task, name)
-      if (run > call.failures) task.attempts = 0
+        task.queue.totals.retried++
+      }
+      if (run > call.failures) task.attempts = task.losses = 0
       this.#settle(entry, run > call.failures ? { value: run } : { error: 'StepError' })
     } else if (call.kind === 'spawn')
       entry.child = this.add(
@@ -417,10 +482,10 @@ export class Model {
   }
 
   #fail(task: Task, error: string, isFinal: boolean): void {
-    const { attempts = 3, backoff } = task.options
+    const { attempts = 3, backoff, deadLetterMs = task.queue.settings.deadLetterMs } = task.options
     task.history.push(error)
     if (++task.attempts >= attempts || isFinal)
-      return this.#end(task, task.queue.settings.deadLetterMs === 0 ? 'failed' : 'dead', { error })
+      return this.#end(task, deadLetterMs === 0 ? 'failed' : 'dead', { error })
     const repeated = causesOf(task).filter(({ call }) => isRepeated(call))
     task.journal = task.journal.filter(entry => !repeated.includes(entry))
     Object.assign(task, { state: 'waiting', dueAtMs: this.nowMs + (backoff?.delayMs ?? 0) })
@@ -428,12 +493,32 @@ export class Model {
   }
 
   #end(task: Task, state: 'succeeded' | 'failed' | 'dead' | 'cancelled', end: End): void {
-    const { settings, totals } = task.queue
-    const keptMs = state === 'dead' ? settings.deadLetterMs : settings.retentionMs
-    Object.assign(task, { state, end, dueAtMs: this.nowMs + keptMs })
+    const { totals } = task.queue
+    Object.assign(task, { state, end, ended: { atMs: this.nowMs, order: ++this.#ends } })
+    task.dueAtMs = expiryOf(task)
+    if (task.dueAtMs === this.nowMs) Object.assign(task, { state: 'gone', lastState: state })
     totals[state === 'dead' ? 'failed' : state]++
     const entry = task.parent?.journal.find(({ child }) => child === task)
     if (entry !== undefined && entry.end === undefined) this.#settle(entry, end)
+  }
+
+  /** The last change wins, also against a retry. */
+  #replaceDead(task: Task): boolean {
+    const replacedBy =
+      task.queue.tasks.findLast(each => isLive(each) && this.#outdates(each, task)) ?? task.outdatedBy
+    if (replacedBy === undefined) return false
+    Object.assign(task, { state: 'replaced', replacedBy })
+    task.queue.totals.cancelled++
+    return true
+  }
+
+  #outdates(task: Task, other: Task): boolean {
+    const key = task.options.debounceKey
+    return (
+      key !== undefined &&
+      key === other.options.debounceKey &&
+      this.tasks.indexOf(task) > this.tasks.indexOf(other)
+    )
   }
 
   #holderOf(queue: Queue, key: string): Task | undefined {
@@ -448,6 +533,21 @@ export function isLive({ state }: Task): boolean {
   return state === 'waiting' || state === 'running' || state === 'parked'
 }
 
+/** Whether the task is a dead letter, or has an outcome. */
+export function hasEnded(task: Task): boolean {
+  return !isLive(task) && task.state !== 'replaced' && task.state !== 'gone'
+}
+
+/** With `before`, the settings have just changed. The outcomes of a removed queue keep their time until their period does. */
+function expiryOf({ state, options, queue, ended, dueAtMs }: Task, before?: Queue['settings']): number {
+  const name = state === 'dead' ? 'deadLetterMs' : 'retentionMs'
+  if (before?.[name] === queue.settings[name]) return dueAtMs
+  return (
+    ended!.atMs +
+    (state === 'failed' && options.deadLetterMs === 0 ? 0 : (options[name] ?? queue.settings[name]))
+  )
+}
+
 /** A replaced task stands for the task that has replaced it. */
 export function successorOf(task: Task): Task {
   return task.replacedBy === undefined ? task : successorOf(task.replacedBy)
@@ -457,17 +557,24 @@ function isWithin(task: Task | undefined, ancestor: Task): boolean {
   return task !== undefined && (task === ancestor || isWithin(task.parent, ancestor))
 }
 
-function orderKeyOf({ options }: Task): string | undefined {
-  return options.orderKey ?? options.debounceKey
-}
-
 export function keyOf(task: Task): string | undefined {
-  return task.options.key ?? orderKeyOf(task)
+  return task.options.key ?? task.options.orderKey
 }
 
 function isBehind(task: Task): boolean {
-  const key = orderKeyOf(task)
-  return key !== undefined && task.queue.tasks.find(each => isLive(each) && orderKeyOf(each) === key) !== task
+  return (['orderKey', 'debounceKey'] as const).some(name => {
+    const key = task.options[name]
+    return (
+      key !== undefined && task.queue.tasks.find(each => isLive(each) && each.options[name] === key) !== task
+    )
+  })
+}
+
+/** Whether nothing has delayed the task, so that it stands where it was added. */
+function isInPlace({ options, history, hasBegun, events }: Task): boolean {
+  return (
+    !hasBegun && history.length + events.length === 0 && (options.delayMs ?? options.orderKey) === undefined
+  )
 }
 
 /** What `Promise.all` or `Promise.race` makes of the ends so far. */

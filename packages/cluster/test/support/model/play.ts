@@ -12,7 +12,9 @@ import {
   type Input,
 } from './actions.ts'
 import { agree, Comparison, type Handle } from './comparison.ts'
-import { isLive, Model, successorOf, type Task } from './model.ts'
+import { EventLog } from './event-log.ts'
+import { hasEnded, isLive, Model, successorOf, type Task } from './model.ts'
+import { fetchAhead, MANY_SLOTS } from './slots.ts'
 import { System } from './system.ts'
 
 /**
@@ -21,6 +23,7 @@ import { System } from './system.ts'
  * - `no link`: the caller cannot reach the leader's port, so its calls pass through the inbox.
  * - `takeovers`: leaders die between actions, before their writes, and before the replies to their writes.
  * - `handlers`: the same takeovers, but the workers are those of `queue.work`.
+ * - `hub`: like `handlers`, but all calls pass through a hub, which restarts with each leader. Tunnels break, too.
  * - `shelves`, `shelves and no leader`: like the first two, but most tasks that do not run are in the store.
  */
 export const MODES = [
@@ -29,6 +32,7 @@ export const MODES = [
   'no link',
   'takeovers',
   'handlers',
+  'hub',
   'shelves',
   'shelves and no leader',
 ] as const
@@ -36,14 +40,27 @@ export type Mode = (typeof MODES)[number]
 
 const WITHOUT_LEADER: readonly Action['type'][] = ['add', 'addMany', 'configure', 'send', 'wait']
 
-const VERBS = { cancelAll: 'cancel', retryAll: 'retry', discardAll: 'discard', runAllNow: 'runNow' } as const
+/** A stalled worker returns its held tasks within this time. Some actions wait for that, and all do if two workers compete. */
+const RECALL_MS = 200
+
+/** Mostly, the first write of an action is its request, and the second is the answer. */
+const BREAKS = [0, 2, 1, 2, 3, 0, 6]
+
+const VERBS = {
+  cancelAll: 'cancel',
+  retryAll: 'retry',
+  discardAll: 'discard',
+  runAllNow: 'runNow',
+  removeAll: 'removeTask',
+} as const
 
 /** Performs a history on the real system and on the model. Throws at the first disagreement. */
-export async function play(history: readonly Action[], mode: Mode): Promise<void> {
-  await using system = await System.start({
-    hasHandlers: mode === 'handlers',
-    hasShelves: mode.startsWith('shelves'),
-  })
+export async function play(history: readonly Action[], mode: Mode, slots = MANY_SLOTS): Promise<void> {
+  using _fetching = fetchAhead()
+  await using system = await System.start(
+    { slots, hasHandlers: mode === 'handlers' || mode === 'hub' },
+    { hasShelves: mode.startsWith('shelves'), hasHub: mode === 'hub' },
+  )
   const player = new Player(system, mode)
   for (const [at, action] of history.entries()) {
     try {
@@ -62,16 +79,18 @@ function correctedInputOf({ label, program }: Task): Input {
 }
 
 class Player {
-  readonly #model = new Model()
+  readonly #model: Model
   readonly #system: System
   readonly #mode: Mode
   readonly #comparison: Comparison
   /** A program keeps its objects, and they cache options. */
   readonly #queues = new Map<string, Queue>()
   #adds = 0
+  #events: EventLog | undefined
 
   constructor(system: System, mode: Mode) {
     this.#system = system
+    this.#model = new Model(system.workers)
     this.#mode = mode
     this.#comparison = new Comparison(this.#model, system)
     if (mode === 'no link') system.caller.toPeers.hold()
@@ -79,30 +98,42 @@ class Player {
 
   /** Whether the leader answers the caller itself. The inbox cannot know of duplicates, or of tasks that have ended. */
   get #isAnswered(): boolean {
-    return this.#mode === 'one leader' || this.#mode === 'shelves'
+    return ['one leader', 'shelves', 'hub'].includes(this.#mode)
   }
 
   async play(action: Action, at: number): Promise<void> {
     const system = this.#system
-    const hasTakeovers = this.#mode === 'takeovers' || this.#mode === 'handlers'
+    const hasTakeovers = ['takeovers', 'handlers', 'hub'].includes(this.#mode)
     const needsLeader = !WITHOUT_LEADER.includes(action.type)
     if (this.#mode.endsWith('no leader') && !needsLeader) {
       if (system.hasLeader) await system.killLeader()
       return system.world.passing(this.#perform(action, at))
     }
-    if (hasTakeovers && at % 5 === 4) await system.killLeader()
+    if (hasTakeovers && at % 5 === 4 && system.world.leader !== undefined) await system.killLeader()
     await this.#ensureLeader()
+    if (this.#mode === 'one leader' && this.#events === undefined) {
+      this.#events = new EventLog(system)
+      await system.world.advance(0)
+    }
+    if (system.hasHeldTasks && (at % 4 === 1 || this.#model.labels.size > 0))
+      await system.world.advance(RECALL_MS)
+    const { hasHeldTasks } = system
     // A repeated `cancel` or `retry` finds its work done, and answers `false`.
-    if (hasTakeovers && at % 3 === 0 && (!needsLeader || action.type === 'work'))
-      this.#killAtWrite(1 + (at % 4))
+    const isRepeatable = !needsLeader || action.type === 'work'
+    if (hasTakeovers && at % 3 === 0 && isRepeatable) this.#killAtWrite(1 + (at % 4))
+    if (system.hub !== undefined) system.hub.breaksAtWrite = isRepeatable ? BREAKS[at % BREAKS.length]! : 0
     await system.world.passing(this.#perform(action, at))
-    await this.#comparison.settle()
+    await this.#comparison.settle(hasHeldTasks)
+    for (const { id, task } of this.#comparison.handles) this.#events?.note(id, task)
     system.world.onWrite = () => 'pass'
   }
 
   async finish(): Promise<void> {
     await this.#ensureLeader()
     await this.#comparison.compareLists()
+    if (this.#events === undefined) return
+    await this.#system.world.advance(RECALL_MS)
+    this.#events.compare()
   }
 
   async #ensureLeader(): Promise<void> {
@@ -155,6 +186,13 @@ class Player {
         const expected = task.state === 'gone' ? 'TASK_NOT_FOUND' : model[action.type](task)
         return agree('the answer', await real[action.type]().catch(codeOf), expected)
       }
+      case 'removeTask': {
+        const handle = this.#choose(action.target, task => this.#fits('removeTask', task))
+        if (handle === undefined) return
+        const real = this.#real(observer, handle)
+        const expected = model.removeTask(successorOf(handle.task))
+        return agree('the answer', await real.remove(), expected)
+      }
       case 'change':
         return this.#change(action.target, action.changes)
       case 'correct':
@@ -162,8 +200,10 @@ class Player {
       case 'cancelAll':
       case 'retryAll':
       case 'discardAll':
+      case 'removeAll':
       case 'runAllNow': {
         const { type, queue, filter } = action
+        if (type === 'removeAll') this.#comparison.forgetStandIns()
         const count = this.#actOnAll(type, queue, filter.task)
         agree('the dry run', await observer.queue(queue)[type](filter, { dryRun: true }), count)
         return agree('the number', await observer.queue(queue)[type](filter), count)
@@ -185,6 +225,8 @@ class Player {
       }
       case 'work':
         return this.#work(action.target)
+      case 'timeOut':
+        return this.#timeOut(action.target)
       case 'wait':
         model.wait(HOUR_MS)
         this.#comparison.forgetStandIns()
@@ -243,7 +285,7 @@ class Player {
         task.program.stages[stage]!.calls.length === 1,
     )
     Object.assign(task, { program: withoutFailures(task.program) })
-    if (step === undefined) this.#model.retry(task)
+    if (step === undefined) this.#model.retry(task, true)
     else this.#model.retryFrom(task, step)
     const options = { input: correctedInputOf(task), fromStep: step?.name }
     agree('the answer', await this.#real(this.#system.observer, handle!).retry(options), true)
@@ -260,6 +302,7 @@ class Player {
   }
 
   #fits(verb: (typeof VERBS)[BulkMethod], task: Task): boolean {
+    if (verb === 'removeTask') return isLive(task) || hasEnded(task)
     if (verb === 'runNow') return this.#model.isDelayed(task)
     return verb === 'cancel' ? isLive(task) : task.state === 'dead'
   }
@@ -279,6 +322,16 @@ class Player {
     attempt.release()
     await attempt.ended
     this.#model.work(task, attempt.stage)
+  }
+
+  async #timeOut(target: number): Promise<void> {
+    const limited = [...this.#comparison.attempts].filter(([{ options }]) => options.timeoutMs !== undefined)
+    if (limited.length === 0) return
+    const [task, attempt] = limited[target % limited.length]!
+    this.#comparison.attempts.delete(task)
+    agree('the timeout', attempt.timeOut(), task.options.timeoutMs)
+    await attempt.ended
+    this.#model.timeOut(task)
   }
 
   /** The highest target also reaches tasks that the action does not fit. */

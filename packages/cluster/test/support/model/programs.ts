@@ -11,6 +11,8 @@ export interface HeldAttempt {
   readonly ended: Promise<void>
   /** Lets the attempt run. */
   release(): void
+  /** See `FlowHost`. */
+  timeOut(): number
   /** The stage that the attempt awaits. */
   stage: number | undefined
 }
@@ -23,7 +25,7 @@ export class Programs {
   readonly runs = new Map<string, Record<string, number>>()
 
   codeOf(labels: readonly string[]): TaskCode {
-    return async (input, { step, spawn, sleep, waitFor, restart, taskId, signal, ended }) => {
+    return async (input, { step, spawn, sleep, waitFor, restart, taskId, signal, ended, timeOut }) => {
       const { label, program } = JSON.parse(input) as Input
       const gate = deferred<void>()
       const attempt: HeldAttempt = {
@@ -32,6 +34,7 @@ export class Programs {
         signal,
         ended,
         release: gate.resolve,
+        timeOut,
         stage: undefined,
       }
       this.begun.push(attempt)

@@ -1,12 +1,13 @@
 import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
+import { NONE } from '../../../src/queues/ledger/columns.ts'
 import { parseTaskId } from '../../../src/tasks/task-id.ts'
 import { QueueWorld } from '../queues/queue-world.ts'
 import type { SimulatedNode } from '../queues/simulated-node.ts'
 import type { SimulatedProducer } from '../queues/simulated-producer.ts'
+import { SimulatedHub } from './simulated-hub.ts'
+import type { Workers } from './slots.ts'
 import { Programs } from './programs.ts'
 
-/** More than any history needs, so only the limits of queues hold tasks back. */
-const SLOTS = 500
 /** Most histories fold their log several times. */
 const FOLD_LIMITS = { commits: 12, bytes: 1024 * 1024, ageMs: 600_000 }
 
@@ -21,7 +22,9 @@ export class System implements AsyncDisposable {
   readonly caller: SimulatedProducer
   /** Makes all other calls. */
   readonly observer: SimulatedProducer
-  readonly #hasHandlers: boolean
+  readonly workers: Workers
+  /** Set if both producers know only a hub. */
+  readonly hub: SimulatedHub | undefined
   #worker: SimulatedNode
   #skippedMs = 0
 
@@ -29,9 +32,11 @@ export class System implements AsyncDisposable {
     world: QueueWorld,
     caller: SimulatedProducer,
     observer: SimulatedProducer,
-    hasHandlers: boolean,
+    workers: Workers,
+    hub?: SimulatedHub,
   ) {
-    this.#hasHandlers = hasHandlers
+    this.hub = hub
+    this.workers = workers
     this.world = world
     this.caller = caller
     this.observer = observer
@@ -40,8 +45,7 @@ export class System implements AsyncDisposable {
     clock.wallMs = () => clock.nowMs() + this.#skippedMs
   }
 
-  /** `hasHandlers`: the workers are applications with a pool for each queue. */
-  static async start({ hasHandlers = false, hasShelves = false } = {}): Promise<System> {
+  static async start(workers: Workers, { hasShelves = false, hasHub = false }): Promise<System> {
     const foldLimits = hasShelves ? { ...FOLD_LIMITS, shelves: SHELVES } : FOLD_LIMITS
     const world = await QueueWorld.start({ foldLimits })
     if (hasShelves) await world.openStore()
@@ -53,16 +57,35 @@ export class System implements AsyncDisposable {
       process.platform.clock.wallMs = () => simulated.clock.nowMs()
       return process
     }
-    return new System(world, await world.addProducer(), await world.addProducer(), hasHandlers)
+    if (!hasHub) return new System(world, await world.addProducer(), await world.addProducer(), workers)
+    const hub = new SimulatedHub(world)
+    hub.start()
+    return new System(world, await hub.addProducer('caller'), await hub.addProducer('observer'), workers, hub)
   }
 
   get hasLeader(): boolean {
     return this.world.leader?.leader?.queues !== undefined
   }
 
+  get hasHeldTasks(): boolean {
+    return this.world.leader?.leader?.queues?.machine.held.existIn(undefined) === true
+  }
+
+  /** The task must be live. */
+  isInStore(id: string): boolean {
+    return (
+      this.world.leader?.leader?.queues?.machine.searchState.ledger.tasks.rowOf(parseTaskId(id)!) === NONE
+    )
+  }
+
   addWorker(labels: readonly string[]): SimulatedNode {
-    const handles = this.#hasHandlers ? ['q', 'r'] : undefined
-    return this.world.addNode(SLOTS, { only: 'works', labels, handles, code: this.programs.codeOf(labels) })
+    const handles = this.workers.hasHandlers ? ['q', 'r'] : undefined
+    return this.world.addNode(this.workers.slots, {
+      only: 'works',
+      labels,
+      handles,
+      code: this.programs.codeOf(labels),
+    })
   }
 
   replaceWorker(): void {
@@ -76,7 +99,8 @@ export class System implements AsyncDisposable {
   }
 
   addCandidate(): void {
-    this.world.addNode(1, { only: 'leads' })
+    if (this.hub === undefined) this.world.addNode(1, { only: 'leads' })
+    else this.hub.start()
   }
 
   async killLeader(): Promise<void> {

@@ -3,7 +3,8 @@ import { format } from 'node:util'
 import { deferred, nodeClock, nodeDisk, realClock, sleep } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
 import { seededRandom, SimulatedDisk, SimulatedNetwork, SimulatedProcess } from '@conclave/testing'
-import { connectCluster } from '../../../src/node/connect-cluster.ts'
+import { resolveConnection } from '../../../src/connect/options.ts'
+import { connectToServers } from '../../../src/node/connect-to-servers.ts'
 import { startNode } from '../../../src/node/node.ts'
 import { resolveJoin } from '../../../src/node/options.ts'
 import { MemoryStore } from '../memory-store.ts'
@@ -65,7 +66,7 @@ export class World implements AsyncDisposable {
   }
 
   async connect(name: string) {
-    const cluster = await connectCluster(this.optionsOf(name))
+    const cluster = await connectToServers(resolveConnection(this.optionsOf(name)))
     this.#members.push(cluster)
     return cluster
   }

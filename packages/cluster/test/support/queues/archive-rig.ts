@@ -148,7 +148,7 @@ export class ArchiveRig {
     })
     const { searchState } = machine
     const unused = { cache: undefined!, flush: undefined!, whileStill: undefined! }
-    const shelves = new ShelfReader({ ...unused, machine, shelves: ledger.shelves, objects, clock })
+    const shelves = new ShelfReader({ ...unused, machine, ledger, objects, clock })
     Object.assign(this, { ledger, archive, ended: new Searches(searchState, archive, shelves) })
     this.archivist.advance()
   }

@@ -101,5 +101,10 @@ async function checkStore(world: QueueWorld, lasting: number): Promise<void> {
     throw new Error(`the ledger names ${named.join()}, but the store has ${store.pages().join()}`)
   const { outcomes } = ledger.archive.totals()
   if (outcomes === 0 || outcomes > lasting) throw new Error(`the store has ${outcomes} outcomes`)
-  if ((await zk.exists(layout.damage)) !== null) throw new Error('a leader has reported damage')
+  if ([...world.loggedErrors].some(message => message.includes('damaged')))
+    throw new Error('a leader has reported damage')
+  // An object whose reads keep failing is listed too, but only until it can be read.
+  const listed =
+    (await zk.exists(layout.damage)) === null ? '[]' : String((await zk.getData(layout.damage)).data)
+  if (listed !== '[]') throw new Error(`objects count as unreadable: ${listed}`)
 }

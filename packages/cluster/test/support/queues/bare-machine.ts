@@ -50,7 +50,7 @@ export function bareMachine() {
   const reader = new ShelfReader({
     ...unused,
     machine,
-    shelves: ledger.shelves,
+    ledger,
     flush,
     whileStill: work => work(),
   })

@@ -33,7 +33,10 @@ export function* checkHistory(history: History, rules: Rules): Generator<string>
   const { lives, duplicates } = livesOf(history)
   yield* checkAdds(history, [...lives.values()], duplicates)
   yield* checkResults(history, lives, duplicates)
-  for (const chain of groups(lives.values(), ({ add }) => keyIn(add, orderKeyOf(add)))) {
+  const chains = (['orderKey', 'debounceKey'] as const).flatMap(name => [
+    ...groups(lives.values(), ({ add }) => keyIn(add, add.options[name])),
+  ])
+  for (const chain of chains) {
     yield* checkOrder(
       chain.filter(({ isRevived }) => !isRevived),
       rules,
@@ -55,7 +58,7 @@ export function* checkHistory(history: History, rules: Rules): Generator<string>
     const all = [...lives.values()].filter(({ add }) => add.queue === queue)
     yield* checkConcurrency(all, settings.concurrency)
     yield* checkRate(all, settings.rateLimit)
-    for (const some of groups(all, ({ add }) => add.options.key ?? orderKeyOf(add))) {
+    for (const some of groups(all, ({ add }) => add.options.key ?? add.options.orderKey)) {
       yield* checkConcurrency(some, settings.keyConcurrency)
       yield* checkRate(some, settings.keyRateLimit)
     }
@@ -68,6 +71,8 @@ function livesOf({ log, adds, runs }: History) {
   for (const [place, { record, text, tick }] of log.entries()) {
     const id = formatTaskId(Number(record[1]))
     const life = lives.get(id)
+    // A task that is picked from a shelf has been added before.
+    if (record[0] === 'add' && record[6]) continue
     if (record[0] === 'add' && record[5]?.state === 'remembered') {
       if (record[5].firstId !== undefined) duplicates.set(id, formatTaskId(record[5].firstId))
     } else if (record[0] === 'add' && record[1] > 0 && text !== 'null') {
@@ -167,10 +172,6 @@ function* checkRate(lives: Life[], limit: QueueChanges['rateLimit']): Generator<
   for (const [at, atMs] of times.entries())
     if (times[at + limit.max]! - atMs < limit.durationMs - SLACK_MS)
       yield `more than ${limit.max} tasks were handed out within ${limit.durationMs} ms after ${atMs} ms`
-}
-
-function orderKeyOf({ options }: Add): string | undefined {
-  return options.orderKey ?? options.debounceKey
 }
 
 function keyIn({ queue }: Add, key: string | undefined): string | undefined {

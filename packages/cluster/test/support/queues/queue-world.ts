@@ -24,6 +24,8 @@ export interface QueueWorldOptions {
 /** A server, nodes and producers in virtual time. The same calls always cause the same history. */
 export class QueueWorld implements AsyncDisposable {
   readonly layout = new ClusterLayout('test')
+  /** Those of all leaders. */
+  readonly loggedErrors = new Set<string>()
   readonly simulated: SimulatedServer
   readonly history: History
   readonly auditor: Auditor

@@ -16,6 +16,7 @@ export type TaskCode = (
     readonly taskId: string
     readonly signal: AbortSignal
     readonly ended: Promise<void>
+    readonly timeOut: FlowHost['timeOut']
   },
 ) => Promise<unknown>
 
@@ -29,6 +30,8 @@ export interface FlowHost {
   isAlive(): boolean
   send(requests: StepRequests): void
   end(ending: Ending): void
+  /** Ends the attempt as its timeout would, and returns that timeout. */
+  readonly timeOut: () => number
 }
 
 /** Begins an attempt at a flow, with the real `Replay`. */
@@ -70,7 +73,7 @@ export function beginFlow(
   const { functions } = replay
   const running =
     typeof plan === 'function'
-      ? plan(input, { ...functions, taskId, signal, ended: ended.promise })
+      ? plan(input, { ...functions, taskId, signal, ended: ended.promise, timeOut: host.timeOut })
       : runPlan(plan, functions, ports)
   running.then(
     result => replay.finish({ end: 'succeeded', json: JSON.stringify(result) }),

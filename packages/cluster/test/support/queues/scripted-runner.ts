@@ -5,7 +5,7 @@ import type { AttemptWait, StepLine } from '../../../src/run/thread-messages.ts'
 import type { JournalEntry } from '../../../src/tasks/journal-entry.ts'
 import { RETURNED, type Ending } from '../../../src/tasks/outcome.ts'
 import { decodeQueuedInput } from '../../../src/tasks/queued-input.ts'
-import { ABORT_GRACE_MS } from '../../../src/tasks/task-abort.ts'
+import { ABORT_GRACE_MS, endOfAborted } from '../../../src/tasks/task-abort.ts'
 import { describeThrown, failureOf } from '../../../src/tasks/task-error.ts'
 import type { Add, History, Run, Script } from './history.ts'
 import { beginFlow, type TaskCode } from './scripted-flow.ts'
@@ -56,9 +56,10 @@ export class ScriptedRunner {
 
   step(event: RunEvent): void {
     const { clock, onEnded } = this.#options
-    if (event.type === 'add')
+    if (event.type === 'add') {
       this.#waiting.push(...event.attempts.map(attempt => ({ attempt, assignedAtMs: clock.nowMs() })))
-    else if (event.type === 'cancel') for (const id of event.ids) this.#abort(id)
+      this.#waiting.sort((a, b) => b.attempt.spec.priority - a.attempt.spec.priority)
+    } else if (event.type === 'cancel') for (const id of event.ids) this.#abort(id)
     else if (event.type === 'recall') {
       const returned = this.#waiting.filter(({ attempt }) => event.ownerIds.includes(attempt.spec.ownerId))
       this.#waiting = this.#waiting.filter(each => !returned.includes(each))
@@ -130,6 +131,7 @@ export class ScriptedRunner {
     const { id, index, spec, number } = attempt
     const input = decodeQueuedInput(attempt.input)
     const { work, signal, end } = this.#open(attempt)
+    let timeout: Ending | undefined
     const replay = beginFlow(plan, input, {
       clock,
       history,
@@ -139,7 +141,12 @@ export class ScriptedRunner {
       jobs: jobs().portsOf(id, { taskId: input.taskId, attempt: number }, signal),
       isAlive: () => !this.#isDead,
       send: requests => onSteps([{ id, backlogId: spec.ownerId, index, line: JSON.stringify(requests) }]),
-      end,
+      end: ending => end(timeout ?? ending),
+      timeOut: () => {
+        timeout = endOfAborted('timeout', spec.timeoutMs)
+        this.#abort(id)
+        return spec.timeoutMs
+      },
     })
     this.#flows.set(id, replay)
   }

@@ -1,5 +1,6 @@
 import { orAborted, sleep, type Clock } from '@conclave/core'
 import { ChildJobResponder } from '../../../src/jobs/child-job-responder.ts'
+import { StoredChildJobs } from '../../../src/jobs/child-jobs.ts'
 import { resolveJobOptions } from '../../../src/jobs/job-options.ts'
 import { submitJob } from '../../../src/jobs/job-submission.ts'
 import { StoredJob, type JobSource } from '../../../src/jobs/job.ts'
@@ -28,7 +29,7 @@ export class NodeJobs {
 
   constructor(source: JobSource) {
     this.source = source
-    this.responder = new ChildJobResponder(source)
+    this.responder = new ChildJobResponder(new StoredChildJobs(source))
     this.#thread = new ThreadJobs(
       undefined!,
       (number, question) =>
@@ -78,7 +79,7 @@ export class ScriptedWork {
     const { signal } = this.#host
     const { source } = this.#host.jobs
     const specification = { task: 'work', ...resolveJobOptions({ attempts: FLOW_ATTEMPTS }) }
-    const context = { ...source, ...source.platform, signal }
+    const context = { ...source, signal }
     const job = new StoredJob(source, await submitJob(context, specification, this.inputsOf(plan)))
     return this.#lending({ jobId: job.id }, valuesOf(job.results({ ordered: true, signal })))
   }

@@ -4,6 +4,7 @@ import type { ServiceInstance } from '@conclave/discovery'
 import { LeaderElection } from '@conclave/recipes'
 import type { SimulatedProcess, SimulatedServer } from '@conclave/testing'
 import { DeathWatch } from '../../../src/death/death-watch.ts'
+import type { UnstartedLink } from '../../../src/link/link.ts'
 import { WorkerLink } from '../../../src/link/worker-link.ts'
 import { Leader } from '../../../src/node/leader.ts'
 import { Pools } from '../../../src/node/pools.ts'
@@ -36,6 +37,7 @@ export interface NodeWorld {
   readonly store: MemoryStore
   readonly nodes: ReadonlySet<SimulatedNode>
   readonly leaders: Set<Leader>
+  readonly loggedErrors: Set<string>
   readonly dead: WeakSet<SimulatedProcess>
   onWrite(leader: SimulatedNode): 'pass' | 'cut'
   onWorkerWrite(worker: SimulatedNode): 'pass' | 'cut'
@@ -50,6 +52,8 @@ export interface NodeRole {
   readonly code?: TaskCode | undefined
   /** The node has handlers for these queues, as after `queue.work`, and no task modules. */
   readonly handles?: readonly string[] | undefined
+  /** Runs when the node has its session, and before it stands for election. */
+  readonly prepare?: ((node: SimulatedNode) => Promise<void>) | undefined
 }
 
 /** A node with a real election, a real `Leader` and real links. Only its threads and the registry are simulated. */
@@ -99,7 +103,7 @@ export class SimulatedNode {
       newIncarnation: () => id,
       newRunner: (_pool, _options, { onEnded, ...handler }) =>
         this.#newRunner({ ...handler, onEnded: outcomes => onEnded(outcomes, 0) }) as unknown as TaskRunner,
-      onEnded: () => {},
+      onEnded: (outcomes, _place, assignments) => assignments.onEnded(outcomes),
       onChange: () => {},
       isFailing: () => false,
     })
@@ -148,7 +152,8 @@ export class SimulatedNode {
     const handlers = { names: TASKS, host: undefined! }
     for (const queue of handles)
       await this.#pools.open({ name: queue, queue, slots: this.#slots, labels, handlers })
-    await this.toPeers.platform.network.listen(this.endpoint, connection => this.#accept(connection))
+    await this.toPeers.platform.network.listen(this.endpoint, connection => this.accept(connection))
+    if (this.#role.prepare !== undefined) await this.#role.prepare(this)
     while (this.isAlive && this.#role.only !== 'works') {
       const data = JSON.stringify({ nodeId: this.id, pid: 0, endpoint: this.endpoint, countsTokens: true })
       const lease = await new LeaderElection(zk, layout.election, { data }).campaign()
@@ -188,7 +193,11 @@ export class SimulatedNode {
     const options = {
       platform,
       network,
-      logger: silentLogger,
+      // The store still answers a killed node, but a real process would log nothing any more.
+      logger: {
+        log: (level, message) =>
+          void (level === 'error' && this.isAlive && this.#world.loggedErrors.add(message)),
+      },
       zk: this.zk!,
       layout,
       lease,
@@ -230,7 +239,7 @@ export class SimulatedNode {
     return failure
   }
 
-  #accept(connection: Connection): void {
+  accept(connection: Connection | UnstartedLink): void {
     const { clock } = this.toPeers.platform
     const [assignments, pools] = [this.#assignments, this.#pools]
     const hasModules = this.#role.only !== 'leads' && this.#role.handles === undefined

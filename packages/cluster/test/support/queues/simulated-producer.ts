@@ -3,6 +3,7 @@ import { codeOf, silentLogger, type ConclaveError } from '@conclave/core'
 import type { SimulatedProcess, SimulatedServer } from '@conclave/testing'
 import { ConnectedQueue } from '../../../src/queues/client/connected-queue.ts'
 import { QueueConnection } from '../../../src/queues/client/queue-connection.ts'
+import type { QueueRoute } from '../../../src/queues/client/queue-route.ts'
 import type { Queue } from '../../../src/queues/client/queue.ts'
 import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import type { ClusterNetwork } from '../../../src/secret/cluster-network.ts'
@@ -40,7 +41,13 @@ export class SimulatedProducer {
   readonly connection: QueueConnection
   readonly #world: ProducerWorld
 
-  private constructor(world: ProducerWorld, id: string, zk: ZooKeeper, toServer: SimulatedProcess) {
+  constructor(
+    world: ProducerWorld,
+    id: string,
+    zk: ZooKeeper,
+    toServer: SimulatedProcess,
+    route?: QueueRoute,
+  ) {
     this.id = id
     this.#world = world
     this.zk = zk
@@ -49,7 +56,7 @@ export class SimulatedProducer {
     const { platform } = this.toPeers
     const network = { open: () => Promise.resolve(platform.network) } as ClusterNetwork
     const source = { zk, layout: world.layout, logger: silentLogger, network }
-    this.connection = new QueueConnection({ ...source, platform: { ...zk.platform, ...platform } })
+    this.connection = new QueueConnection({ ...source, platform: { ...zk.platform, ...platform } }, route)
   }
 
   static async connect(world: ProducerWorld, id: string): Promise<SimulatedProducer> {

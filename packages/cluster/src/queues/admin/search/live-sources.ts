@@ -13,7 +13,7 @@ export interface ShelfAccess extends Pick<Shelving, 'problemOf'> {
   /** Resolves to no tasks if the shelf has returned, or if its object is lost. */
   read(shelf: Shelf): Promise<readonly ShelvedView[]>
   /** Runs the work while no shelf comes or goes. The work must not read a shelf. */
-  whileStill<Result>(work: () => Promise<Result>): Promise<Result>
+  whileStill<Result>(work: () => Result | Promise<Result>): Promise<Result>
 }
 
 /**

@@ -13,19 +13,26 @@ export interface MergeLimits {
   readonly parallelReads: number
 }
 
+type Measures = Position & { readonly bytes: number }
+
 /** Merges sources into one page of a list. */
 export class Merge<Item> implements Cursor {
   readonly from: Position
   readonly isNewestFirst: boolean
   readonly #state: SearchState
   readonly #limits: MergeLimits & { readonly tasks: number }
-  readonly #itemOf: (task: FoundTask) => Item
+  readonly #itemOf: (task: FoundTask, measures: Measures) => Item
   /** The page so far, in order. An entry has its `task` only until it gets its `item`. */
-  #entries: (Position & { readonly bytes: number; task?: FoundTask | undefined; item?: Item })[] = []
+  #entries: (Measures & { task?: FoundTask | undefined; item?: Item })[] = []
   /** The first known match that does not fit into the page. */
   #end: Position | undefined
 
-  constructor(state: SearchState, search: Search, limits: MergeLimits, itemOf: (task: FoundTask) => Item) {
+  constructor(
+    state: SearchState,
+    search: Search,
+    limits: MergeLimits,
+    itemOf: (task: FoundTask, measures: Measures) => Item,
+  ) {
     const { after, afterMs = 0, isNewestFirst = false } = search
     this.from = after === undefined ? startOf(isNewestFirst) : { id: after, atMs: afterMs }
     this.isNewestFirst = isNewestFirst
@@ -51,7 +58,7 @@ export class Merge<Item> implements Cursor {
     if (count > 0) this.#end = this.#entries.splice(count)[0]
     // An item may need a packed input, so only the entries that fit get one.
     for (const entry of this.#entries)
-      if (entry.task !== undefined) [entry.item, entry.task] = [this.#itemOf(entry.task), undefined]
+      if (entry.task !== undefined) [entry.item, entry.task] = [this.#itemOf(entry.task, entry), undefined]
   }
 
   /** Always scans the source that may have the next task. `isCut`: the limit of reads has ended the page. */

@@ -7,7 +7,7 @@ import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Page } from '../../ledger/page.ts'
 import { isTask } from '../../ledger/task-table.ts'
 import type { Search } from '../../model/questions.ts'
-import { LIVE_STATES } from '../../model/task-filter.ts'
+import { LIVE_STATES, statesOf } from '../../model/task-filter.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from '../../ready/indexed-heap.ts'
 import type { Phase } from '../../ready/ready-tasks.ts'
 import { countShelved, type ShelvedCounts } from '../../shelf/shelf-counts.ts'
@@ -180,7 +180,7 @@ function pagesFor(state: SearchState, query: Query): Page[] {
     if (summary === undefined) return true
     const { kinds, firstMs, lastMs, hasDead, hasLive, hasKeys, hasErrors } = summary
     return (
-      (filter.state === 'dead' ? hasDead : hasLive || (hasDead && filter.state === undefined)) &&
+      statesOf(filter).some(each => (each === 'dead' ? hasDead : hasLive)) &&
       (hasKeys || filter.key === undefined) &&
       (hasErrors || (filter.error ?? filter.errorPattern) === undefined) &&
       overlaps(filter, firstMs - leadMs, lastMs - leadMs) &&
@@ -200,7 +200,8 @@ function summarize({ tasks }: SearchState, { rows }: Page): Summary {
     summary.firstMs = Math.min(summary.firstMs, atMs)
     summary.lastMs = Math.max(summary.lastMs, atMs)
     summary[details?.state === 'dead' ? 'hasDead' : 'hasLive'] = true
-    summary.hasKeys ||= (details?.key ?? details?.ownId ?? tasks.orderKeys[row]) !== undefined
+    summary.hasKeys ||=
+      (details?.key ?? details?.debounceKey ?? details?.ownId ?? tasks.orderKeys[row]) !== undefined
     summary.hasErrors ||= (details?.error ?? details?.history) !== undefined
   }
   return summary

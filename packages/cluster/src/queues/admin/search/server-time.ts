@@ -9,6 +9,7 @@ export function inServerTime(view: TaskView, leadMs: number): TaskView {
   return {
     ...view,
     addedAtMs: view.addedAtMs - leadMs,
+    startedAtMs: convert(view.startedAtMs),
     dueAtMs: convert(view.dueAtMs),
     endedAtMs: convert(view.endedAtMs),
     history: view.history?.map(note => {

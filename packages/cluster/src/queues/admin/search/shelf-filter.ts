@@ -124,11 +124,12 @@ export class ShelfFilter {
 
   /** Drops the conditions that the whole shelf meets. A sliding period then still hits the cache. */
   #restOf(summary: ShelfSummary): Filter {
-    const { key, since = -Infinity, until = Infinity, error, errorPattern } = this.#query.filter
+    const { key, matchOwnIds, since = -Infinity, until = Infinity, error, errorPattern } = this.#query.filter
     const [firstMs, lastMs] = this.#periodOf(summary)
     const [commonKey, count] = summary.keys?.largest[0] ?? []
     return {
       key: key === commonKey && count === summary.count ? undefined : key,
+      matchOwnIds,
       since: since > firstMs ? since : undefined,
       until: until <= lastMs ? until : undefined,
       error,

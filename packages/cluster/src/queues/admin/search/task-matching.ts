@@ -1,12 +1,12 @@
 import type { TaskError } from '../../../tasks/task-error.ts'
-import { functionNameOf } from '../../../tasks/task.ts'
+import { plainNameOf } from '../../../tasks/task-names.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import type { BulkAction } from '../../model/control.ts'
 import { errorPatternOf } from '../../model/error-pattern.ts'
 import { canFail } from '../../model/notes.ts'
 import type { Search } from '../../model/questions.ts'
-import { isNarrow, type Filter } from '../../model/task-filter.ts'
+import { isNarrow, statesOf, type Filter } from '../../model/task-filter.ts'
 import type { TaskView } from '../../model/messages.ts'
 import { stateOf, subjectOf, type SearchState, type Subject } from './task-views.ts'
 
@@ -26,15 +26,20 @@ export function matcherOf(state: SearchState, query: Query): (task: Row | Outcom
 }
 
 export function hasState({ filter, action }: Query, state: TaskView['state'] | undefined): boolean {
-  if (state === undefined || state === 'moved' || (filter.state ?? state) !== state) return false
-  return action === undefined || (state === 'dead') === (action === 'retry' || action === 'discard')
+  if (state === undefined) return false
+  // No list shows a replaced task, but it has keys and an own id.
+  if (state === 'moved') return action === 'remove' && filter.state === undefined
+  if (filter.state !== undefined && !statesOf(filter).includes(state)) return false
+  if (action === undefined || action === 'remove') return true
+  return (state === 'dead') === (action === 'retry' || action === 'discard')
 }
 
 /** Checks the period, the key and the errors of a filter. */
 export function matches(filter: Filter, subject: Subject): boolean {
   const { key, error, errorPattern } = filter
   if (!overlaps(filter, subject.atMs, subject.atMs)) return false
-  if (key !== undefined && key !== subject.key && key !== subject.orderKey && key !== subject.ownId)
+  const ownId = filter.matchOwnIds === false ? undefined : subject.ownId
+  if (key !== undefined && ![subject.key, subject.orderKey, subject.debounceKey, ownId].includes(key))
     return false
   if ((error ?? errorPattern) === undefined) return true
   const last = subject.error === undefined ? undefined : (JSON.parse(subject.error) as TaskError)
@@ -49,8 +54,8 @@ export function matches(filter: Filter, subject: Subject): boolean {
 /** With an `errorPattern`, only the full name matches. A short name could match another group of failures. */
 export function hasName({ queue, filter }: Query, name: Outcome['name']): boolean {
   const { task = name.task, errorPattern } = filter
-  if ((queue ?? name.queue) !== name.queue) return false
-  return task === name.task || (errorPattern === undefined && task === functionNameOf(name.task))
+  if ((queue ?? name.queue) !== name.queue || filter.queues?.includes(name.queue) === false) return false
+  return task === name.task || (errorPattern === undefined && task === plainNameOf(name.task))
 }
 
 /** Whether the period of the filter overlaps this period. */

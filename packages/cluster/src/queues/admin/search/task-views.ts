@@ -1,30 +1,37 @@
 // Converts rows, shelved tasks and outcomes into one form for filters, and one for people.
 
 import type { TaskId } from '../../../tasks/task-id.ts'
-import type { Row } from '../../ledger/columns.ts'
+import { NONE, type Row } from '../../ledger/columns.ts'
+import { presentDueAtMs } from '../../ledger/expiry.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import { isGoneIn } from '../../ledger/page.ts'
+import type { OwnPeriods } from '../../ledger/period-change.ts'
 import { failedAtMsOf, placeOf } from '../../ledger/shelf-digest.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
-import type { ShelfContent } from '../../ledger/shelved-tasks.ts'
+import type { ShelfContent, SizedTask } from '../../ledger/shelved-tasks.ts'
 import { visitTasks } from '../../ledger/task-columns.ts'
-import { sizeOfTask, type TaskFields, type TaskTable } from '../../ledger/task-table.ts'
+import { sizeOfTask, type Details, type TaskFields, type TaskTable } from '../../ledger/task-table.ts'
 import type { TaskView } from '../../model/messages.ts'
 import type { Note } from '../../model/notes.ts'
 import { Phase, type ReadyTasks } from '../../ready/ready-tasks.ts'
 import type { QueuePorts } from '../../state/queue-state.ts'
+import type { RunningAttempts } from '../../state/running-attempts.ts'
 import { inServerTime } from './server-time.ts'
+import { waitsOfTask, type WaitsState } from './waits.ts'
 
 /** All that a search may see of the state. */
 export interface SearchState {
-  readonly ledger: Readonly<Pick<Ledger, 'pages' | 'shelves' | 'outcomes' | 'outcomePages'>>
+  readonly ledger: Readonly<
+    Pick<Ledger, 'pages' | 'shelves' | 'outcomes' | 'outcomePages' | 'archive' | 'nextTicket'>
+  >
   readonly tasks: Readonly<Pick<TaskTable, TaskColumn | `${'fields' | 'place' | 'size' | 'input' | 'row'}Of`>>
-  readonly ready: Pick<ReadyTasks, 'leadMs' | 'phaseOf' | 'tracks'>
-  readonly ports: Pick<QueuePorts, 'now'>
+  readonly ready: WaitsState['ready'] & Pick<ReadyTasks, 'startedAtMsOf' | 'tracks'>
+  readonly ports: Pick<QueuePorts, 'now' | 'stallOf'>
+  readonly running: Pick<RunningAttempts, 'progress'>
 }
 
-type TaskColumn = 'ids' | 'kinds' | 'details' | 'addedAtMs' | 'orderKeys' | 'loose' | 'loans'
+type TaskColumn = 'ids' | 'tickets' | 'kinds' | 'details' | 'addedAtMs' | 'orderKeys' | 'loose' | 'loans'
 
 export type LiveState = 'waiting' | 'delayed' | 'running' | 'parked' | 'dead'
 
@@ -42,7 +49,7 @@ export const STATES: Readonly<Partial<Record<Phase, LiveState>>> = {
 }
 
 /** A copy of a task on a shelf. It is valid for as long as the ledger has the shelf. */
-export interface ShelvedView extends TaskFields {
+export interface ShelvedView extends SizedTask {
   readonly shelf: Shelf
   readonly input: string
 }
@@ -63,6 +70,7 @@ export interface Subject {
   readonly failedAtMs: number
   readonly key: string | undefined
   readonly orderKey: string | undefined
+  readonly debounceKey?: string | undefined
   readonly ownId: string | undefined
   /** The last error, as JSON. */
   readonly error: string | undefined
@@ -78,13 +86,15 @@ export function measure({ tasks }: SearchState, task: FoundTask): Record<'id' | 
   if (typeof task === 'number') return { id: tasks.placeOf(task), atMs: 0, bytes: tasks.sizeOf(task) }
   return isOutcome(task)
     ? { id: task.id, atMs: task.endedAtMs, bytes: task.value.length + (task.flow?.input?.length ?? 0) }
-    : { id: placeOf(task), atMs: 0, bytes: sizeOfTask(task, Buffer.byteLength(task.input)) }
+    : { id: placeOf(task), atMs: 0, bytes: sizeOfTask(task, task.inputBytes) }
 }
 
 export function shelvedViewsOf(shelf: Shelf, { object, goneRows }: ShelfContent): ShelvedView[] {
   const views: ShelvedView[] = []
   visitTasks(object.columns, { kindOf: () => shelf.kind, isGone: isGoneIn(goneRows) }, (task, at) =>
-    views.push(Object.assign(task, { shelf, input: object.inputAt(at) })),
+    views.push(
+      Object.assign(task, { shelf, input: object.inputAt(at), inputBytes: object.columns.inputBytes[at]! }),
+    ),
   )
   return views
 }
@@ -94,8 +104,8 @@ export function fieldsOf({ tasks }: SearchState, task: LiveTask): TaskFields {
 }
 
 /** Like `ReadyTasks.dueAtMsOf`. */
-export function dueAtMsOf({ ready }: SearchState, { dueAtMs, details }: TaskFields): number {
-  return details?.hasFixedStart ? dueAtMs + ready.leadMs() : dueAtMs
+export function dueAtMsOf({ ready }: SearchState, task: TaskFields): number {
+  return task.details?.hasFixedStart ? task.dueAtMs + ready.leadMs() : presentDueAtMs(task)
 }
 
 /** Returns `undefined` for a remembered row, the row of a shelf, and an expired outcome. */
@@ -122,6 +132,7 @@ export function subjectOf(state: SearchState, task: FoundTask): Subject {
     failedAtMs: failedAtMsOf(fields) - leadMs,
     key: details?.key,
     orderKey,
+    debounceKey: details?.debounceKey,
     ownId: details?.ownId,
     error: details?.error,
     notes: details?.history?.notes,
@@ -139,6 +150,7 @@ function subjectOfOutcome(outcome: Outcome, leadMs: number): Subject {
     failedAtMs: endedAtMs - leadMs,
     key: flow?.key,
     orderKey: flow?.orderKey,
+    debounceKey: flow?.debounceKey,
     ownId: flow?.ownId,
     error: status === 'failed' ? value : undefined,
     notes: flow?.history,
@@ -159,13 +171,57 @@ export function viewOf(state: SearchState, task: FoundTask): TaskView {
 export function fullViewOf(state: SearchState, task: FoundTask, running?: Note): TaskView {
   const view = isOutcome(task) ? viewOfOutcome(task) : viewOfLive(state, task)
   const history = running === undefined ? view.history : [...(view.history ?? []), running]
-  return inServerTime({ ...view, history }, state.ready.leadMs())
+  return inServerTime({ ...view, ...latestOf(state, task, view), history }, state.ready.leadMs())
+}
+
+/** Returns the start of the latest attempt, and the latest progress of any attempt. */
+function latestOf(
+  { tasks, ready, running }: SearchState,
+  task: FoundTask,
+  view: TaskView,
+): Pick<TaskView, 'startedAtMs' | 'progress'> {
+  const attempts = view.history?.filter(note => note.type === 'attempt') ?? []
+  let progress = attempts.findLast(({ log }) => log?.progress !== undefined)?.log!.progress
+  // A flow that parks usually leaves no note.
+  let startedAtMs = attempts.at(-1)?.startedAtMs ?? view.journal?.[0]?.startedAtMs
+  if (isOutcome(task) && task.runMs !== undefined) startedAtMs = task.endedAtMs - task.runMs
+  else if (typeof task === 'number' && view.state === 'running') {
+    startedAtMs = Math.floor(ready.startedAtMsOf(task))
+    progress = running.progress.get(tasks.tickets[task]!) ?? progress
+  }
+  return { startedAtMs: startedAtMs && Math.max(startedAtMs, view.addedAtMs), progress: progress?.[1] }
+}
+
+function optionsOf(
+  kind: Outcome['name'],
+  {
+    options: own,
+    maxLosses,
+    retentionMs,
+    deadLetterMs,
+  }: Pick<Details, 'options' | 'maxLosses' | keyof OwnPeriods>,
+): TaskView['options'] {
+  const { attempts, backoff, timeoutMs, priority } = own ?? kind
+  return attempts === undefined
+    ? undefined
+    : {
+        attempts,
+        maxLosses,
+        backoff,
+        timeoutMs,
+        priority: priority || undefined,
+        needs: kind.needs,
+        retentionMs,
+        deadLetterMs,
+      }
 }
 
 function viewOfOutcome({ id, name, status, value, attempts, addedAtMs, endedAtMs, flow }: Outcome): TaskView {
   const { queue, task } = name
   const text = status === 'failed' ? { error: value } : status === 'cancelled' ? {} : { result: value }
-  return { id, queue, task, state: status, attempts, addedAtMs, endedAtMs, ...text, ...flow }
+  const { maxLosses, retentionMs, deadLetterMs, ...extras }: Partial<NonNullable<typeof flow>> = flow ?? {}
+  const options = optionsOf(name, { options: flow?.options, maxLosses, retentionMs, deadLetterMs })
+  return { id, queue, task, state: status, attempts, addedAtMs, endedAtMs, ...text, ...extras, options }
 }
 
 function viewOfLive(state: SearchState, task: LiveTask): TaskView {
@@ -173,6 +229,7 @@ function viewOfLive(state: SearchState, task: LiveTask): TaskView {
   const { id, kind, addedAtMs, orderKey, details = {} } = fields
   const { attempts = 0, endedAtMs, key, ownId, restarts, parentId, error, options = kind.kind } = details
   const own = stateOf(state, task)!
+  const row = typeof task === 'number' ? task : NONE
   return {
     id,
     queue: kind.kind.queue,
@@ -182,10 +239,16 @@ function viewOfLive(state: SearchState, task: LiveTask): TaskView {
     addedAtMs,
     dueAtMs: own === 'delayed' || own === 'dead' ? dueAtMsOf(state, fields) || undefined : undefined,
     endedAtMs,
+    waits:
+      own === 'waiting' || own === 'delayed'
+        ? waitsOfTask(state, fields, row, dueAtMsOf(state, fields))
+        : undefined,
     orderKey,
     key,
+    debounceKey: details.debounceKey,
     ownId,
     priority: options.priority || undefined,
+    options: optionsOf(kind.kind, details),
     restarts,
     parentId,
     input: inputOf(state, task),

@@ -31,7 +31,10 @@ export async function afterAskingWorkers(
     request.type === 'apply' ? request.targets.map(([id]) => id) : 'id' in request ? [request.id] : []
   const findHeld = (): TaskId | undefined => ids.find(id => id !== undefined && held.has(id))
   const queue = 'queue' in request ? request.queue : undefined
-  if (findHeld() !== undefined || (showsStates(request) && held.existIn(queue))) await ports.askForStarts()
+  // The waits of a task depend on what else has begun.
+  const isBehindHeld = request.type === 'inspect' && held.countAgainst(request.id)
+  if (findHeld() !== undefined || isBehindHeld || (showsStates(request) && held.existIn(queue)))
+    await ports.askForStarts()
   const id = request.type === 'inspect' ? undefined : findHeld()
   if (id === undefined) return answer()
   const resume = held.recall(id)

@@ -32,11 +32,14 @@ export class OutcomeSources {
   all(): Source[] {
     const { ledger, ports } = this.#state
     const { from, isNewestFirst } = this.#cursor
-    const { queue } = this.#query
+    const { queue, filter } = this.#query
+    const queues = queue === undefined ? filter.queues : [queue]
     const recent = [...ledger.outcomes.values()]
     const pages = ledger.outcomePages
       .filter(
-        page => page.expiresAtMs > ports.now() && (queue === undefined || (page.queue ?? queue) === queue),
+        page =>
+          page.expiresAtMs > ledger.archive.amendments.horizonAt(ports.now()) &&
+          (page.queue === undefined || queues?.includes(page.queue) !== false),
       )
       .filter(page => !summaries.has(page) || this.#mayMatch(summaries.get(page)!))
     const volumes = this.#archive.stored?.volumes.filter(volume => this.#isInPeriod(volume)) ?? []
@@ -63,7 +66,10 @@ export class OutcomeSources {
       const at = pages.findLastIndex(isWanted)
       if (at < 0) return []
       const outcomes = await this.#read(pages[at]!)
-      const own = outcomes.filter(({ name }) => name.queue === this.#query.queue)
+      // Outcomes without retention have pages of their own, which are out of order.
+      const own = outcomes.filter(
+        each => each.name.queue === this.#query.queue && each.expiresAtMs > each.endedAtMs,
+      )
       const firstMs = own.reduce((least, { endedAtMs }) => Math.min(least, endedAtMs), bound.atMs)
       this.#add(outcomes)
       return [this.#newestOf(pages.slice(0, at), this.#boundOf(firstMs, 0))]
@@ -137,8 +143,9 @@ export class OutcomeSources {
   }
 
   /** The tallies answer a count if all their outcomes lie in the period, and none has expired. */
-  #summaryOf(summary: Summary): Group[] | undefined {
+  #summaryOf(summary: BundleEntry): Group[] | undefined {
     if (this.#query.topic !== 'count' || needsExtras(this.#query)) return undefined
+    if (this.#state.ledger.archive.amendments.mayTouch(summary)) return undefined
     const isWhole = [summary.firstMs, summary.lastMs].every(ms =>
       this.#isInPeriod({ firstMs: ms, lastMs: ms }),
     )

@@ -1,20 +1,18 @@
 // The `Responder` passes lists and aggregates to `Searches`, and actions to the machine. `Searches` reads
 // shelves through the `ShelfReader`, and outcomes through `OutcomeSources`.
 
-import { deferred, type Clock, type Timer } from '@conclave/core'
+import type { Clock, Timer } from '@conclave/core'
 import type { TaskId } from '../../../tasks/task-id.ts'
-import { MAX_AHEAD, shelvesWith } from '../../admin/bulk-actions.ts'
-import { shelvesToSweep } from '../../admin/dead-sweeps.ts'
+import { shelvesWith } from '../../admin/bulk-actions.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
+import type { ChangeFeed } from '../../model/change-feed.ts'
 import type { ApplyRequest } from '../../model/control.ts'
-import type { SweepRequest, Swept, TaskView } from '../../model/messages.ts'
+import type { TaskView } from '../../model/messages.ts'
 import type { Changes, Question } from '../../model/questions.ts'
 import type { OutcomeArchive } from '../outcomes/outcome-archive.ts'
 import { Searches } from './searches.ts'
 import type { ShelfReader } from './shelf-reader.ts'
 
-/** How long a request for changes waits. The leader does not learn that its reader has left. */
-const POLL_MS = 10_000
 /** The leader stops keeping the changes of a queue when nobody has asked for them for this long. */
 const IDLE_MS = 300_000
 
@@ -25,7 +23,7 @@ export class Responder {
   readonly #archive: OutcomeArchive
   readonly #searches: Searches
   readonly #clock: Clock
-  readonly #idleTimers = new Map<string, Timer>()
+  readonly #idleTimers = new Map<ChangeFeed, Timer>()
 
   /** `signal` aborts when the term ends. */
   constructor(
@@ -61,7 +59,9 @@ export class Responder {
           ? this.#searches.count(question)
           : this.#searches.select(question, task => this.#machine.targetOf(question.action, task))
       case 'selectShelves':
-        return this.#searches.selectShelves(question)
+        return this.#searches.selectShelves(question, {
+          needsOwnIds: this.#machine.feeds.isFollowed(question.queue),
+        })
       case 'changes':
         return this.#changes(question)
     }
@@ -82,32 +82,12 @@ export class Responder {
     return this.#shelves.bring(shelves, () => this.#machine.control(request))
   }
 
-  /** Retries or discards some dead letters. It brings shelves back only when no row can be handled. */
-  sweep(request: SweepRequest): Swept | Promise<Swept> {
-    const machine = this.#machine
-    const swept = machine.sweepDeadLetters(request)
-    const { count, before } = swept
-    if (count > 0 || before === undefined || machine.isBehind) return swept
-    const shelves = shelvesToSweep(machine.searchState, machine.shelving, { ...request, before })
-    return this.#shelves.bring(shelves.slice(0, MAX_AHEAD), () =>
-      machine.sweepDeadLetters({ ...request, before }),
-    )
-  }
-
-  #changes({ queue, from }: Extract<Question, { type: 'changes' }>): Changes | Promise<Changes> {
+  #changes(question: Extract<Question, { type: 'changes' }>): Promise<Changes> {
     const { feeds } = this.#machine
-    const close = (): void => void (this.#idleTimers.delete(queue) && feeds.close(queue))
-    this.#idleTimers.get(queue)?.cancel()
-    this.#idleTimers.set(queue, this.#clock.setTimer(IDLE_MS, close, { unref: true }))
-    const present = feeds.read(queue, from)
-    if (from === undefined || present.hasMissed || present.changes.length > 0) return present
-    const changed = deferred<void>()
-    const stopWaiting = feeds.onChange(queue, changed.resolve)
-    const timer = this.#clock.setTimer(POLL_MS, changed.resolve, { unref: true })
-    return changed.promise.then(() => {
-      timer.cancel()
-      stopWaiting()
-      return feeds.read(queue, from)
-    })
+    const feed = feeds.open(question)
+    const close = (): void => void (this.#idleTimers.delete(feed) && feeds.close(question))
+    this.#idleTimers.get(feed)?.cancel()
+    this.#idleTimers.set(feed, this.#clock.setTimer(IDLE_MS, close, { unref: true }))
+    return feed.poll(question.from, this.#clock)
   }
 }

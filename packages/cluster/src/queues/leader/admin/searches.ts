@@ -3,21 +3,22 @@ import { formatTaskId } from '../../../tasks/task-id.ts'
 import { shelfTargetOf } from '../../admin/bulk-actions.ts'
 import { aggregate } from '../../admin/search/aggregate.ts'
 import { liveSource } from '../../admin/search/live-sources.ts'
-import { MAX_READS, Merge } from '../../admin/search/merge.ts'
+import { MAX_READS, Merge, type MergeLimits } from '../../admin/search/merge.ts'
 import { countInStates } from '../../admin/search/row-source.ts'
 import { aggregateLive, type Aggregated } from '../../admin/search/shelf-aggregate.ts'
 import { ShelfFilter } from '../../admin/search/shelf-filter.ts'
-import type { Group, Topic } from '../../admin/search/source.ts'
+import type { Cursor, Group, Source, Topic } from '../../admin/search/source.ts'
 import type { Query } from '../../admin/search/task-matching.ts'
 import { viewOf, type LiveTask, type SearchState, type Subject } from '../../admin/search/task-views.ts'
+import type { Outcome } from '../../ledger/outcome.ts'
 import { placeOf } from '../../ledger/shelf-digest.ts'
 import { Shelf } from '../../ledger/shelf.ts'
-import type { Selected, Selection, ShelfTarget, Target } from '../../model/control.ts'
-import { inParallel, READS_IN_FLIGHT } from '../../model/in-parallel.ts'
+import type { RemovedOutcomes, Selected, Selection, ShelfTarget, Target } from '../../model/control.ts'
+import { inParallel, READS_IN_FLIGHT } from '../../../znodes/in-parallel.ts'
 import type { FailureGroup, KeyBacklog } from '../../model/insights.ts'
 import type { TaskView, TaskViews } from '../../model/messages.ts'
 import { UNFINISHED, type Search, type Unfinished } from '../../model/questions.ts'
-import { isEndedState, isNarrow } from '../../model/task-filter.ts'
+import { isAboutOutcomes, isNarrow } from '../../model/task-filter.ts'
 import type { OutcomeArchive } from '../outcomes/outcome-archive.ts'
 import { OutcomeSources } from './outcome-sources.ts'
 import type { ShelfReader } from './shelf-reader.ts'
@@ -46,7 +47,7 @@ export class Searches {
   }
 
   list(search: Search): Promise<TaskViews> {
-    return isEndedState(search.filter.state) ? this.#listEnded(search) : this.#listLive(search)
+    return isAboutOutcomes(search.filter) ? this.#listEnded(search) : this.#listLive(search)
   }
 
   /** A task may end during the search, so the outcomes come last. */
@@ -65,21 +66,44 @@ export class Searches {
   async select(selection: Selection, targetOf: (task: LiveTask) => Target | undefined): Promise<Selected> {
     const search = { ...selection, limit: MAX_SELECTED }
     const limits = { bytes: Infinity, reads: MAX_READS, parallelReads: READS_IN_FLIGHT }
-    const merge = new Merge(this.#state, search, limits, task => targetOf(task as LiveTask))
+    const merge = new Merge(this.#state, search, limits, (task, { bytes }) => ({
+      target: targetOf(task as LiveTask),
+      bytes,
+    }))
     const { items, next } = await merge.run([liveSource(this.#state, this.#shelves, search, merge)])
-    return { targets: items.filter(target => target !== undefined), next: next?.id }
+    const targets = items.map(({ target }) => target).filter(target => target !== undefined)
+    return { targets, next: next?.id, bytes: items.reduce((sum, { bytes }) => sum + bytes, 0) }
   }
 
-  /** Returns the shelves whose tasks are all known to match. */
-  selectShelves(selection: Selection): ShelfTarget[] {
+  /** Finds the next outcomes, the newest first. */
+  selectOutcomes(
+    given: Query & Search,
+  ): Promise<{ items: Pick<Outcome, 'id' | 'status'>[]; next: RemovedOutcomes['next'] }> {
+    const search = { ...given, isNewestFirst: true }
+    const limits = { bytes: Infinity, reads: MAX_OUTCOME_READS, parallelReads: 1 }
+    const merge = new Merge(this.#state, search, limits, task => {
+      const { id, status } = task as Outcome
+      return { id, status }
+    })
+    return this.#archive.reading(async () => {
+      const { items, next } = await merge.run(
+        new OutcomeSources(this.#state, this.#archive, search, merge).all(),
+      )
+      return { items, next: next && { after: next.id, afterMs: next.atMs } }
+    })
+  }
+
+  /** Returns the shelves whose tasks are all known to match. Only a read tells their own ids. */
+  selectShelves(selection: Selection, { needsOwnIds }: { readonly needsOwnIds: boolean }): ShelfTarget[] {
     return new ShelfFilter(this.#state, this.#shelves, selection)
       .candidates()
       .filter(({ shelf, digest }) => digest?.count === shelf.summary.count)
+      .filter(({ shelf }) => !needsOwnIds || shelf.mostKeys.names === 0)
       .map(({ shelf }) => shelfTargetOf(this.#state, shelf))
   }
 
   async count(query: Query): Promise<number | Unfinished> {
-    if (!isAboutOutcomes(query) && !isNarrow({ ...query.filter, task: undefined }))
+    if (!readsOutcomes(query) && !isNarrow({ ...query.filter, task: undefined }))
       return countInStates(this.#state, query)
     const found = await this.#aggregate(query, 'count', 1)
     return found === undefined ? UNFINISHED : (found.groups[0]?.count ?? 0)
@@ -108,26 +132,36 @@ export class Searches {
     // The place 0 stands for the start in both orders.
     const search = { ...given, after: given.after || undefined }
     const limits = { bytes: MAX_LIST_BYTES, reads, parallelReads: READS_IN_FLIGHT }
-    const ask = async (): Promise<TaskViews> => {
-      const merge = new Merge(this.#state, search, limits, task => viewOf(this.#state, task))
-      const { items, next, ...cut } = await merge.run([liveSource(this.#state, this.#shelves, search, merge)])
-      return { views: items, next: next?.id, ...cut }
-    }
+    const ask = (): Promise<TaskViews> =>
+      this.#page(search, limits, cursor => [liveSource(this.#state, this.#shelves, search, cursor)])
     return this.#shelves.withInputs(ask, ({ views }) => views)
   }
 
   #listEnded(search: Search, reads = MAX_OUTCOME_READS): Promise<TaskViews> {
     const limits = { bytes: MAX_LIST_BYTES, reads, parallelReads: 1 }
-    return this.#archive.reading(async () => {
-      const merge = new Merge(this.#state, search, limits, task => viewOf(this.#state, task))
-      const sources = new OutcomeSources(this.#state, this.#archive, search, merge).all()
-      const { items, next, ...cut } = await merge.run(sources)
-      return { views: items, next: next?.id, nextAtMs: next?.atMs, ...cut }
-    })
+    return this.#archive.reading(() =>
+      this.#page(search, limits, cursor =>
+        new OutcomeSources(this.#state, this.#archive, search, cursor).all(),
+      ),
+    )
+  }
+
+  async #page(
+    search: Search,
+    limits: MergeLimits,
+    sourcesOf: (cursor: Cursor) => Source[],
+  ): Promise<TaskViews> {
+    const merge = new Merge(this.#state, search, limits, (task, { id, atMs }) => ({
+      view: viewOf(this.#state, task),
+      position: { after: id, afterMs: atMs },
+    }))
+    const { items, next, ...cut } = await merge.run(sourcesOf(merge))
+    const [views, positions] = [items.map(({ view }) => view), items.map(({ position }) => position)]
+    return { views, positions, next: next?.id, nextAtMs: next?.atMs, ...cut }
   }
 
   async #aggregate(query: Query, topic: Topic, limit: number): Promise<Aggregated | undefined> {
-    if (!isAboutOutcomes(query)) return aggregateLive(this.#state, this.#shelves, query, { topic, limit })
+    if (!readsOutcomes(query)) return aggregateLive(this.#state, this.#shelves, query, { topic, limit })
     const groups = await this.#archive.reading(() =>
       aggregate(this.#state, { topic, maxBytes: this.#archive.stored?.scanBytes }, cursor =>
         new OutcomeSources(this.#state, this.#archive, { ...query, topic }, cursor).all(),
@@ -150,6 +184,6 @@ export class Searches {
 }
 
 /** No action applies to an outcome. */
-function isAboutOutcomes({ filter, action }: Query): boolean {
-  return action === undefined && isEndedState(filter.state)
+function readsOutcomes({ filter, action }: Query): boolean {
+  return action === undefined && isAboutOutcomes(filter)
 }

@@ -2,32 +2,26 @@ import { deferred } from '@conclave/core'
 import type { ShelfAccess } from '../../admin/search/live-sources.ts'
 import type { ShelvedView } from '../../admin/search/task-views.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
-import type { Shelves } from '../../ledger/shelves.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { TaskView } from '../../model/messages.ts'
 import { isEndedState } from '../../model/task-filter.ts'
 import type { ColdTasksOptions } from '../cold/cold-tasks.ts'
 import { withinStoreTime } from '../cold/store-time.ts'
 
-export interface ShelfReaderOptions extends ColdTasksOptions {
-  readonly shelves: Shelves
-  readonly whileStill: ShelfAccess['whileStill']
-}
-
 /** Reads shelves for searches and bulk actions. A slow store causes a `StoreUnavailableError`. */
 export class ShelfReader implements ShelfAccess {
-  readonly whileStill: ShelfReaderOptions['whileStill']
-  readonly #options: ShelfReaderOptions
+  readonly whileStill: ShelfAccess['whileStill']
+  readonly #options: ColdTasksOptions
 
-  constructor(options: ShelfReaderOptions) {
+  constructor(options: ColdTasksOptions) {
     this.#options = options
     this.whileStill = options.whileStill
   }
 
   /** Resolves to the tasks in the order of their places. See `ShelfAccess`. */
   async read(shelf: Shelf): Promise<readonly ShelvedView[]> {
-    const { shelves, cache, objects, clock } = this.#options
-    if (!shelves.has(shelf) || this.problemOf(shelf) !== undefined) return []
+    const { ledger, cache, objects, clock } = this.#options
+    if (!ledger.shelves.has(shelf) || this.problemOf(shelf) !== undefined) return []
     const tasks =
       cache.get(shelf) ?? (await withinStoreTime(cache.read(shelf), objects, clock, [shelf.summary.object]))
     // The object is unusable. Unless the shelf has returned, bringing it back makes the machine report that.

@@ -1,17 +1,19 @@
 // The I/O of shelves. The `ShelfMover` moves tasks to the store and back. `ColdTasks` finds single tasks
 // there, through the `ShelfCache`. `store-time.ts` limits how long a request waits for the store.
 
-import { deferred, type Clock } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
+import { deferred } from '@conclave/core'
 import type { TaskAddress } from '../../../tasks/own-id.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
+import type { ShelfAccess } from '../../admin/search/live-sources.ts'
 import { fullViewOf } from '../../admin/search/task-views.ts'
+import type { TaskFields } from '../../ledger/task-table.ts'
 import type { ShelfAdvice } from '../../rules/cold/deferring.ts'
-import type { QueueMachine } from '../../machine/queue-machine.ts'
-import { Shelf } from '../../ledger/shelf.ts'
+import { Shelf, type ShelfState } from '../../ledger/shelf.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { Frame, TaskView } from '../../model/messages.ts'
+import type { Picking } from '../../rules/cold/picking.ts'
 import { nameKeyOf, ShelvedNames, type KnownNames, type NameHolder } from '../../shelf/shelved-names.ts'
+import type { ServiceContext } from '../records/service-context.ts'
 import type { ShelfCache } from './shelf-cache.ts'
 import { unreadableError, withinStoreTime } from './store-time.ts'
 
@@ -26,13 +28,16 @@ const MAX_NAME_BYTES = 48 * 1024 * 1024
 /** The holders of the names that have been looked up, by shelf and by `nameKeyOf`. */
 export type NameNotes = Map<Shelf, Map<string, readonly NameHolder[]>>
 
-export interface ColdTasksOptions {
-  readonly machine: QueueMachine
+export interface ColdTasksOptions extends ServiceContext {
   readonly cache: ShelfCache
-  readonly objects: TermObjects
-  readonly clock: Clock
-  /** Performs the machine's effects. */
-  readonly flush: () => void
+  readonly whileStill: ShelfAccess['whileStill']
+}
+
+export interface PickOptions {
+  /** A task on a shelf with another state gets no row. Default: all states. */
+  readonly states?: readonly ShelfState[]
+  /** Whether the tasks get outcomes, which may keep their inputs. */
+  readonly keepsOutcomes?: boolean
 }
 
 /** The shelves that must return, and the names that must be read from other shelves. */
@@ -43,7 +48,7 @@ interface Needs {
 
 /**
  * Does the I/O for frames and requests that name tasks on shelves. A question only reads a shelf. A change
- * brings the shelf back. The methods for requests throw `StoreUnavailableError`.
+ * brings the shelf back, unless it ends the task. The methods for requests throw `StoreUnavailableError`.
  */
 export class ColdTasks {
   readonly #options: ColdTasksOptions
@@ -124,6 +129,61 @@ export class ColdTasks {
     if (shelving.problemOf(shelf) !== undefined) throw this.#lossOf(shelf)
   }
 
+  /** Calls `act` once for each id, while its task is on no shelf. See `Picking.act`. */
+  async withRows(ids: readonly TaskId[], options: PickOptions, act: (id: TaskId) => void): Promise<void> {
+    const { machine, ledger, flush } = this.#options
+    const left = new Set(ids)
+    const finish = (id: TaskId): void => {
+      left.delete(id)
+      act(id)
+      flush()
+    }
+    while (left.size > 0) {
+      const byShelf = new Map<Shelf, TaskId[]>()
+      for (const id of left) {
+        const own = ledger.shelves.withId(id)
+        const isSpared = own !== undefined && options.states?.includes(own.summary.state) === false
+        const shelf = own ?? machine.reach.shelfOf(id)
+        if (shelf === undefined || isSpared) finish(id)
+        else (byShelf.get(shelf) ?? byShelf.set(shelf, []).get(shelf)!).push(id)
+      }
+      for (const [shelf, own] of byShelf) {
+        if (
+          machine.shelving.mayPick(shelf) &&
+          (await this.#pick(shelf, { ids: new Set(own), act: finish }, options))
+        )
+          continue
+        for (const id of own) machine.reach.pin(id)
+        await this.bring(own[0]!, shelf)
+      }
+    }
+  }
+
+  /** Resolves to `false` if the object is unusable. It does nothing if the tasks have moved meanwhile. */
+  async #pick(
+    seen: Shelf,
+    { ids, act }: Omit<Picking, 'tasks'>,
+    { keepsOutcomes }: PickOptions,
+  ): Promise<boolean> {
+    const { machine, ledger, whileStill } = this.#options
+    const cache = this.#cache
+    const isKept = keepsOutcomes === true && seen.kind.queue.settings.keepDetails === true
+    const needsRead = isKept || !cache.outlines.has(seen)
+    const read = needsRead ? await this.#inTime(cache.read(seen, { isKept }), seen) : undefined
+    if (needsRead && read === undefined) return false
+    await whileStill(() => {
+      // Another pick may have replaced the shelf.
+      const shelf = ledger.shelves.withId(ids.values().next().value!)
+      if (shelf?.summary.object !== seen.summary.object || !machine.shelving.mayPick(shelf)) return
+      const own = new Set(read && shelf.ids())
+      const tasks = read?.filter(({ id }) => own.has(id)) ?? cache.outlines.get(shelf)
+      if (tasks === undefined) return
+      this.#forgetNames(shelf)
+      cache.onPicked(shelf, machine.shelving.pick(shelf, { tasks, ids, act }), ids)
+    })
+    return true
+  }
+
   async #waitBriefly(
     first: Needs,
     notes: NameNotes,
@@ -163,7 +223,7 @@ export class ColdTasks {
       const key = nameKeyOf(type, name)
       const noted = notes.get(shelf)?.get(key)
       if (noted !== undefined || isLost(shelf)) return noted
-      const names = this.#names.get(shelf)
+      const names = this.#namesOf(shelf)
       if (names !== undefined) return note(notes, shelf, names, key)
       reads.set(shelf, (reads.get(shelf) ?? new Set<string>()).add(key))
       // The search goes on, so that one round finds all reads.
@@ -196,16 +256,29 @@ export class ColdTasks {
   /** Resolves to `undefined` if the object is missing or damaged. */
   async #readNames(shelf: Shelf): Promise<ShelvedNames | undefined> {
     const tasks = await this.#cache.read(shelf, { isKept: false })
-    if (tasks === undefined || this.#names.has(shelf)) return this.#names.get(shelf)
+    return tasks && this.#namesOf(shelf, tasks)
+  }
+
+  /** Without `read`, it returns `undefined` if the names need the store. */
+  #namesOf(shelf: Shelf, read?: readonly TaskFields[]): ShelvedNames | undefined {
+    const known = this.#names.get(shelf)
+    if (known?.periodChanges === shelf.kind.queue.periodChanges) return known
+    const tasks = read ?? this.#cache.outlines.get(shelf)
+    if (tasks === undefined) return undefined
     const names = new ShelvedNames(tasks)
+    this.#forgetNames(shelf)
     this.#names.set(shelf, names)
     this.#nameBytes += names.bytes
-    for (const [oldest, { bytes }] of this.#names) {
+    for (const oldest of this.#names.keys()) {
       if (this.#nameBytes <= MAX_NAME_BYTES) break
-      this.#names.delete(oldest)
-      this.#nameBytes -= bytes
+      this.#forgetNames(oldest)
     }
     return names
+  }
+
+  #forgetNames(shelf: Shelf): void {
+    this.#nameBytes -= this.#names.get(shelf)?.bytes ?? 0
+    this.#names.delete(shelf)
   }
 
   #return(shelf: Shelf): Promise<void> {

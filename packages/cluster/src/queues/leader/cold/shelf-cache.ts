@@ -1,36 +1,35 @@
-import type { Clock, Timer } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
-import { READS_IN_FLIGHT } from '../../model/in-parallel.ts'
+import type { Timer } from '@conclave/core'
+import type { Found } from '../../../store/term-objects.ts'
+import type { TaskId } from '../../../tasks/task-id.ts'
+import { READS_IN_FLIGHT } from '../../../znodes/in-parallel.ts'
 import { shelvedViewsOf, type ShelvedView } from '../../admin/search/task-views.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
-import type { Shelves } from '../../ledger/shelves.ts'
 import { contentOf } from '../../rules/cold/shelving.ts'
+import { SHELF_LIMITS, type ShelfLimits } from '../../shelf/shelf-limits.ts'
+import type { ServiceContext } from '../records/service-context.ts'
+import { ShelfOutlines } from './shelf-outlines.ts'
 
 /** Enough for an exact aggregate, and for a page whose tasks all lie on different shelves. */
 const MAX_BYTES = 64 * 1024 * 1024
 /** The cache is emptied when nobody has used it for this long. */
 const IDLE_MS = 120_000
 
-export interface ShelfCacheOptions {
-  readonly shelves: Shelves
-  readonly objects: TermObjects
-  readonly clock: Clock
-  /** Aborts when the term ends. */
-  readonly signal: AbortSignal
-}
-
 /** Reads shelves, and leaves them in the store. */
 export class ShelfCache {
-  readonly #options: ShelfCacheOptions
+  readonly outlines: ShelfOutlines
+  readonly #options: ServiceContext
   /** The least recently used is first. */
   readonly #cached = new Map<Shelf, readonly ShelvedView[]>()
+  /** The objects of the cached dead letters. A retry selects from a shelf, and then brings it back. */
+  readonly #objects = new WeakMap<readonly ShelvedView[], Found>()
   readonly #reading = new Map<Shelf, Promise<readonly ShelvedView[] | undefined>>()
   readonly #waiting: (() => void)[] = []
   #reads = 0
   #wasUsed = false
   #idleTimer: Timer | undefined
 
-  constructor(options: ShelfCacheOptions) {
+  constructor(options: ServiceContext, limits: ShelfLimits = SHELF_LIMITS) {
+    this.outlines = new ShelfOutlines(limits.ledgerBytes / 4)
     this.#options = options
     options.signal.addEventListener('abort', () => this.#idleTimer?.cancel())
   }
@@ -50,6 +49,24 @@ export class ShelfCache {
     return this.#reading.get(shelf)!
   }
 
+  /** Some tasks have left the shelf, and `rest` has the others. */
+  onPicked(shelf: Shelf, rest: Shelf | undefined, ids: ReadonlySet<TaskId>): void {
+    const others = this.#cached.get(shelf)?.filter(({ id }) => !ids.has(id))
+    this.#cached.delete(shelf)
+    if (others !== undefined && rest !== undefined)
+      this.#cached.set(
+        rest,
+        others.map(task => ({ ...task, shelf: rest })),
+      )
+  }
+
+  /** Like `TermObjects.read`, but it spares the store a second read. */
+  readObject(name: string, onUnreadable: () => void): Promise<Found> {
+    const [, views] = [...this.#cached].find(([shelf]) => shelf.summary.object === name) ?? []
+    const found = views && this.#objects.get(views)
+    return found === undefined ? this.#options.objects.read(name, onUnreadable) : Promise.resolve(found)
+  }
+
   async #read(shelf: Shelf, isKept: boolean): Promise<readonly ShelvedView[] | undefined> {
     if (this.#reads < READS_IN_FLIGHT) this.#reads++
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
@@ -62,9 +79,12 @@ export class ShelfCache {
       else next()
     }
     try {
-      const content = contentOf(shelf, await this.#options.objects.read(shelf.summary.object, passTurn))
+      const found = await this.#options.objects.read(shelf.summary.object, passTurn)
+      const content = contentOf(shelf, found)
       if (typeof content === 'string') return undefined
       const views = shelvedViewsOf(shelf, content)
+      this.outlines.add(shelf.summary.object, content.object.header)
+      if (shelf.summary.state === 'dead') this.#objects.set(views, found)
       if (isKept) this.#cached.set(shelf, views)
       this.#evict()
       return views
@@ -75,10 +95,10 @@ export class ShelfCache {
   }
 
   #evict(): void {
-    const { shelves, clock, signal } = this.#options
+    const { ledger, clock, signal } = this.#options
     let bytes = 0
     for (const shelf of [...this.#cached.keys()].reverse())
-      if (!shelves.has(shelf) || (bytes += shelf.summary.bytes) > MAX_BYTES) this.#cached.delete(shelf)
+      if (!ledger.shelves.has(shelf) || (bytes += shelf.summary.bytes) > MAX_BYTES) this.#cached.delete(shelf)
     if (this.#idleTimer !== undefined || this.#cached.size === 0 || signal.aborted) return
     const check = (): void => {
       if (!this.#wasUsed) this.#cached.clear()

@@ -1,31 +1,21 @@
-import type { TermObjects } from '../../../store/term-objects.ts'
-import type { Damage } from '../../../znodes/damage.ts'
 import type { QueueEffect } from '../../state/effects.ts'
 import type { Loan } from '../../ledger/loans.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
-import type { Shelves } from '../../ledger/shelves.ts'
 import type { TaskTable } from '../../ledger/task-table.ts'
 import { LOST } from '../../model/lost.ts'
-import type { Shelving } from '../../rules/cold/shelving.ts'
 import { describeIds } from '../records/losses.ts'
+import type { ServiceContext } from '../records/service-context.ts'
+import type { ShelfCache } from './shelf-cache.ts'
 
 export type ShelfEffect = Extract<
   QueueEffect,
   { type: 'writeObject' | 'readObject' | 'removeObjects' | 'shelfLost' | 'loanLost' }
 >
 
-export interface ShelfMoverOptions {
-  readonly shelving: Shelving
-  readonly shelves: Shelves
-  readonly tasks: TaskTable
-  readonly objects: TermObjects
-  /** Performs the machine's further effects. */
-  readonly flush: () => void
-  readonly onDamage: ((damage: Damage) => void) | undefined
+export interface ShelfMoverOptions extends ServiceContext {
+  readonly cache: ShelfCache
   /** Gets the `Damage.path` of each object that the ledger no longer names. */
   readonly onReleased?: ((path: string) => void) | undefined
-  readonly onFailure: (error: unknown) => void
-  readonly signal: AbortSignal
 }
 
 /** Performs the reads and writes of `Shelving`. */
@@ -35,27 +25,33 @@ export class ShelfMover {
 
   constructor(options: ShelfMoverOptions) {
     this.#options = options
-    const { shelving, objects, flush } = options
+    const { machine, objects, flush } = options
     const tell = (): void => {
       const { isOpen, isClosing, trouble, obstacle } = objects
-      shelving.store = { isOpen, isClosing, isDown: trouble !== undefined, obstacle }
+      machine.shelving.store = { isOpen, isClosing, isDown: trouble !== undefined, obstacle }
     }
     tell()
     objects.onChange(() => (tell(), flush()))
   }
 
   perform(effect: ShelfEffect): void {
-    const { objects, onDamage } = this.#options
+    const { objects, cache, onDamage } = this.#options
     switch (effect.type) {
       case 'writeObject':
-        return this.#then(objects.write(effect.data), effect.done)
+        return this.#then(objects.write(effect.data), name => {
+          cache.outlines.add(name, effect.data.toString('utf8', 0, effect.data.indexOf('\n')))
+          effect.done(name)
+        })
       case 'readObject':
         return this.#then(
-          objects.read(effect.name, () => this.#then(Promise.resolve(), effect.onUnreadable)),
+          cache.readObject(effect.name, () => this.#then(Promise.resolve(), effect.onUnreadable)),
           effect.done,
         )
       case 'removeObjects':
-        for (const name of effect.names) this.#options.onReleased?.(objects.describe(name))
+        for (const name of effect.names) {
+          cache.outlines.delete(name)
+          this.#options.onReleased?.(objects.describe(name))
+        }
         return objects.remove(effect.names)
       case 'shelfLost': {
         const { shelf, problem } = effect
@@ -67,7 +63,7 @@ export class ShelfMover {
       }
       case 'loanLost': {
         const { loan, problem } = effect
-        const lost = describeLoan(this.#options.tasks, loan)
+        const lost = describeLoan(this.#options.ledger.tasks, loan)
         return onDamage?.({ path: objects.describe(loan.object), problem, lost })
       }
     }
@@ -75,9 +71,10 @@ export class ShelfMover {
 
   /** Drops the shelves whose paths are in `lost`, and tries the other damaged shelves again. */
   repair(lost: ReadonlySet<string>): void {
-    const { shelving, shelves, objects } = this.#options
+    const { machine, ledger, objects } = this.#options
+    const { shelving } = machine
     shelving.loans.repair(object => lost.has(objects.describe(object)))
-    for (const shelf of [...shelves.values()]) {
+    for (const shelf of [...ledger.shelves.values()]) {
       if (lost.has(objects.describe(shelf.summary.object))) shelving.drop(shelf)
       else if (shelving.problemOf(shelf) !== undefined) shelving.onDue(shelf.row)
     }

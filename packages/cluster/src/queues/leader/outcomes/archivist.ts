@@ -1,6 +1,4 @@
-import { deferred, MAX_TIMER_MS, orAborted, type Clock, type Timer } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
-import type { Damage } from '../../../znodes/damage.ts'
+import { deferred, MAX_TIMER_MS, orAborted, type Timer } from '@conclave/core'
 import {
   ARCHIVE_LIMITS,
   ArchiveMachine,
@@ -10,13 +8,14 @@ import {
 import { preparePage, type LoosePage, type MovingPage } from '../../archive/bundle.ts'
 import { isNamed, objectsOf, pruned } from '../../archive/contents.ts'
 import type { Fold } from '../../ledger/fold.ts'
-import type { Ledger } from '../../ledger/ledger.ts'
 import { roomForOutcomes } from '../../ledger/outcome-pages.ts'
 import type { Volume } from '../../ledger/outcome-volumes.ts'
 import type { OutcomePage } from '../../ledger/outcome.ts'
 import { CAPACITY, type Capacity } from '../../model/limits.ts'
+import type { ServiceContext } from '../records/service-context.ts'
+import { Amender, without } from './amender.ts'
 import type { OutcomeArchive } from './outcome-archive.ts'
-import { inParallel } from '../../model/in-parallel.ts'
+import { inParallel } from '../../../znodes/in-parallel.ts'
 import { StoredOutcomes } from './stored-outcomes.ts'
 import { VolumeReader, type ObjectDamage } from './volume-reader.ts'
 import { VolumeWriter, type OpenVolume } from './volume-writer.ts'
@@ -24,19 +23,12 @@ import { VolumeWriter, type OpenVolume } from './volume-writer.ts'
 /** A busy leader folds within this time anyway. */
 const FOLD_DELAY_MS = 1_000
 
-export interface ArchivistOptions {
-  readonly ledger: Ledger
+export interface ArchivistOptions extends Omit<ServiceContext, 'machine' | 'flush'> {
   readonly archive: OutcomeArchive
-  readonly objects: TermObjects
   readonly limits?: { readonly capacity?: Capacity; readonly archive?: ArchiveLimits } | undefined
-  readonly clock: Clock
   /** The time of the queues. */
   readonly now: () => number
   readonly foldSoon: () => void
-  readonly onDamage?: ((damage: Damage) => void) | undefined
-  readonly onFailure: (error: unknown) => void
-  /** Aborts when the term ends. */
-  readonly signal: AbortSignal
 }
 
 /** Does the work of the `ArchiveMachine`, and lets the `OutcomeArchive` find the outcomes in the store. */
@@ -45,6 +37,8 @@ export class Archivist {
   readonly #machine: ArchiveMachine
   readonly #reader: VolumeReader
   readonly #writer: VolumeWriter
+  readonly #amender: Amender
+  #seenVersion = 0
   /** The paths that repairs have named. The merges that follow meet the damage again. */
   readonly #repaired = new Set<string>()
   #finished = deferred()
@@ -60,6 +54,8 @@ export class Archivist {
     this.#machine = new ArchiveMachine(ledger, limits)
     this.#reader = new VolumeReader(objects, damage => this.#onDamage(damage))
     this.#writer = new VolumeWriter(objects, this.#reader, limits)
+    const parts = { machine: this.#machine, reader: this.#reader, writer: this.#writer }
+    this.#amender = new Amender({ ...options, ...parts, free: (names, pages) => this.#free(names, pages) })
     const { scanBytes } = limits
     archive.stored = new StoredOutcomes({ ledger, reader: this.#reader, objects, clock, now, scanBytes })
     objects.onChange(() => this.advance())
@@ -85,6 +81,13 @@ export class Archivist {
     const delayMs = Math.max(0, this.#machine.wakeAtMs - now())
     if (delayMs < Infinity)
       this.#wakeTimer = clock.setTimer(Math.min(delayMs, MAX_TIMER_MS), () => this.advance(), { unref: true })
+  }
+
+  /** A commit is durable. It may have brought amendments. */
+  committed(): void {
+    const { version } = this.#options.ledger.archive.amendments
+    if (version !== this.#seenVersion) this.advance()
+    this.#seenVersion = version
   }
 
   /** A fold has begun, so it has all changes so far. */
@@ -151,6 +154,8 @@ export class Archivist {
         return this.#move(work.pages)
       case 'merge':
         return this.#merge(work.volumes)
+      case 'amend':
+        return this.#amender.run(() => (this.#machine.resumeMoves(), this.advance()))
       case 'prune':
         return this.#prune(work.volumes[0])
       case 'return':
@@ -187,11 +192,15 @@ export class Archivist {
 
   async #prune(volume: Volume): Promise<void> {
     const contents = await this.#reader.contents(volume)
-    const nowMs = Math.floor(this.#options.now())
+    const nowMs = Math.floor(this.#horizonMs)
     if (!this.#machine.isCurrent([volume]) || (contents === undefined && volume.expiresAtMs > nowMs)) return
     const next = contents && pruned(volume, contents, nowMs)
     this.#machine.replace([volume], next)
     this.#free(without(objectsOf(volume, contents), next === undefined ? [] : objectsOf(next, contents)))
+  }
+
+  get #horizonMs(): number {
+    return this.#options.ledger.archive.amendments.horizonAt(this.#options.now())
   }
 
   /** A node of 0.3.0 can lead only while no outcome is in the store. */
@@ -201,11 +210,11 @@ export class Archivist {
   }
 
   async #return(volumes: readonly Volume[]): Promise<void> {
-    const { ledger, archive, limits, now } = this.#options
+    const { ledger, archive, limits } = this.#options
     const sources = await this.#open(volumes)
     const bundles = sources
       .flatMap(({ volume, contents }) => contents.bundles.map(bundle => ({ volume, bundle })))
-      .filter(({ volume, bundle }) => isNamed(volume, bundle) && bundle.expiresAtMs > now())
+      .filter(({ volume, bundle }) => isNamed(volume, bundle) && bundle.expiresAtMs > this.#horizonMs)
       .sort((a, b) => b.bundle.lastMs - a.bundle.lastMs)
     let { bytes, pages: count } = roomForOutcomes(ledger, limits?.capacity ?? CAPACITY)
     const pages: LoosePage[] = []
@@ -259,9 +268,4 @@ export class Archivist {
 
 function namesOf(volumes: readonly OpenVolume[]): string[] {
   return volumes.flatMap(({ volume, contents }) => objectsOf(volume, contents))
-}
-
-function without(names: readonly string[], others: readonly string[]): string[] {
-  const excluded = new Set(others)
-  return names.filter(name => !excluded.has(name))
 }

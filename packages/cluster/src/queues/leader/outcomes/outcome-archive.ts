@@ -7,10 +7,10 @@ import type { Term } from '../../../znodes/duty.ts'
 import type { QueueLayout } from '../../../znodes/layout.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
 import type { Fold } from '../../ledger/fold.ts'
-import { coversAny, firstAbove, lowerBound, type IdRanges } from '../../ledger/id-ranges.ts'
+import { between, coversAny, firstAbove, lowerBound, type IdRanges } from '../../ledger/id-ranges.ts'
 import { readOutcomes, type Outcome, type OutcomePage, type PackedOutcomes } from '../../ledger/outcome.ts'
 import { LOST } from '../../model/lost.ts'
-import { inParallel } from '../../model/in-parallel.ts'
+import { inParallel } from '../../../znodes/in-parallel.ts'
 import type { Located, StoredOutcomes } from './stored-outcomes.ts'
 import { problemOf } from '../records/ledger-loader.ts'
 import type { LedgerWriter } from '../records/ledger-writer.ts'
@@ -22,6 +22,8 @@ interface KnownPage {
   readonly ranges?: IdRanges | undefined
   /** Only until the page is on the servers. */
   data: Buffer | undefined
+  /** It lacks amendments, and stays only for the questions that have begun. */
+  isRetired?: true
 }
 
 export interface FindOptions {
@@ -65,6 +67,18 @@ export class OutcomeArchive {
 
   written({ pages }: Fold): void {
     for (const { number } of pages) if (this.#pages.has(number)) this.#pages.get(number)!.data = undefined
+  }
+
+  /** Later look-ups skip all other pages. */
+  retireAllBut(pages: readonly OutcomePage[]): void {
+    const kept = new Set(pages.map(({ number }) => number))
+    for (const [number, page] of this.#pages) if (!kept.has(number)) page.isRetired = true
+  }
+
+  /** Whether the page may have one of these sorted ids. */
+  mayHave(number: number, sorted: Float64Array): boolean {
+    const page = this.#pages.get(number)
+    return page !== undefined && mayHaveAny(page, sorted)
   }
 
   /** Keeps the present pages and volumes readable during the call, even if they move or merge. */
@@ -148,7 +162,9 @@ export class OutcomeArchive {
   async #findInPages(ids: readonly TaskId[]): Promise<Map<number, Outcome>> {
     const [wanted, sorted] = [new Set(ids), Float64Array.from(ids).sort()]
     const found = new Map<number, Outcome>()
-    const candidates = [...this.#pages].filter(([, page]) => mayHaveAny(page, wanted, sorted)).reverse()
+    const candidates = [...this.#pages]
+      .filter(([, page]) => !page.isRetired && mayHaveAny(page, sorted))
+      .reverse()
     await inParallel(candidates, async ([number]) => {
       if (wanted.size === 0) return
       for (const outcome of await this.#read(number, (data, path) => readOutcomes(data, path, wanted))) {
@@ -166,12 +182,11 @@ export class OutcomeArchive {
     const page = this.#pages.get(number)
     const { ids = [], outcomes = [] } = (await this.use(number, decode)) ?? {}
     if (page !== undefined) page.ids ??= Float64Array.from(ids).sort()
-    return outcomes
+    return this.stored === undefined ? outcomes : outcomes.map(this.stored.amendments.apply)
   }
 }
 
-function mayHaveAny({ ids, ranges }: KnownPage, wanted: ReadonlySet<number>, sorted: Float64Array): boolean {
+function mayHaveAny({ ids, ranges }: KnownPage, sorted: Float64Array): boolean {
   if (ids === undefined) return ranges === undefined || coversAny(ranges, sorted)
-  if (wanted.size > ids.length / 8) return ids.some(id => wanted.has(id))
-  return sorted.some(id => ids[lowerBound(ids, id)] === id)
+  return between(sorted, ids[0] ?? 0, ids.at(-1) ?? 0).some(id => ids[lowerBound(ids, id)] === id)
 }

@@ -8,6 +8,7 @@ import {
   type IndexName,
 } from '../../archive/contents.ts'
 import type { IndexBlock } from '../../archive/index-block.ts'
+import type { Amendments } from '../../ledger/amendments.ts'
 import { between, coversAny } from '../../ledger/id-ranges.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { hashKey } from '../../ledger/outcome-summary.ts'
@@ -15,7 +16,7 @@ import type { Volume } from '../../ledger/outcome-volumes.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import { withinStoreTime, type StoreView } from '../cold/store-time.ts'
-import { inParallel } from '../../model/in-parallel.ts'
+import { inParallel } from '../../../znodes/in-parallel.ts'
 import type { VolumeReader } from './volume-reader.ts'
 
 export interface StoredOutcomesOptions {
@@ -39,16 +40,18 @@ export interface Located {
 /** Reads the outcomes in the store for questions. Each method throws `StoreUnavailableError`. */
 export class StoredOutcomes {
   readonly scanBytes: number
+  readonly amendments: Amendments
   readonly #options: StoredOutcomesOptions
 
   constructor(options: StoredOutcomesOptions) {
     this.scanBytes = options.scanBytes
+    this.amendments = options.ledger.archive.amendments
     this.#options = options
   }
 
   /** The unexpired volumes, the newest first. Their objects stay during `OutcomeArchive.reading`. */
   get volumes(): Volume[] {
-    const nowMs = this.#options.now()
+    const nowMs = this.amendments.horizonAt(this.#options.now())
     return this.#options.ledger.archive.volumes.filter(({ expiresAtMs }) => expiresAtMs > nowMs).reverse()
   }
 
@@ -99,11 +102,11 @@ export class StoredOutcomes {
     const pages = await this.#inTime(this.#options.reader.bundle(volume, bundle), [bundle.object])
     // A cached bundle needs no I/O, and the leader must get its turn between two bundles.
     await new Promise<void>(onNextTurn)
-    return outcomesIn(pages ?? [], bundle.object, ids)
+    return outcomesIn(pages ?? [], bundle.object, ids).map(this.amendments.apply)
   }
 
   isKept(volume: Volume, bundle: BundleEntry): boolean {
-    return isNamed(volume, bundle) && bundle.expiresAtMs > this.#options.now()
+    return isNamed(volume, bundle) && bundle.expiresAtMs > this.amendments.horizonAt(this.#options.now())
   }
 
   async #locateIn(volume: Volume, index: IndexName, sorted: Float64Array): Promise<Located[]> {

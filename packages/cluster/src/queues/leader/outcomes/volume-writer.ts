@@ -1,5 +1,6 @@
 import { onNextTurn } from '@conclave/core'
 import type { TermObjects } from '../../../store/term-objects.ts'
+import { awaitedLater } from '../../../znodes/in-parallel.ts'
 import type { ArchiveLimits } from '../../archive/archive-machine.ts'
 import { encodeBundle, groupPages, type MovingPage } from '../../archive/bundle.ts'
 import {
@@ -75,6 +76,32 @@ export class VolumeWriter {
     return bundles.length === 0 ? undefined : this.#writeVolume(bundles, sources, nowMs)
   }
 
+  /** Writes new contents for the same indexes. Resolves to `undefined` if no bundle is left. */
+  async replaceBundles(
+    { volume, contents: old }: OpenVolume,
+    replacements: ReadonlyMap<BundleEntry, BundleEntry | undefined>,
+  ): Promise<OpenVolume | undefined> {
+    const next = old.bundles.map(each =>
+      replacements.has(each) || !isNamed(volume, each) ? replacements.get(each) : each,
+    )
+    const kept = next.filter(each => each !== undefined)
+    if (kept.length === 0) return undefined
+    // An expired entry holds the position of each bundle that is gone.
+    const contents = {
+      ...old,
+      bundles: old.bundles.map((each, at) => next[at] ?? { ...each, tallies: [], expiresAtMs: 0 }),
+    }
+    const data = encodeContents(contents)
+    const written = {
+      copies: await this.#writeTwice(data),
+      bytes: data.length,
+      ids: volume.ids,
+      atMs: volume.writtenAtMs,
+    }
+    const { indexed, weight } = volume
+    return { volume: { ...newVolume({ ...old, bundles: kept }, written), indexed, weight }, contents }
+  }
+
   async *#blocksOf({ volume, contents }: OpenVolume, index: IndexName): AsyncGenerator<IndexBlock, void> {
     for (const entry of contents[index]) {
       const block = await this.#reader.block(volume, entry)
@@ -128,10 +155,4 @@ export class VolumeWriter {
   #writeTwice(data: Buffer): Promise<Copies> {
     return Promise.all([this.#objects.write(data), this.#objects.write(data)])
   }
-}
-
-/** The term may end before anybody awaits this write. */
-function awaitedLater<T>(write: Promise<T>): Promise<T> {
-  write.catch(() => {})
-  return write
 }

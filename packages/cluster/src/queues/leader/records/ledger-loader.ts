@@ -3,6 +3,7 @@ import { ConclaveError, InvariantError, isCount, parseJson } from '@conclave/cor
 import { hasChecksum } from '../../../znodes/checksum.ts'
 import { CHANGED, FORBIDDEN, MISSING } from '../../../znodes/damage.ts'
 import type { TaskId } from '../../../tasks/task-id.ts'
+import type { Znode } from '../../../znodes/requests.ts'
 import type { LogPosition } from '../../state/commit-log.ts'
 import { checkPage } from '../../ledger/check-page.ts'
 import { restoreManifest, type Manifest } from '../../ledger/fold.ts'
@@ -21,7 +22,7 @@ import {
   Salvage,
   type QueueDamage,
 } from './losses.ts'
-import type { Listing, RecordReader, Znode } from './record-reader.ts'
+import type { Listing, RecordReader } from './record-reader.ts'
 import { joinManifest, newestSpare, partsOfManifest } from './stored-manifest.ts'
 
 /** How many reads are in flight during a takeover. */

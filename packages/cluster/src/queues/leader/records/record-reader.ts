@@ -2,11 +2,12 @@ import { setMaxListeners } from 'node:events'
 import type { ZooKeeper } from '@conclave/client'
 import { orAborted } from '@conclave/core'
 import { ignoring } from '../../../znodes/ignoring.ts'
+import { readAhead } from '../../../znodes/in-parallel.ts'
 import type { QueueLayout } from '../../../znodes/layout.ts'
+import type { Znode } from '../../../znodes/requests.ts'
 import { untilAnswered } from '../../../znodes/until-answered.ts'
 import { partsOf } from './split-records.ts'
 
-export type Znode = Awaited<ReturnType<ZooKeeper['getData']>>
 export type Listing = Awaited<ReturnType<ZooKeeper['getChildren']>>
 
 /** The servers, or a backup. Each method throws like that of a client. */
@@ -47,16 +48,8 @@ export class RecordReader {
   }
 
   /** Yields each path with its read, while the next reads are in flight. */
-  *readAhead(paths: readonly string[], ahead: number): Generator<[string, Promise<Znode | undefined>]> {
-    const reads: Promise<Znode | undefined>[] = []
-    for (const [at, path] of paths.entries()) {
-      for (let next = at + reads.length; next < Math.min(at + ahead, paths.length); next++) {
-        reads.push(this.read(paths[next]!))
-        // The caller may stop at an earlier failure.
-        reads.at(-1)!.catch(() => {})
-      }
-      yield [path, reads.shift()!]
-    }
+  readAhead(paths: readonly string[], ahead: number): Generator<[string, Promise<Znode | undefined>]> {
+    return readAhead(paths, ahead, path => this.read(path))
   }
 
   /** Resolves to `undefined` if the znode is gone. */

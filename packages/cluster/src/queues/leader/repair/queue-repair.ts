@@ -2,7 +2,7 @@
 // in the background. `named-objects.ts` tells which objects the ledger needs, and what their loss costs.
 
 import type { Watcher } from '@conclave/client'
-import { codeOf, isRecord, parseJson } from '@conclave/core'
+import { isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../../znodes/apply-fenced.ts'
 import {
   decodeDamage,
@@ -93,7 +93,8 @@ export class QueueRepair {
   }
 
   report(damage: Damage): void {
-    if (this.#note(damage)) this.#publishSoon()
+    // A read can outlast its term, and the next leader may have merged and deleted the object.
+    if (!this.#signal.aborted && this.#note(damage)) this.#publishSoon()
   }
 
   /** Withdraws the report about an object that is readable or unused. `problem` limits it to one cause. */
@@ -159,11 +160,9 @@ export class QueueRepair {
     } satisfies RepairRequest)
     // The command may have given up, and another may have asked since.
     if ((await untilAnswered(zk, () => zk.exists(layout.repair), this.#signal))?.czxid !== stat!.czxid) return
+    // The command may not have waited.
     await applyFenced(zk, lease.check, [{ op: 'setData', path: layout.repair, data }]).catch(
-      (error: unknown) => {
-        // The command has not waited.
-        if (codeOf(error) !== 'NO_NODE') throw error
-      },
+      ignoring('NO_NODE'),
     )
   }
 

@@ -1,10 +1,11 @@
+import type { KindEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { ShelfObject } from '../../ledger/shelf-object.ts'
-import type { ShelfState } from '../../ledger/shelf.ts'
-import { describeShelved } from '../../ledger/shelved-tasks.ts'
+import type { Shelf, ShelfState } from '../../ledger/shelf.ts'
+import { describeShelved, type ShelfDescription, type ShelfPlace } from '../../ledger/shelved-tasks.ts'
 import type { TaskId, Ticket } from '../../../tasks/task-id.ts'
 import type { Demand } from '../../shelf/demand.ts'
-import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
+import { REWRITE_MS, type ShelfLimits } from '../../shelf/shelf-limits.ts'
 import { findSurplus, shelfStateOf, type LedgerView } from '../../shelf/surplus.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 
@@ -123,9 +124,12 @@ export class Departures {
     const done = (object: string): void => {
       const state = this.#state
       const leaving = this.#unchanged(departure).filter(row => written.has(row))
+      const rewrite = leaving.length < rows.length && {
+        rewriteAtMs: Math.floor(state.ports.now()) + REWRITE_MS,
+      }
       // A node of 0.3.0 may have joined during the write.
       if (leaving.length > 0 && !state.ledger.hasOldReader)
-        shelve(state, leaving, { object, state: departure.state })
+        shelve(state, leaving, { object, state: departure.state, ...rewrite })
       else state.effects.push({ type: 'removeObjects', names: [object] })
       this.#writes--
       this.#hasShelved = true
@@ -135,10 +139,10 @@ export class Departures {
   }
 }
 
-function shelve(state: ColdState, rows: readonly Row[], place: { object: string; state: ShelfState }): void {
-  const { tasks, ready, log, ledger, ports } = state
+function shelve(state: ColdState, rows: readonly Row[], place: ShelfPlace): void {
+  const { tasks, ready, ports } = state
   const kind = tasks.kinds[rows[0]!]!
-  const { summary, header } = describeShelved(tasks, rows, place)
+  const description = describeShelved(tasks, rows, place)
   const orderKeys = new Set<string>()
   for (const row of rows) {
     ready.withdraw(row)
@@ -148,19 +152,29 @@ function shelve(state: ColdState, rows: readonly Row[], place: { object: string;
     ready.order.leave(row)
     orderKeys.add(tasks.orderKeys[row].text)
   }
-  log.beginGroup()
-  const id = (0 - ledger.nextTicket) as TaskId
-  const leadMs = place.state === 'delayed' ? LEAD_MS : 0
-  log.write(
-    ['shelve', id, kind.number, place.state === 'waiting' ? 0 : summary.dueAtMs - leadMs, summary],
-    header,
-  )
-  const row = tasks.rowOf(id)
-  ready.enter(row)
-  ready.place(row, ports.now())
+  writeShelf(state, kind, description)
   for (const key of orderKeys) {
     const first = ready.order.firstOf(kind.queue, key)
     if (first === NONE) ready.shelfWaits.onKeyEmpty(kind, key)
     else ready.reconsiderBehind([first], ports.now())
   }
+}
+
+/** Logs a shelf, and sets its timer. */
+export function writeShelf(
+  { tasks, ready, log, ledger, ports }: ColdState,
+  kind: KindEntry,
+  { summary, header }: ShelfDescription,
+): Shelf {
+  log.beginGroup()
+  const id = (0 - ledger.nextTicket) as TaskId
+  const leadMs = summary.state === 'delayed' ? LEAD_MS : 0
+  log.write(
+    ['shelve', id, kind.number, summary.state === 'waiting' ? 0 : summary.dueAtMs - leadMs, summary],
+    header,
+  )
+  const row = tasks.rowOf(id)
+  ready.enter(row)
+  ready.place(row, ports.now())
+  return ledger.shelves.at(row)!
 }

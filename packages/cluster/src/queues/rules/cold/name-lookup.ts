@@ -1,10 +1,11 @@
 // Finds tasks by their own ids and dedup keys. A function returns a shelf if the answer depends on its
 // content.
 
-import { splitAddress, type TaskAddress } from '../../../tasks/own-id.ts'
+import { innerAddressOf, splitAddress, type TaskAddress } from '../../../tasks/own-id.ts'
 import { parseTaskId, type TaskId } from '../../../tasks/task-id.ts'
 import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
+import { ownIdUntilMsOf } from '../../ledger/expiry.ts'
 import { nameFingerprint, type Names, type NameType } from '../../ledger/fingerprints.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
 import type { KnownNames, NameHolder } from '../../shelf/shelved-names.ts'
@@ -39,6 +40,8 @@ export function resolveAddress(
   const queue = ledger.catalogue.queues.get(name)
   if (queue === undefined) return undefined
   const owner = holderOf(state, queue, 'ownId', ownId, lookup)
+  const inner = owner === undefined ? innerAddressOf(address) : undefined
+  if (inner !== undefined) return resolveAddress(state, inner, lookup)
   const id = parseTaskId(ownId)
   if (owner !== undefined || id === undefined) return owner
   return (tasks.kinds[tasks.rowOf(id)] ?? ledger.shelves.withId(id)?.kind)?.queue === queue ? id : undefined
@@ -74,9 +77,7 @@ function holderOf(
 /** Returns the row that holds this own id at that time, or `NONE`. The timer of a row may not have fired yet. */
 function ownerOf({ tasks }: ColdState, queue: QueueEntry, ownId: string, atMs: number): Row {
   const row = queue.ownIds.get(ownId)
-  if (row === undefined) return NONE
-  const { state, ownIdUntilMs = tasks.dueAtMs[row]! } = tasks.details[row]!
-  return state === undefined || atMs < ownIdUntilMs ? row : NONE
+  return row !== undefined && atMs < ownIdUntilMsOf(tasks.fieldsOf(row)) ? row : NONE
 }
 
 /** The order of `DedupKeys.holderOf`. */

@@ -65,9 +65,10 @@ function runAdd(state: ColdState, row: Row, lookup: Lookup): Shelf | undefined {
 function confirm(state: ColdState, row: Row, atMs: number): void {
   const { tasks } = state
   const [id, { queue }, { debounceKey }] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
-  const latest = debounceKey === undefined ? NONE : (queue.debounceKeys.get(debounceKey) ?? NONE)
-  const isOutdated = latest !== NONE && tasks.placeOf(latest) > tasks.placeOf(row)
-  const replaced = latest === NONE || isOutdated ? NONE : replacedBy(state, queue, debounceKey!, atMs)
+  const latest = state.ready.order.replacementOf(row)
+  const isOutdated = latest !== NONE
+  const replaced =
+    debounceKey === undefined || isOutdated ? NONE : replacedBy(state, queue, debounceKey, atMs)
   if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
   state.log.write(['confirm', id])
   if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[latest])])

@@ -5,8 +5,10 @@
 
 import type { Found } from '../../../store/term-objects.ts'
 import { CHANGED } from '../../../znodes/damage.ts'
+import { changeSinceShelving } from '../../ledger/expiry.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 import { announce } from '../tasks/endings.ts'
+import { pick, unshelve, type Picking } from './picking.ts'
 import { runDeferred } from './run-deferred.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { LOAN_MS } from '../../ledger/fold.ts'
@@ -22,6 +24,8 @@ import { LOOK_AGAIN_MS, lostError, unlessDamaged } from '../../shelf/lost-object
 import type { ShelfLimits } from '../../shelf/shelf-limits.ts'
 
 const MAX_READS = 4
+/** Each pick describes all other tasks of its shelf again. Beyond this many in all, a return is cheaper. */
+const MAX_DESCRIBED = 65_536
 
 /** See `TermObjects`. */
 export interface StoreState {
@@ -46,6 +50,8 @@ export class Shelving {
   readonly #asked = new Map<Shelf, Set<() => void>>()
   /** What is wrong with the object of a shelf. */
   readonly #problems = new Map<Shelf, string>()
+  /** How many tasks the picks from a shelf's object have described. */
+  readonly #described = new WeakMap<Shelf, number>()
   #store: StoreState = { isOpen: false, isClosing: false, isDown: false }
 
   /** `ReadyTasks` must have placed the tasks. */
@@ -126,11 +132,27 @@ export class Shelving {
     return this.#asked.has(shelf)
   }
 
+  /** Whether `pick` may take tasks off the shelf. If not, the shelf must return. */
+  mayPick(shelf: Shelf): boolean {
+    const { ledger, deferred, load } = this.#state
+    const troubled = [this.#returning, this.#unreadable, this.#asked, this.#problems, this.#demand.urgent]
+    if (troubled.some(shelves => shelves.has(shelf)) || deferred.waitFor(shelf)) return false
+    return !ledger.hasOldReader && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
+  }
+
+  /** See `picking.ts`. */
+  pick(shelf: Shelf, picking: Picking): Shelf | undefined {
+    const rest = pick(this.#state, shelf, picking)
+    if (rest !== undefined) this.#described.set(rest, (this.#described.get(shelf) ?? 0) + rest.summary.count)
+    return rest
+  }
+
   /** The timer of a shelf's row has fired. */
   onDue(row: Row): void {
     const shelf = this.#state.ledger.shelves.at(row)!
     const { state, dueAtMs } = shelf.summary
-    const isExpired = state === 'remembered' && dueAtMs <= this.#state.ports.now()
+    const isCurrent = changeSinceShelving(this.#state.tasks.fieldsOf(row)) === undefined
+    const isExpired = state === 'remembered' && isCurrent && dueAtMs <= this.#state.ports.now()
     if (isExpired && !this.#state.deferred.waitFor(shelf)) return this.drop(shelf)
     this.#demand.urgent.add(shelf)
     this.#state.ready.shelfWaits.add(shelf)
@@ -139,7 +161,7 @@ export class Shelving {
   /** Gives up the tasks of a shelf, without an outcome. */
   drop(shelf: Shelf): void {
     const state = this.#state
-    const waiting = this.#unshelve(shelf)
+    const waiting = unshelve(state, shelf)
     if (shelf.isLive) for (const id of shelf.ids()) announce(state, id, 'failed', lostError(id))
     state.ready.reconsiderBehind(waiting, state.ports.now())
     // A review is expensive, and dead letters block no task. So skip it for their shelves.
@@ -182,7 +204,7 @@ export class Shelving {
   }
 
   #next(): Shelf | undefined {
-    const { ledger, deferred, load } = this.#state
+    const { ledger, deferred, load, ready } = this.#state
     const isBusy = (shelf: Shelf): boolean =>
       this.#returning.has(shelf) ||
       this.#unreadable.has(shelf) ||
@@ -194,7 +216,7 @@ export class Shelving {
     // In a full ledger, even requested shelves wait until the writes in flight have made room.
     return (
       (this.#hasRoom || !this.#isMakingRoom
-        ? (firstOf(this.#asked.keys()) ?? firstOf(deferred.shelves))
+        ? (firstOf(this.#asked.keys()) ?? firstOf(deferred.shelves) ?? firstOf(ready.shelfWaits.blocking))
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
@@ -225,7 +247,7 @@ export class Shelving {
   #return(shelf: Shelf, { object, goneRows }: ShelfContent): void {
     const state = this.#state
     const { tasks, log, ready, ports } = state
-    const waiting = this.#unshelve(shelf)
+    const waiting = unshelve(state, shelf)
     // A damaged log may have given the kind another number than the object has.
     log.write(['return', shelf.summary.object, shelf.kind.number, goneRows], object.header)
     tasks.loans.named(shelf.summary.object)!.content = object
@@ -235,16 +257,6 @@ export class Shelving {
     ready.enterAmong(rows, waiting, ports.now())
     this.returnedBytes += shelf.summary.bytes
     this.#finish(shelf)
-  }
-
-  /** Begins a group of records. Returns the rows that have waited for the shelf. */
-  #unshelve(shelf: Shelf): Row[] {
-    const { tasks, log, ready } = this.#state
-    const waiting = ready.shelfWaits.release(shelf)
-    ready.withdraw(shelf.row)
-    log.beginGroup()
-    log.write(['unshelve', tasks.ids[shelf.row]!])
-    return waiting
   }
 
   #finish(shelf: Shelf): void {

@@ -241,7 +241,7 @@ function cycleOf(state: AdmissionState, parent: Row, { child, placing }: ChildRe
   for (const row of awaited) {
     if (row === parent)
       return 'the orderKey of the child belongs to a task that waits for the child, so neither could ever end'
-    for (const each of liveChildrenOf(state, row)) awaited.add(order.firstBefore(each))
+    for (const each of liveChildrenOf(state, row)) awaited.add(order.blockerOf(order.firstBefore(each)))
   }
   return undefined
 }

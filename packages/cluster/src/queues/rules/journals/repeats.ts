@@ -45,9 +45,9 @@ export function writeRevival(state: LogState, row: Row): void {
 }
 
 function repeatedByRetry({ tasks }: LedgerState, row: Row): JournalEntry[] {
-  const { journal, error } = tasks.details[row]!
+  const { journal, error, hasNoCause } = tasks.details[row]!
   if (journal === undefined) return []
-  if (journal.entries.some(({ isCause }) => isCause))
+  if (hasNoCause || journal.entries.some(({ isCause }) => isCause))
     return repeatedOf(journal, ({ isCause }) => isCause === true)
   // A worker of an earlier release names no causes. Find the entry that has the task's error.
   const { name, message } = JSON.parse(error!) as TaskError

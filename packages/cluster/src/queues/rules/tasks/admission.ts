@@ -106,7 +106,7 @@ export function admitFrame(
     const [number, placing] = typeof item === 'number' ? [item] : item
     const options = frame.kinds[number]!
     if (full.size > 0 && full.has(options.queue)) continue
-    const kind = (kinds[number] ??= internKind(state, options, isForced))
+    const kind = (kinds[number] ??= frame.whyFull ?? internKind(state, options, isForced))
     const status =
       typeof kind === 'string'
         ? ([index, 'full', kind] as const)
@@ -142,11 +142,14 @@ export function addTask(state: AdmissionState, task: NewTask): void {
     const dedupUntilMs = dedupMs === undefined ? undefined : Math.ceil(atMs + dedupMs)
     const details: Details = { key, dedupKey, dedupUntilMs, debounceKey, trace, inputOwner, parentId }
     if (ownId !== undefined) details.ownId = ownId
+    if (placing?.maxLosses !== undefined) details.maxLosses = placing.maxLosses
+    if (placing?.retentionMs !== undefined) details.retentionMs = placing.retentionMs
+    if (placing?.deadLetterMs !== undefined) details.deadLetterMs = placing.deadLetterMs
     if (task.errand !== undefined) details.errand = task.errand
     if (options !== undefined) details.options = options
     if (placing?.atMs !== undefined) details.hasFixedStart = state.log.open.needsServerTime = true
     if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
-    // A debounced task must wait until the running task with its key has ended.
+    if (debounceKey !== undefined && placing?.orderKey === undefined) details.isUnordered = true
     const head = ['add', id, kind.number, dueAtMs, placing?.orderKey ?? debounceKey ?? null] as const
     const hasDetails = Object.values(details).some(value => value !== undefined)
     state.log.writeAt(inboxAtMs, hasDetails ? [...head, details] : head, input)
@@ -211,8 +214,10 @@ function applyCommand(
     const problem = isForced ? undefined : queueProblem(state, command.queue)
     if (problem !== undefined) return [[index, 'refused', problem]]
     const queue = state.ledger.catalogue.queue(command.queue)
-    const before = queue.settings
-    state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes)])
+    const { settings: before, periodChanges } = queue
+    const sinceMs = inboxAtMs ?? Math.floor(state.ports.now())
+    state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes), null, sinceMs])
+    if (queue.periodChanges !== periodChanges) state.ready.moveExpiries(queue)
     auditSettings(state, command)
     state.ready.reconsider(queue)
     if (isStricter(queue.settings, before)) {

@@ -1,4 +1,4 @@
-import { clip } from '../../../tasks/attempt-log.ts'
+import { clip, durableProgressOf } from '../../../tasks/attempt-log.ts'
 import { summaryOf, type TaskError } from '../../../tasks/task-error.ts'
 import type { AttemptLog } from '../../../tasks/task-event.ts'
 import type { Row } from '../../ledger/columns.ts'
@@ -42,6 +42,7 @@ export function noteAttempt(
 ): void {
   const endedAtMs = Math.floor(state.ports.now())
   const running = runMs === undefined ? runningAttemptOf(state, row) : undefined
+  const progress = durableProgressOf(state.running.progress.get(state.tasks.tickets[row]!))
   const note: AttemptNote = {
     type: 'attempt',
     attempt: numberOf(state, row),
@@ -50,7 +51,7 @@ export function noteAttempt(
     endedAtMs,
     workerId: workerId || running?.workerId,
     codeVersion: codeVersion ?? running?.codeVersion,
-    log,
+    log: log ?? (progress && { lines: [], progress }),
   }
   // The last note needs no room, because the task is about to leave the ledger.
   const isLast = end === 'succeeded' || end === 'cancelled'

@@ -30,7 +30,7 @@ export interface Failure extends AttemptReport {
 export function endTask(
   state: EndingState,
   row: Row,
-  [status, value]: [OutcomeStatus, string],
+  [status, value, runMs]: [status: OutcomeStatus, value: string, runMs?: number],
   workerId = '',
 ): void {
   const { tasks, log } = state
@@ -41,14 +41,20 @@ export function endTask(
   leave(state, row, workerId)
   const input = state.ledger.unloggedInputOf(row)
   if (input !== undefined) log.write(['input', id], input)
-  if (isLazy) log.writeLazily(['end', id, status], value)
-  else log.write(['end', id, status], value)
+  const isImplied = runMs === undefined || log.impliesRunMs(runMs)
+  const record: LogRecord = isImplied ? ['end', id, status] : ['end', id, status, runMs]
+  if (isLazy) log.writeLazily(record, value)
+  else log.write(record, value)
   announce(state, id, status, value)
   releaseJobs(state, id)
   const remembered = (details?.dedupKey ?? details?.ownId) === undefined ? NONE : tasks.rowOf(id)
   if (remembered === NONE) return
   // A cancelled task frees its dedup key, because its work is still to do.
-  if (status === 'cancelled' && details!.ownId === undefined) log.write(['remove', id])
+  const isFree =
+    details!.ownId === undefined
+      ? status === 'cancelled'
+      : tasks.dueAtMs[remembered]! <= state.ledger.atMs && !state.ledger.hasOldReader
+  if (isFree) log.write(['remove', id])
   else state.unwritten.hold(remembered)
 }
 
@@ -61,38 +67,35 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
   const { kind, queue } = tasks.kinds[row]!
   const details = tasks.details[row]
   const attempt = (details?.attempts ?? 0) + 1
+  const deadLetterMs = details?.deadLetterMs ?? queue.settings.deadLetterMs
   const isFull = state.load.fill > RESERVE || queue.countedBytes > RESERVE * queue.settings.maxBytes
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
   const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random)
-  let retryAtMs: number | undefined
+  state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {
-    retryAtMs = atMs + planned.waitMs
     const retry = {
       attempts: planned.attempts,
-      dueAtMs: retryAtMs,
+      dueAtMs: atMs + planned.waitMs,
       doubts: planned.doubts,
+      losses: planned.losses,
       // A lost attempt repeats no failed step: it may have caught the failure, and acted on it.
       dropped: cause === 'thrown' ? dropForNextAttempt(state, row, causes) : [],
     }
     requeue(state, row, retry, { error, workerId })
   } else if (queue.name === CALLS_QUEUE)
     endTask(state, row, ['failed', toCallError(error, workerId)], workerId)
-  else if (queue.settings.deadLetterMs === 0) endTask(state, row, ['failed', error], workerId)
+  else if (deadLetterMs === 0) endTask(state, row, ['failed', error], workerId)
   else {
     tellParent(state, row, ['failed', error])
     leave(state, row, workerId)
-    const bury = ['bury', id, atMs + queue.settings.deadLetterMs] as const
+    const bury = ['bury', id, atMs + deadLetterMs] as const
     log.write(causes === undefined ? bury : [...bury, [...causes.unhandled, ...causes.others]], error)
     announce(state, id, 'failed', error)
     state.unwritten.hold(row)
   }
   log.open.needsZxid = true
-  const leadMs = state.ready.leadMs()
-  const times = { atMs: atMs - leadMs, retryAtMs: retryAtMs === undefined ? undefined : retryAtMs - leadMs }
-  const failure = { id, queue: kind.queue, task: kind.task, attempt, workerId, ...times }
-  for (const effect of state.subscribers.reportFailure(failure, error)) state.effects.whenDurable(effect)
 }
 
 /**
@@ -113,7 +116,7 @@ export function cancelTask(state: EndingState, root: Row, by?: string): void {
   }
 }
 
-/** Withdraws a task that ends, aborts its attempt, and lets the next task of its order key go on. */
+/** Withdraws a task that ends, aborts its attempt, and lets the next tasks of its order key and its debounce key go on. */
 export function leave(state: EndingState, row: Row, workerId: string): void {
   const { ready } = state
   if (workerId === '' && state.running.mayRun(row)) {
@@ -125,6 +128,9 @@ export function leave(state: EndingState, row: Row, workerId: string): void {
   state.running.release(row, workerId)
   const next = ready.leave(row)
   if (next !== NONE) state.unwritten.hold(next)
+  const key = state.tasks.details[row]?.debounceKey
+  const debounced = key === undefined ? NONE : state.tasks.kinds[row]!.queue.debounceKeys.after(key, row)
+  if (debounced !== NONE && ready.phaseOf(debounced) === Phase.behind) state.unwritten.hold(debounced)
 }
 
 /** Ends an attempt, and lets its task wait for the next attempt. `error` is JSON. */
@@ -150,10 +156,10 @@ export function announce(state: EndingState, id: TaskId, status: OutcomeStatus, 
  * because a worker's death would fail the task for good.
  */
 export function isAwaited({ tasks, subscribers }: EndingState, row: Row): boolean {
-  const { ids, kinds, details, orderKeys } = tasks
+  const { ids, kinds, details } = tasks
   const { parentId, dedupKey, ownId, attempts = 0 } = details[row] ?? {}
   const { concurrency, keyConcurrency } = kinds[row]!.queue.settings
-  if ((orderKeys[row] ?? parentId ?? dedupKey ?? ownId ?? concurrency ?? keyConcurrency) !== undefined)
+  if (tasks.isSerial(row) || (parentId ?? dedupKey ?? ownId ?? concurrency ?? keyConcurrency) !== undefined)
     return true
   return attempts + 1 >= tasks.optionsOf(row).attempts || subscribers.isWatched(ids[row]!)
 }

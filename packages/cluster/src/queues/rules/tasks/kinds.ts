@@ -40,7 +40,9 @@ function findKind(state: AdmissionState, given: TaskKind): KindEntry | undefined
 /** Returns the options that a task must keep itself, because its kind lacks them. */
 export function ownOptionsOf(entry: KindEntry, given: RunOptions): RunOptions | undefined {
   const { attempts, priority, timeoutMs, backoff } = given
-  return entry.kind.isMixed ? { attempts, priority, timeoutMs, backoff } : undefined
+  // All releases must agree on the id of a kind, so the jitter is no part of it.
+  const hasOtherJitter = backoff?.jitter !== entry.kind.backoff?.jitter
+  return entry.kind.isMixed || hasOtherJitter ? { attempts, priority, timeoutMs, backoff } : undefined
 }
 
 /** Finds or creates the kind for these options. Returns the reason if the cluster has too many kinds. */

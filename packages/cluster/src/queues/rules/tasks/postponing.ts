@@ -1,10 +1,28 @@
 import { splitCauses } from '../../../tasks/failure-causes.ts'
 import type { Postponement } from '../../../tasks/retry-later.ts'
 import type { Row } from '../../ledger/columns.ts'
-import { WHOLE_QUEUE } from '../../ledger/catalogue.ts'
+import { WHOLE_QUEUE, type EndedHolds, type QueueEntry } from '../../ledger/catalogue.ts'
 import type { WaitState } from '../../state/queue-state.ts'
 import { requeue, shorten } from './endings.ts'
 import { dropForNextAttempt } from '../journals/repeats.ts'
+
+function keyOf({ tasks }: WaitState, row: Row): string | undefined {
+  return tasks.details[row]?.key ?? tasks.orderKeys[row]?.text
+}
+
+/** Lets the tasks go on that a `RetryLaterError` of another task has held back. */
+export function endHolds({ log, ready }: WaitState, queue: QueueEntry, ended: EndedHolds): void {
+  log.write(['settings', queue.name, queue.stored, ended])
+  ready.turns.endHolds(queue, ended.key)
+}
+
+/** A postponed task must run now, so the hold that it has asked for ends. Call this before its time changes. */
+export function endOwnHold(state: WaitState, row: Row): void {
+  const { queue } = state.tasks.kinds[row]!
+  for (const key of [WHOLE_QUEUE, keyOf(state, row)])
+    if (key !== undefined && queue.holds.get(key) === state.tasks.dueAtMs[row])
+      endHolds(state, queue, { key })
+}
 
 /** Handles a `RetryLaterError`. The attempt does not count, and the task's key or queue may wait too. */
 export function postponeTask(
@@ -15,11 +33,10 @@ export function postponeTask(
 ): void {
   const { tasks, ports, ready } = state
   const { queue } = tasks.kinds[row]!
-  const { attempts = 0, doubts, key } = tasks.details[row] ?? {}
+  const { attempts = 0, doubts } = tasks.details[row] ?? {}
   const { error, causes } = splitCauses(json)
   const dueAtMs = Math.ceil(ports.now() + delayMs)
-  // The tasks of an order key wait behind this task anyway.
-  const hold = { task: undefined, key, queue: WHOLE_QUEUE }[scope]
+  const hold = { task: undefined, key: keyOf(state, row), queue: WHOLE_QUEUE }[scope]
   const dropped = dropForNextAttempt(state, row, causes)
   requeue(state, row, { attempts, dueAtMs, doubts, dropped, hold }, { error: shorten(error), workerId })
   if (hold === undefined) return

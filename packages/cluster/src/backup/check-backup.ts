@@ -1,0 +1,13 @@
+import { nodeDisk } from '@conclave/core'
+import type { BackupInfo } from './backup-records.ts'
+
+/** Reads a whole backup, and returns what it contains and `lacks`. Throws `CORRUPT_BACKUP` if the file is cut or damaged. */
+export async function checkBackup(
+  file: string,
+  options: { readonly signal?: AbortSignal | undefined } = {},
+): Promise<BackupInfo> {
+  // The reader needs every stored format, which applications need not load.
+  const { BackupReader } = await import('./backup-reader.ts')
+  await using backup = await BackupReader.open(nodeDisk, file, options.signal)
+  return backup.info
+}

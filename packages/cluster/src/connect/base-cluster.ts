@@ -1,0 +1,163 @@
+import type { ZooKeeper } from '@conclave/client'
+import { Lifecycle } from '@conclave/core'
+import { resolveCall, type CallOptions } from '../calls/call-options.ts'
+import type { CallRequest } from '../calls/caller.ts'
+import { DurableCalls } from '../calls/durable-call.ts'
+import { JOB_RULES, resolveJobOptions } from '../jobs/job-options.ts'
+import type { JobRecord } from '../jobs/job-record.ts'
+import type { JobSpecification } from '../jobs/job-upload.ts'
+import type { Job } from '../jobs/job.ts'
+import { checkJobId, type SubmittedJob } from '../jobs/job-submission.ts'
+import { TaskNotFoundError } from '../queues/model/errors.ts'
+import { ConnectedQueue } from '../queues/client/connected-queue.ts'
+import type { QueueConnection } from '../queues/client/queue-connection.ts'
+import type { Queue, QueueOptions } from '../queues/client/queue.ts'
+import { TaskHandle, type QueuedTask } from '../queues/client/queued-task.ts'
+import { queuesOf, type Queues } from '../queues/client/queues.ts'
+import type { ScheduleDefinition, Schedules, ScheduleTaskOptions } from '../schedules/schedules.ts'
+import { parseAddress } from '../tasks/own-id.ts'
+import { parseTaskId } from '../tasks/task-id.ts'
+import type { CloseWorkerOptions, StartWorker } from '../tasks/queue-worker.ts'
+import type { TaskInput, TaskName, TaskOutput } from '../tasks/task.ts'
+import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
+import { decodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
+import type { SubmitOptions } from './cluster.ts'
+import { checkTaskName } from '../tasks/task-names.ts'
+
+const SUBMIT_RULES: Rules<SubmitOptions> = {
+  ...JOB_RULES,
+  maxAttempts: UNCHECKED,
+  jobId: UNCHECKED,
+  budgetBytes: UNCHECKED,
+  signal: UNCHECKED,
+}
+
+/** The workers of a connection, which `queue.work` starts. */
+export interface ConnectionWorkers {
+  readonly work: StartWorker
+  readonly isUsed: boolean
+  /** Calls `disconnect` when all workers have closed. */
+  close(options: CloseWorkerOptions | boolean, disconnect: () => Promise<void>): Promise<void>
+}
+
+/** The part of a `Cluster` that is the same on the servers and through a hub. */
+export abstract class BaseCluster<Tasks> {
+  readonly zk: ZooKeeper
+  readonly queues: Queues
+  abstract readonly schedules: Schedules
+  readonly #queues: QueueConnection
+  readonly #workers: ConnectionWorkers
+  readonly #durableCalls: DurableCalls
+  readonly #lifecycle: Lifecycle
+
+  constructor(queues: QueueConnection, workers: ConnectionWorkers) {
+    this.zk = queues.source.zk
+    this.queues = queuesOf(queues)
+    this.#queues = queues
+    this.#workers = workers
+    this.#durableCalls = new DurableCalls(queues)
+    this.#lifecycle = new Lifecycle(`the connection to cluster ${queues.source.layout.cluster}`)
+    this.#lifecycle.start()
+  }
+
+  async submit<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
+    task: Name | `${string}#${Name}`,
+    inputs: Iterable<TaskInput<Tasks, Name>> | AsyncIterable<TaskInput<Tasks, Name>>,
+    options: SubmitOptions & { readonly encoding?: Encoding | undefined } = {},
+  ): Promise<Job<TaskOutput<Tasks, Name, Encoding>>> {
+    this.#lifecycle.assertOpen()
+    return this.submitJob(task, inputs, options)
+  }
+
+  async call<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
+    task: Name | `${string}#${Name}`,
+    input?: TaskInput<Tasks, Name>,
+    options: CallOptions & { readonly encoding?: Encoding | undefined } = {},
+  ): Promise<TaskOutput<Tasks, Name, Encoding>> {
+    this.#lifecycle.assertOpen()
+    const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.hub?.outageMs)
+    if (!durable) return (await this.callNode(request)) as TaskOutput<Tasks, Name, Encoding>
+    return this.#durableCalls.call(request, (attempts, signal) =>
+      this.submit<Name, Encoding>(task, [decodeValue(request.input) as TaskInput<Tasks, Name>], {
+        attempts,
+        encoding: options.encoding,
+        signal,
+      }),
+    )
+  }
+
+  async schedule<Name extends TaskName<Tasks>>(
+    name: string,
+    times: string,
+    task: Name | `${string}#${Name}`,
+    input?: TaskInput<Tasks, Name>,
+    options: ScheduleTaskOptions = {},
+  ): Promise<void> {
+    this.#lifecycle.assertOpen()
+    await this.setSchedule(name, { ...options, times, task, input })
+  }
+
+  queue<QueueTasks>(name: string, options: QueueOptions = {}): Queue<QueueTasks> {
+    return new ConnectedQueue(
+      this.#queues,
+      name,
+      options,
+      async (...work) => {
+        this.#lifecycle.assertOpen()
+        return this.#workers.work(...work)
+      },
+      () => this.schedules.list(),
+    )
+  }
+
+  task<Output>(id: string): QueuedTask<Output> {
+    const reference = parseTaskId(id) ?? parseAddress(id)
+    if (reference === undefined)
+      throw new TaskNotFoundError(
+        id,
+        `'${id}' is not the id of a task, such as 12-345; write an own id as queue/id`,
+      )
+    return new TaskHandle(this.#queues, reference)
+  }
+
+  unusedOwners(owners: readonly string[]): Promise<readonly string[]> {
+    return this.#queues.unusedOwners(owners)
+  }
+
+  async close(options: CloseWorkerOptions | boolean = {}): Promise<void> {
+    const disconnect = (): Promise<void> => this.#lifecycle.close(() => this.disconnect(this.#queues.close()))
+    // The last handlers may still need the connection.
+    return this.#workers.isUsed ? this.#workers.close(options, disconnect) : disconnect()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  protected assertOpen(): void {
+    this.#lifecycle.assertOpen()
+  }
+
+  protected abstract submitJob<Output>(
+    task: string,
+    inputs: Iterable<unknown> | AsyncIterable<unknown>,
+    options: SubmitOptions,
+  ): Promise<Job<Output>>
+  protected abstract callNode(request: CallRequest): Promise<unknown>
+  protected abstract setSchedule(name: string, definition: ScheduleDefinition): Promise<void>
+  protected abstract disconnect(queuesClosed: Promise<void>): Promise<void>
+}
+
+/** Throws `UsageError`. */
+export function specificationOf(task: string, options: SubmitOptions): JobSpecification {
+  checkByRules('submit', options, SUBMIT_RULES)
+  const { jobId, budgetBytes: _budget, signal: _signal, maxAttempts, ...jobOptions } = options
+  checkTaskName(task)
+  if (jobId !== undefined) checkJobId(jobId)
+  return { task, ...resolveJobOptions({ ...jobOptions, attempts: jobOptions.attempts ?? maxAttempts }) }
+}
+
+export function submittedJobOf(jobId: string, { taskCount, state, submittedAtMs }: JobRecord): SubmittedJob {
+  // A submitter before 0.5.0 changes the time when its upload ends.
+  return { jobId, taskCount, submittedAtMs: state === 'uploading' ? undefined : submittedAtMs }
+}

@@ -1,0 +1,148 @@
+// A broken link is no death. An absent worker keeps its exclusive tasks until it is gone, and its other tasks until another
+// worker can run them. A new leader does not know the tasks of an absent worker, so the queues reserve all that it may have.
+
+import type { WorkerPayload } from '../members/worker-payload.ts'
+import type { Loss } from '../tasks/retry-rules.ts'
+import type { Agenda } from './agenda.ts'
+import type { Backlog, BacklogSpec } from './backlog.ts'
+import { lossesOf, type HeldTask } from './held-tasks.ts'
+import type { WorkerLoad } from './worker-load.ts'
+import { FIRST_LINKS_MS, type WorkerTable } from './worker-table.ts'
+
+/** How long a worker with recorded tasks has to link to a new leader, or to appear in the registry. */
+const MISSING_MS = 2_000
+
+/** A node that was in the registry at the start of the term, and has not linked since. */
+export interface Absentee {
+  readonly payload: WorkerPayload
+  /** It is probably dead, so only exclusive tasks wait for it. */
+  isSuspected: boolean
+}
+
+export interface AbsencePorts {
+  /** Replaces the reservations. This may change any backlog. */
+  readonly reserveFor: (absentees: readonly Absentee[]) => void
+  /** The worker has lost attempts that did not count. */
+  readonly onSpared: (worker: WorkerLoad, backlog: Backlog) => void
+}
+
+/** The part of the `DispatchMachine` for workers without a link. */
+export class Absences {
+  readonly #agenda: Agenda
+  readonly #table: WorkerTable
+  readonly #ports: AbsencePorts
+  readonly #registered = new Set<string>()
+  readonly #absentees = new Map<string, Absentee>()
+  /** Decided once for each worker, because the remaining tasks would otherwise seem to have run alone. */
+  readonly #losses = new WeakMap<WorkerLoad, readonly [HeldTask, Loss][]>()
+  /** A thousand workers may return one by one, so most changes wait for the next check. */
+  #reservations: 'current' | 'outdated' | 'due' = 'current'
+
+  constructor(agenda: Agenda, table: WorkerTable, ports: AbsencePorts) {
+    this.#agenda = agenda
+    this.#table = table
+    this.#ports = ports
+  }
+
+  get hasAbsentees(): boolean {
+    return this.#absentees.size > 0
+  }
+
+  get needsCheck(): boolean {
+    return this.#reservations !== 'current' || this.#table.hasUnlinked
+  }
+
+  /** With `payload`, the node may have tasks that no leader has recorded. */
+  onFound(nodeId: string, payload: WorkerPayload | undefined): void {
+    if (payload !== undefined && !this.#registered.has(nodeId)) {
+      this.#absentees.set(nodeId, { payload, isSuspected: false })
+      this.#reservations = 'due'
+    }
+    this.#registered.add(nodeId)
+  }
+
+  /** The leader knows the tasks of this node, or that it has none. */
+  onKnown(nodeId: string): void {
+    if (!this.#absentees.delete(nodeId) || this.#reservations === 'due') return
+    this.#reservations = this.#absentees.size === 0 ? 'due' : 'outdated'
+  }
+
+  onAbsent(nodeId: string, isSuspected: boolean, nowMs: number): void {
+    const absentee = this.#absentees.get(nodeId)
+    if (absentee !== undefined && isSuspected) [absentee.isSuspected, this.#reservations] = [true, 'due']
+    const workers = this.#table.neighboursOf(nodeId).filter(({ linked }) => !linked)
+    for (const worker of workers) worker.isAbsent = true
+    this.#loseMovable(workers, spec => isSuspected || this.#hasTaker(spec, nowMs))
+  }
+
+  /** The pools of a node go with it. */
+  onGone(workerId: string): void {
+    const gone = this.#table
+      .neighboursOf(workerId)
+      .filter(each => each.workerId === workerId || each.nodeId === workerId)
+    this.#registered.delete(workerId)
+    this.onKnown(workerId)
+    this.#table.stopAwaiting(workerId)
+    for (const worker of gone) this.#table.remove(worker.workerId)
+    this.lose(gone)
+  }
+
+  check(nowMs: number): void {
+    if (this.#reservations === 'outdated') this.#reservations = 'due'
+    for (const worker of [...this.#table.workers.values()]) {
+      const missingMs = nowMs - Math.max(worker.missingSinceMs ?? Infinity, this.#table.foundAtMs)
+      if (worker.isAbsent) this.#loseMovable([worker], spec => this.#hasTaker(spec, nowMs))
+      else if (missingMs >= MISSING_MS && !this.#registered.has(worker.nodeId)) this.onGone(worker.workerId)
+    }
+  }
+
+  /** Call this before each assignment. */
+  reserve(nowMs: number): void {
+    if (this.#reservations !== 'due') return
+    this.#reservations = 'current'
+    this.#ports.reserveFor([...this.#absentees.values()])
+    for (const { backlog } of this.#agenda.all()) this.#agenda.touch(backlog.spec.id)
+    this.#agenda.update(nowMs)
+  }
+
+  /** The workers belong to one node. */
+  lose(workers: readonly WorkerLoad[], isLost: (task: HeldTask) => boolean = () => true): void {
+    const hasSuspect = workers.some(({ suspects }) => suspects.size > 0)
+    for (const worker of workers)
+      if (!this.#losses.has(worker)) this.#losses.set(worker, lossesOf(worker, hasSuspect).reverse())
+    for (const worker of workers) {
+      const spared = new Set<Backlog>()
+      for (const [task, loss] of this.#losses.get(worker)!) {
+        const { spec, item } = task
+        if (!worker.has(spec.id, item[0]) || !isLost(task)) continue
+        worker.remove(spec.id, item[0])
+        const entry = this.#agenda.touch(spec.id)
+        if (entry?.backlog.isAssigned(item[0]) !== true || this.#table.isInFlight(spec.id, item[0])) continue
+        entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion)
+        // The lost tasks come first, but other tasks may start while the loss is being recorded.
+        entry.cautiousStarts += 2
+        if (loss !== 'lostAlone' && !spec.isAtMostOnce) spared.add(entry.backlog)
+      }
+      // An attempt that has not counted would be lost again under the next leader.
+      for (const backlog of spared) this.#ports.onSpared(worker, backlog)
+    }
+  }
+
+  #loseMovable(workers: readonly WorkerLoad[], isWanted: (spec: BacklogSpec) => boolean): void {
+    const specs = workers.flatMap(({ inFlight }) => [...inFlight].map(({ spec }) => spec))
+    const wanted = new Set(specs.filter(isWanted).map(({ id }) => id))
+    this.lose(
+      workers,
+      ({ spec, item }) =>
+        wanted.has(spec.id) && this.#agenda.peek(spec.id)?.backlog.isExclusive(item) !== true,
+    )
+    for (const { workerId, inFlightCount } of workers) if (inFlightCount === 0) this.#table.remove(workerId)
+  }
+
+  /** After a common outage, the first worker that returns must not take the tasks of all others. */
+  #hasTaker(spec: BacklogSpec, nowMs: number): boolean {
+    for (const worker of this.#table.workers.values())
+      if (worker.canRun(spec) && nowMs - worker.linkedAtMs >= FIRST_LINKS_MS) return true
+    return false
+  }
+}

@@ -1,0 +1,188 @@
+import { ClosedError, codeOf, TimeoutError, uuid } from '@conclave/core'
+import { limited, orGivenUp } from '@conclave/recipes'
+import type { BackupOptions } from '../../backup/back-up.ts'
+import type { BackupInfo } from '../../backup/backup-records.ts'
+import { checkBackup } from '../../backup/check-backup.ts'
+import type { RestoreInfo, RestoreOptions } from '../../backup/restore.ts'
+import { CallLostError } from '../../calls/call-errors.ts'
+import type { CallRequest } from '../../calls/caller.ts'
+import { BaseCluster, submittedJobOf, type ConnectionWorkers } from '../../connect/base-cluster.ts'
+import type { Cluster, SubmitOptions } from '../../connect/cluster.ts'
+import type { StoreControl } from '../../connect/store-control.ts'
+import type { ClusterRestartOptions } from '../../fleet/restart-fleet.ts'
+import type { Job } from '../../jobs/job.ts'
+import type { LeaderInfo } from '../../members/observe-leader.ts'
+import type { ClusterObserver } from '../../observe/cluster-observer.ts'
+import type { ClusterStatus } from '../../observe/status.ts'
+import type { QueueSource } from '../../queues/client/leader-connection.ts'
+import { QueueConnection } from '../../queues/client/queue-connection.ts'
+import type { ScheduleDefinition, Schedules } from '../../schedules/schedules.ts'
+import { ClusterNetwork } from '../../secret/cluster-network.ts'
+import { encodeInput } from '../../tasks/job-input.ts'
+import type { FleetTarget } from '../../znodes/fleet-records.ts'
+import { fileChunks } from '../protocol/file-chunks.ts'
+import type { Procedures } from '../protocol/procedures.ts'
+import type { HubConnection } from './hub-connection.ts'
+import { HubJob } from './hub-job.ts'
+import { HubObserver } from './hub-observer.ts'
+import { ONCE, type HubRequests } from './hub-requests.ts'
+import { HubRoute } from './hub-route.ts'
+import { HubSchedules } from './hub-schedules.ts'
+import { sentInputs } from './job-inputs.ts'
+
+interface Abortable {
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A cluster that is used through its hub. The hub checks the options that this class passes on. */
+export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tasks> {
+  readonly schedules: Schedules
+  readonly store: StoreControl
+  readonly #hub: HubConnection
+  readonly #requests: HubRequests
+  readonly #source: QueueSource
+  readonly #disconnect: () => Promise<void>
+
+  constructor(hub: HubConnection, workers: ConnectionWorkers, disconnect: () => Promise<void>) {
+    const { layout, platform, logger } = hub.options
+    const parts = { zk: hub.zk, layout, platform, logger }
+    const source = { ...parts, network: new ClusterNetwork(parts) }
+    const queues = new QueueConnection(source, new HubRoute(hub))
+    super(queues, workers)
+    this.schedules = new HubSchedules(hub)
+    this.store = hubStore(hub.requests)
+    this.#hub = hub
+    this.#requests = hub.requests
+    this.#source = source
+    this.#disconnect = disconnect
+    hub.seat.events.on('refused', error => void queues.close(error))
+  }
+
+  protected async submitJob<Output>(
+    task: string,
+    inputs: Iterable<unknown> | AsyncIterable<unknown>,
+    { signal, ...options }: SubmitOptions,
+  ): Promise<Job<Output>> {
+    // The id lets the submission begin again after an outage.
+    const { jobId = uuid(this.#source.platform.random) } = options
+    using sent = sentInputs(inputs, (input, index) => encodeInput(input, index, options.encoding))
+    try {
+      const job = await this.#requests.ask('job.submit', [task, { ...options, jobId }], { ...sent, signal })
+      return new HubJob(this.#hub, job, true)
+    } catch (error) {
+      if (options.jobId === undefined && signal?.aborted === true)
+        new HubJob(this.#hub, { jobId, taskCount: 0 }, true).remove().catch(() => {})
+      throw error
+    }
+  }
+
+  protected async callNode({ signal, ...request }: CallRequest): Promise<unknown> {
+    const { task, timeoutMs, attempts } = request
+    const mayRepeat = (): boolean => --request.attempts > 0
+    try {
+      return await limited(
+        this.#source.platform.clock,
+        `the call of '${task}'`,
+        { signal, timeoutMs },
+        limit =>
+          orGivenUp(
+            this.#requests.ask('call', [request], { signal: limit, isPatient: true, mayRepeat }),
+            limit,
+          ),
+      )
+    } catch (error) {
+      const { trouble } = this.#hub.seat
+      if (error instanceof TimeoutError && trouble !== undefined) error.message += `; ${trouble}`
+      throw codeOf(error) === 'HUB_UNREACHABLE' ? new CallLostError(task, attempts) : error
+    }
+  }
+
+  protected setSchedule(name: string, definition: ScheduleDefinition): Promise<void> {
+    return this.schedules.set(name, definition)
+  }
+
+  async job<Output>(id: string): Promise<Job<Output>> {
+    return new HubJob(this.#hub, submittedJobOf(id, await this.#requests.ask('job.record', [id])), false)
+  }
+
+  status(): Promise<ClusterStatus> {
+    return this.#requests.ask('status', [])
+  }
+
+  scale(target: number | FleetTarget | null): Promise<void> {
+    return this.#requests.ask('scale', [target])
+  }
+
+  drain(name: string, { signal, ...options }: Abortable = {}): Promise<void> {
+    return this.#requests.ask('drain', [name, options], { signal })
+  }
+
+  undrain(name: string): Promise<void> {
+    return this.#requests.ask('undrain', [name])
+  }
+
+  restart({ signal, onHost, ...options }: ClusterRestartOptions = {}): Promise<void> {
+    return this.#requests.ask('restart', [options], { ...ONCE, signal, onItem: onHost })
+  }
+
+  rotateSecret({ signal, ...options }: Abortable = {}): Promise<void> {
+    return this.#requests.ask('rotateSecret', [options], { signal })
+  }
+
+  async backup(file: string, { signal, ...options }: BackupOptions = {}): Promise<BackupInfo> {
+    const { receiveBackup } = await import('../../backup/back-up.ts')
+    return receiveBackup(this.#source.platform, file, signal, onItem =>
+      this.#requests.ask('backup', [options], { ...ONCE, signal, onItem }),
+    )
+  }
+
+  async restore(file: string, { signal, ...options }: RestoreOptions = {}): Promise<RestoreInfo> {
+    await checkBackup(file, { signal })
+    return this.#requests.ask('restore', [options], {
+      ...ONCE,
+      signal,
+      input: () => fileChunks(this.#source.platform.disk, file),
+    })
+  }
+
+  async *observeLeader(signal?: AbortSignal): AsyncGenerator<LeaderInfo | null, void, undefined> {
+    let last: LeaderInfo | null | undefined
+    try {
+      for await (const item of this.#requests.read('observeLeader', [], { signal, isPatient: true })) {
+        const leader = item as LeaderInfo | null
+        if (last === undefined || last?.fencingToken !== leader?.fencingToken) yield (last = leader)
+      }
+    } catch (error) {
+      if (signal?.aborted !== true && !(error instanceof ClosedError)) throw error
+    }
+  }
+
+  async observe(): Promise<ClusterObserver> {
+    const observer = new HubObserver(
+      { ...this.#source, cluster: this.#source.layout.cluster },
+      this.#requests,
+    )
+    await observer.start()
+    return observer
+  }
+
+  protected async disconnect(queuesClosed: Promise<void>): Promise<void> {
+    await queuesClosed
+    await this.#disconnect()
+  }
+}
+
+function hubStore(requests: HubRequests): StoreControl {
+  const change = <Result>(
+    command: Parameters<Procedures['store.change']>[0],
+    { signal, ...options }: Abortable = {},
+    url?: string,
+  ): Promise<Result> => requests.ask('store.change', [command, options, url], { signal }) as Promise<Result>
+  return {
+    get: ({ signal, ...options } = {}) => requests.ask('store.get', [options], { signal }),
+    set: (url, options) => change('set', options, url),
+    off: options => change('off', options),
+    hold: options => change('hold', options),
+    keep: options => change('keep', options),
+  }
+}

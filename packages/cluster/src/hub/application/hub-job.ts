@@ -1,0 +1,96 @@
+import type { ChildJobs } from '../../jobs/child-jobs.ts'
+import type { EventsOptions } from '../../jobs/job-events.ts'
+import type { JobRecord } from '../../jobs/job-record.ts'
+import type { SubmittedJob } from '../../jobs/job-submission.ts'
+import type { Job } from '../../jobs/job.ts'
+import { readOutcomes, type ReadableJob } from '../../jobs/read-outcomes.ts'
+import { resultsOf, type ResultOptions, type TaskOutcome, type TaskResult } from '../../tasks/job-outcomes.ts'
+import type { TaskEvent } from '../../tasks/task-event.ts'
+import { readLending } from '../../tasks/task-wait.ts'
+import type { Procedures } from '../protocol/procedures.ts'
+import type { HubConnection } from './hub-connection.ts'
+import { hubEvents } from './hub-events.ts'
+import { ONCE, type HubRequestOptions, type HubRequests } from './hub-requests.ts'
+import { sentInputs } from './job-inputs.ts'
+
+/** A job that the hub reads and changes for this process. */
+export class HubJob<Output> implements Job<Output> {
+  readonly id: string
+  readonly taskCount: number
+  readonly #hub: HubConnection
+  readonly #job: SubmittedJob
+  readonly #isSubmitter: boolean
+
+  constructor(hub: HubConnection, job: SubmittedJob, isSubmitter: boolean) {
+    this.id = job.jobId
+    this.taskCount = job.taskCount
+    this.#hub = hub
+    this.#job = job
+    this.#isSubmitter = isSubmitter
+  }
+
+  results(options: ResultOptions = {}): AsyncGenerator<TaskResult<Output>, void, undefined> {
+    return resultsOf(this, this.outcomes(options))
+  }
+
+  outcomes(options: ResultOptions = {}): AsyncGenerator<TaskOutcome<Output>, void, undefined> {
+    const job: ReadableJob = {
+      id: this.id,
+      taskCount: this.taskCount,
+      path: this.#hub.options.layout.job(this.id),
+      mayRepeat: true,
+      follow: signal =>
+        this.#hub.requests.read('job.results', [this.id], { signal, isPatient: true }) as ReturnType<
+          ReadableJob['follow']
+        >,
+      readValue: (reference, signal) => this.#hub.values.parse(this.id, reference, signal),
+    }
+    return readOutcomes(job, options)
+  }
+
+  events(options?: EventsOptions): AsyncGenerator<TaskEvent, void, undefined> {
+    return readLending({ jobId: this.id }, options?.signal, signal =>
+      hubEvents(this.#hub.requests, 'job.events', this.id, { ...options, signal }),
+    )
+  }
+
+  record(): Promise<JobRecord> {
+    return this.#hub.requests.ask('job.record', [this.id])
+  }
+
+  pause(): Promise<void> {
+    return this.#change('pause')
+  }
+
+  resume(): Promise<void> {
+    return this.#change('resume')
+  }
+
+  retry(): Promise<void> {
+    return this.#change('retry', ONCE)
+  }
+
+  cancel(): Promise<void> {
+    return this.#change('cancel')
+  }
+
+  remove(): Promise<void> {
+    return this.#change('remove')
+  }
+
+  #change(command: Parameters<Procedures['job.change']>[0], options?: HubRequestOptions): Promise<void> {
+    return this.#hub.requests.ask('job.change', [command, this.#job, this.#isSubmitter], options)
+  }
+}
+
+/** The jobs of `map` wait for the hub like their tasks. */
+export function hubChildJobs(requests: HubRequests): ChildJobs {
+  return {
+    async submit(child, inputs, signal) {
+      using sent = sentInputs(inputs, String)
+      await requests.ask('map.submit', [child], { ...sent, signal, isPatient: true })
+      return {}
+    },
+    readSegment: (jobId, number) => requests.ask('map.results', [jobId, number], { isPatient: true }),
+  }
+}

@@ -1,0 +1,149 @@
+import { hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
+import {
+  Backoff,
+  ConclaveError,
+  currentActor,
+  sleep,
+  type Outcome,
+  type Platform,
+  type Timer,
+} from '@conclave/core'
+import { Exchange, ExchangeCut } from '../protocol/exchange.ts'
+import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
+import { unpackError, type PackedError } from '../protocol/sent-errors.ts'
+import { isRefusal } from './seat.ts'
+
+/** A restart of two minutes, and the time to connect again. */
+export const DEFAULT_OUTAGE_MS = 150_000
+const RETRY_BACKOFF = { baseMs: 20, maxMs: 1_000 }
+
+export interface HubRequestOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Called in each attempt whose input the hub wants. */
+  readonly input?: (signal: AbortSignal) => Iterable<unknown> | AsyncIterable<unknown>
+  /** Asked after each attempt that the hub may have begun. Default: the request is safe to repeat. */
+  readonly mayRepeat?: () => boolean
+  /** The request waits for as long as the hub is away. */
+  readonly isPatient?: true
+}
+
+type Args<Name extends ProcedureName> = Parameters<Procedures[Name]>
+type Result<Name extends ProcedureName> = ReturnType<Procedures[Name]>
+
+/** For a request whose repetition would act twice, or fail. */
+export const ONCE: HubRequestOptions = { mayRepeat: () => false }
+
+/** Sends requests to a hub, and repeats them during an outage. */
+export class HubRequests {
+  readonly outageMs: number
+  readonly #dialer: HubDialer
+  readonly #cluster: string
+  readonly #platform: Pick<Platform, 'clock' | 'random'>
+  readonly #open = new Set<AbortController>()
+  #closedWith: Error | undefined
+
+  constructor(zk: ZooKeeper, cluster: string, outageMs: number = DEFAULT_OUTAGE_MS) {
+    this.outageMs = outageMs
+    this.#dialer = hubOf(zk)!
+    this.#cluster = cluster
+    this.#platform = zk.platform
+  }
+
+  async ask<Name extends ProcedureName>(
+    name: Name,
+    args: Args<Name>,
+    options: HubRequestOptions & { readonly onItem?: ((item: never) => unknown) | undefined } = {},
+  ): Promise<Result<Name>> {
+    const items = this.read(name, args, options)
+    for (;;) {
+      const next = await items.next()
+      if (next.done === true) return next.value
+      try {
+        await options.onItem?.(next.value as never)
+      } catch (error) {
+        await items.throw(error)
+      }
+    }
+  }
+
+  /** A repeated request yields its items again. Throws `HUB_UNREACHABLE`, and what the hub throws. */
+  async *read<Name extends ProcedureName>(
+    name: Name,
+    args: Args<Name>,
+    options: HubRequestOptions = {},
+  ): AsyncGenerator<unknown, Result<Name>, undefined> {
+    if (this.#closedWith !== undefined) throw this.#closedWith
+    const { clock, random } = this.#platform
+    const envelope: Envelope = { cluster: this.#cluster, by: currentActor(), args }
+    const backoff = new Backoff(random, RETRY_BACKOFF)
+    const ending = new AbortController()
+    const signal =
+      options.signal === undefined ? ending.signal : AbortSignal.any([ending.signal, options.signal])
+    let exchange: Exchange | undefined
+    let [outcome, reason]: [Outcome, string] = ['not-applied', 'it does not answer']
+    const onLate = (): void => {
+      if (exchange?.hasConnected === true && !exchange.signal.aborted) deadline = undefined
+      else if (options.isPatient !== true)
+        ending.abort(unreachable(`the hub was away for ${this.outageMs} ms: ${reason}`, outcome))
+    }
+    let deadline: Timer | undefined = clock.setTimer(this.outageMs, onLate)
+    signal.addEventListener('abort', () => exchange?.abort(signal.reason), { once: true })
+    this.#open.add(ending)
+    try {
+      for (; ; await sleep(clock, backoff.nextDelayMs(), signal)) {
+        signal.throwIfAborted()
+        exchange = new Exchange(this.#dialer.open(name))
+        try {
+          return (yield* attempt(exchange, envelope, options)) as Result<Name>
+        } catch (error) {
+          if (!(error instanceof ExchangeCut)) throw error
+          if (isRefusal(error.cause)) throw error.cause
+          reason = error.message
+          if (!exchange.hasConnected) continue
+          outcome = 'unknown'
+          if (options.mayRepeat?.() === false)
+            throw unreachable(`the connection to the hub broke during '${name}': ${reason}`, outcome)
+          deadline?.cancel()
+          deadline = clock.setTimer(this.outageMs, onLate)
+        }
+      }
+    } finally {
+      deadline?.cancel()
+      this.#open.delete(ending)
+      ending.abort(OVER)
+    }
+  }
+
+  /** All requests end with this error. */
+  close(error: Error): void {
+    this.#closedWith ??= error
+    for (const ending of this.#open) ending.abort(error)
+  }
+}
+
+/** Shared, because a new error for each request would cost its stack. */
+const OVER = new Error('the request is over')
+
+async function* attempt(
+  exchange: Exchange,
+  envelope: Envelope,
+  { input }: HubRequestOptions,
+): AsyncGenerator<unknown, unknown, undefined> {
+  const sendInput = async (): Promise<void> => {
+    for await (const item of input?.(exchange.signal) ?? []) await exchange.sendItem(item)
+    await exchange.send('end')
+  }
+  const abort = (error: unknown): void => exchange.abort(error)
+  exchange.send('value', envelope).catch(abort)
+  for (;;) {
+    const { kind, value } = await exchange.receive()
+    if (kind === 'end') return value
+    if (kind === 'error') throw unpackError(value as PackedError)
+    if (kind === 'want') sendInput().catch(abort)
+    else yield value
+  }
+}
+
+function unreachable(message: string, outcome: Outcome): ConclaveError {
+  return new ConclaveError(message, { code: 'HUB_UNREACHABLE', outcome, retryable: true })
+}

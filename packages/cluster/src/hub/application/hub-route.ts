@@ -1,0 +1,107 @@
+import { abortAfter } from '@conclave/core'
+import type { EventsOptions } from '../../jobs/job-events.ts'
+import { credentialsOf } from '../../members/member-process.ts'
+import type {
+  LeaderFinder,
+  LeaderListener,
+  LeaderState,
+  QueueHub,
+  QueueRoute,
+} from '../../queues/client/queue-route.ts'
+import type { TaskEvent } from '../../tasks/task-event.ts'
+import type { ValueReference } from '../../values/value-reference.ts'
+import { queueRefusal } from '../protocol/scopes.ts'
+import type { HubConnection } from './hub-connection.ts'
+import { hubEvents } from './hub-events.ts'
+import type { HubRequests } from './hub-requests.ts'
+
+/** The caller has already timed out. */
+const REASON_MS = 1_000
+
+/** The route of an application whose hub writes the znodes for it, and passes its link on to the leader. */
+export class HubRoute implements QueueRoute {
+  readonly hub: QueueHub
+  readonly #connection: HubConnection
+  readonly #requests: HubRequests
+
+  constructor(connection: HubConnection) {
+    const { requests, seat, dialer, values } = connection
+    this.#connection = connection
+    this.#requests = requests
+    this.hub = {
+      outageMs: requests.outageMs,
+      get trouble() {
+        return seat.trouble
+      },
+      refusalOf: act => queueRefusal(dialer.grant!, act),
+      putValue: (owner, text, signal) => values.put(owner, text, { signal }),
+    }
+  }
+
+  get sessionId(): bigint {
+    return credentialsOf(this.#connection.seat.seated!.session).sessionId
+  }
+
+  get isSessionSafe(): boolean {
+    return this.#connection.seat.leftMs > 0
+  }
+
+  hasQueues(): Promise<boolean> {
+    return this.#requests.ask('queues.exist', [])
+  }
+
+  prepare(signal: AbortSignal): Promise<void> {
+    return this.#requests.ask('queues.prepare', [], { signal, isPatient: true })
+  }
+
+  /** The link follows the seat, so that no frame reaches a cluster that was restored unnoticed. */
+  findLeader(listener: LeaderListener): LeaderFinder {
+    const { seat, dialer } = this.#connection
+    const ends = [
+      seat.events.on('taken', () => listener.onAddress()),
+      seat.events.on('replaced', () => listener.onLost(false)),
+    ]
+    return {
+      get address() {
+        return seat.isTaken ? { nodeId: 'hub', endpoint: dialer.endpoint, queueFormat: 2 } : undefined
+      },
+      start: () => Promise.resolve({ connect: () => dialer.open('link') }),
+      close: () => Promise.resolve(ends.forEach(end => end())),
+    }
+  }
+
+  register(count: number, signal: AbortSignal): ReturnType<QueueRoute['register']> {
+    return this.#requests.ask('queues.register', [count], { signal, isPatient: true })
+  }
+
+  beginUpload(owner: string, signal: AbortSignal): Promise<bigint | undefined> {
+    return this.#requests.ask('queues.upload', [owner], { signal, isPatient: true })
+  }
+
+  release(name: number | string): void {
+    this.#requests.ask('queues.release', [name], { isPatient: true }).catch(() => {})
+  }
+
+  readValue(reference: ValueReference, signal: AbortSignal): Promise<unknown> {
+    return this.#connection.values.parse(reference.owner!, reference, signal)
+  }
+
+  events(
+    id: string,
+    untilOver: (signal: AbortSignal) => Promise<unknown>,
+    options: EventsOptions,
+  ): AsyncIterable<TaskEvent> {
+    async function* input(signal: AbortSignal): AsyncGenerator<string> {
+      await untilOver(signal)
+      yield 'over'
+    }
+    return hubEvents(this.#requests, 'task.events', id, options, { input })
+  }
+
+  async whyUnserved(leader: LeaderState | undefined): Promise<string | undefined> {
+    const { seat, options } = this.#connection
+    if (seat.trouble !== undefined || leader?.isOpen === true) return seat.trouble
+    const signal = abortAfter(options.platform.clock, REASON_MS)
+    return this.#requests.ask('queues.unserved', [], { signal }).catch(() => undefined)
+  }
+}

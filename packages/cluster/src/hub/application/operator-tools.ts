@@ -1,0 +1,48 @@
+// These checks need the store and the links between nodes, so a hub runs them for its clients. They read every stored
+// format, which applications need not load.
+
+import { hubOf, type ZooKeeper } from '@conclave/client'
+import type { DamageOptions } from '../../repair/store-check.ts'
+import { findSingleCopies as findOwnSingleCopies, type SingleCopies } from '../../values/single-copies.ts'
+import type { Damage } from '../../znodes/damage.ts'
+import { HubRequests, ONCE } from './hub-requests.ts'
+
+/** Returns the damaged records and objects of a cluster. @internal */
+export async function findDamage(
+  zk: ZooKeeper,
+  cluster: string,
+  signal?: AbortSignal,
+  options?: DamageOptions,
+): Promise<Damage[]> {
+  if (hubOf(zk) === undefined)
+    return (await import('../../repair/find-damage.ts')).findDamage(zk, cluster, signal, options)
+  return new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
+    signal,
+    onItem: options?.onUnchecked,
+  })
+}
+
+/** Sets the damaged records of a cluster aside, and returns them. @internal */
+export async function repairCluster(
+  zk: ZooKeeper,
+  cluster: string,
+  signal?: AbortSignal,
+  options?: DamageOptions,
+): Promise<Damage[]> {
+  if (hubOf(zk) === undefined)
+    return (await import('../../repair/repair-cluster.ts')).repairCluster(zk, cluster, signal, options)
+  return new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
+    ...ONCE,
+    signal,
+    onItem: options?.onUnchecked,
+  })
+}
+
+/** Counts the large values that only one host has. @internal */
+export function findSingleCopies(
+  zk: ZooKeeper,
+  cluster: string,
+): Promise<readonly SingleCopies[] | undefined> {
+  if (hubOf(zk) === undefined) return findOwnSingleCopies(zk, cluster)
+  return new HubRequests(zk, cluster).ask('findSingleCopies', [])
+}

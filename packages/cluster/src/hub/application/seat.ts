@@ -1,0 +1,140 @@
+import type { HubDialer } from '@conclave/client'
+import {
+  Backoff,
+  codeOf,
+  deferred,
+  formatEndpoint,
+  TypedEmitter,
+  type Deferred,
+  type Platform,
+  type Timer,
+} from '@conclave/core'
+import { Link } from '../../link/link.ts'
+import type { SharedSession } from '../../members/member-process.ts'
+import type { SeatAnswer, Seated, SeatRequest } from '../protocol/seat-messages.ts'
+
+const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
+const RENEWALS_PER_TIMEOUT = 18
+/** Without an answer in this time, the session ends by its timeout. */
+const LEAVE_MS = 1_000
+
+export interface SeatOptions {
+  readonly dialer: HubDialer
+  readonly cluster: string
+  readonly platform: Pick<Platform, 'clock' | 'random'>
+  /** The session of another thread, which this seat shares. */
+  readonly session?: SharedSession | undefined
+}
+
+interface SeatEvents {
+  /** The hub knows this connection, for the first time or again. It follows `expired` and `replaced`. */
+  taken: undefined
+  renewed: undefined
+  /** The earlier session has ended, with its znodes. */
+  expired: undefined
+  /** The cluster has lost its data, or was restored. */
+  replaced: undefined
+  /** Why the hub takes no writes. */
+  trouble: string
+  /** The hub refuses this connection for good. */
+  refused: Error
+}
+
+/** Whether the hub has answered, and will give the same answer again. */
+export function isRefusal(error: unknown): error is Error {
+  return ['AUTH_FAILED', 'HUB_VERSION', 'NO_CLUSTER', 'FORBIDDEN', 'HUB_BUSY'].includes(codeOf(error) ?? '')
+}
+
+/** An application's side of its seat. It connects again until it is closed. */
+export class Seat {
+  readonly events = new TypedEmitter<SeatEvents>()
+  /** The last answer of the hub. */
+  seated: Seated | undefined
+  isTaken = false
+  /** Why the hub cannot be reached, or takes no writes. */
+  trouble: string | undefined
+  readonly #options: SeatOptions
+  readonly #backoff: Backoff
+  #link: Link | undefined
+  #timer: Timer | undefined
+  /** By both clocks, because the monotonic one stands still while the machine is suspended. */
+  #asked = { nowMs: -Infinity, wallMs: -Infinity }
+  #confirmed = this.#asked
+  #closed: Deferred<void> | undefined
+
+  constructor(options: SeatOptions) {
+    this.#options = options
+    this.#backoff = new Backoff(options.platform.random, RECONNECT_BACKOFF)
+    this.#connect()
+  }
+
+  /** For how long the session cannot expire. */
+  get leftMs(): number {
+    const { clock } = this.#options.platform
+    const ageMs = Math.max(clock.nowMs() - this.#confirmed.nowMs, clock.wallMs() - this.#confirmed.wallMs)
+    return (this.seated?.timeoutMs ?? 0) - ageMs
+  }
+
+  /** Ends the session too, unless it is that of another thread. */
+  close(): Promise<void> {
+    if (this.#closed !== undefined) return this.#closed.promise
+    const link = this.#link
+    this.#closed = deferred()
+    this.#timer?.cancel()
+    if (link === undefined) this.#closed.resolve()
+    else if (!this.isTaken || this.#options.session !== undefined) link.destroy()
+    else {
+      link.send({ type: 'leave' } satisfies SeatRequest)
+      this.#timer = this.#options.platform.clock.setTimer(LEAVE_MS, () => link.destroy())
+    }
+    return this.#closed.promise
+  }
+
+  #connect(): void {
+    const { dialer, cluster, platform, session = this.seated?.session } = this.#options
+    this.#link = new Link(dialer.open('seat'), platform.clock, {
+      onConnect: () => this.#ask({ type: 'sit', cluster, session }),
+      onMessage: header => this.#onAnswer(header as SeatAnswer),
+      onClose: error => this.#onClose(error),
+    })
+    this.#link.start()
+  }
+
+  #ask(request: SeatRequest): void {
+    const { clock } = this.#options.platform
+    this.#asked = { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+    this.#link!.send(request)
+  }
+
+  #onAnswer(answer: SeatAnswer): void {
+    if (answer.type === 'trouble' && answer.reason !== this.trouble) {
+      this.trouble = answer.reason
+      if (answer.reason !== undefined) this.events.emit('trouble', answer.reason)
+    }
+    if (answer.type !== 'seated' || this.#closed !== undefined) return
+    const before = this.seated ?? answer
+    this.seated = answer
+    this.#confirmed = this.#asked
+    const renew = (): void => this.#ask({ type: 'renew' })
+    this.#timer = this.#options.platform.clock.setTimer(answer.timeoutMs / RENEWALS_PER_TIMEOUT, renew)
+    if (before.session.sessionId !== answer.session.sessionId) this.events.emit('expired', undefined)
+    if (before.epoch !== answer.epoch) this.events.emit('replaced', undefined)
+    this.events.emit('renewed', undefined)
+    if (this.isTaken) return
+    this.isTaken = true
+    this.trouble = undefined
+    this.#backoff.reset()
+    this.events.emit('taken', undefined)
+  }
+
+  #onClose(error: Error | undefined): void {
+    const { dialer, platform } = this.#options
+    this.#link = undefined
+    this.#timer?.cancel()
+    this.isTaken = false
+    this.trouble = `the hub at ${formatEndpoint(dialer.endpoint)} is away (${error?.message ?? 'it has ended the stream'})`
+    if (this.#closed !== undefined) this.#closed.resolve()
+    else if (isRefusal(error)) this.events.emit('refused', error)
+    else this.#timer = platform.clock.setTimer(this.#backoff.nextDelayMs(), () => this.#connect())
+  }
+}

@@ -1,0 +1,19 @@
+import type { Disk } from '@conclave/core'
+
+const CHUNK_BYTES = 256 * 1024
+
+/** Reads a file in parts that suit an `Exchange`. */
+export async function* fileChunks(disk: Disk, path: string): AsyncGenerator<Uint8Array, void, undefined> {
+  const file = await disk.open(path, 'read')
+  try {
+    for (let position = 0; ;) {
+      const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
+      const bytes = await file.read(chunk, position)
+      if (bytes === 0) return
+      position += bytes
+      yield chunk.subarray(0, bytes)
+    }
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,95 @@
+// What applications and their hub share. A tunnel carries four kinds of streams: `zookeeper`, `seat` (`seat-messages.ts`), `link`
+// (the messages of workers and producers, which the hub passes to the leader), and one `Exchange` for each of these requests.
+// None of them contains a stored record. Never change the meaning of a name here: add another name.
+
+import type { ServiceDescription } from '@conclave/discovery'
+import type { Lease } from '@conclave/recipes'
+import type { BackupOptions } from '../../backup/back-up.ts'
+import type { BackupInfo } from '../../backup/backup-records.ts'
+import type { RestoreInfo, RestoreOptions } from '../../backup/restore.ts'
+import type { CallRequest } from '../../calls/caller.ts'
+import type { SubmitOptions } from '../../connect/cluster.ts'
+import type { StoreInfo } from '../../connect/store-info.ts'
+import type { ClusterRestartOptions } from '../../fleet/restart-fleet.ts'
+import type { JobRecord } from '../../jobs/job-record.ts'
+import type { SubmittedJob } from '../../jobs/job-submission.ts'
+import type { WorkerPayload } from '../../members/worker-payload.ts'
+import type { ClusterStatus } from '../../observe/status.ts'
+import type { ChildJob, JobAnswer } from '../../run/job-questions.ts'
+import type { ScheduleDefinition, ScheduleInfo } from '../../schedules/schedules.ts'
+import type { SingleCopies } from '../../values/single-copies.ts'
+import type { ValueReference } from '../../values/value-reference.ts'
+import type { Damage } from '../../znodes/damage.ts'
+import type { FleetTarget } from '../../znodes/fleet-records.ts'
+
+type WithoutSignal<Options> = Omit<Options, 'signal'>
+
+/** The first part of each request. */
+export interface Envelope {
+  readonly cluster: string
+  /** See `currentActor`. */
+  readonly by: string
+  readonly args: unknown[]
+}
+
+export const JOB_COMMANDS = ['pause', 'resume', 'retry', 'cancel', 'remove'] as const
+export const SCHEDULE_COMMANDS = ['pause', 'resume', 'remove', 'runNow'] as const
+export const STORE_COMMANDS = ['set', 'off', 'hold', 'keep'] as const
+
+/** The arguments and the result of each request. The comments name the parts that travel between them. */
+export interface Procedures {
+  'queues.exist'(): boolean
+  'queues.prepare'(): void
+  'queues.register'(count: number): { readonly producer: number; readonly sessionId: bigint }
+  'queues.upload'(owner: string): bigint | undefined
+  'queues.release'(name: number | string): void
+  'queues.unserved'(): string | undefined
+  /** Yields `TaskEvent`s until the input ends. */
+  'task.events'(id: string, follow: boolean | undefined): void
+  /** Reads the bytes. */
+  'value.put'(owner: string): ValueReference
+  /** Yields the bytes. */
+  'value.get'(owner: string, reference: ValueReference): void
+  'worker.register'(description: ServiceDescription<WorkerPayload>): void
+  'worker.unregister'(nodeId: string): void
+  'worker.officeToken'(): bigint | undefined
+  'partition.token'(lease: Pick<Lease, 'path' | 'fencingToken'>): bigint | undefined
+  /** Reads the bytes of the encoded inputs, one on each line. */
+  'job.submit'(task: string, options: WithoutSignal<SubmitOptions>): SubmittedJob
+  'job.record'(jobId: string): JobRecord
+  'job.change'(command: (typeof JOB_COMMANDS)[number], job: SubmittedJob, isSubmitter: boolean): void
+  /** Yields lists of `ParsedResult`s. */
+  'job.results'(jobId: string): JobRecord
+  /** Yields `TaskEvent`s. */
+  'job.events'(jobId: string, follow: boolean | undefined): void
+  /** Reads like `job.submit`. */
+  'map.submit'(job: ChildJob): void
+  'map.results'(jobId: string, segment: number): JobAnswer
+  call(request: WithoutSignal<CallRequest>): unknown
+  'schedules.list'(): readonly ScheduleInfo[]
+  'schedules.set'(name: string, definition: ScheduleDefinition, localZone: string): void
+  'schedules.change'(command: (typeof SCHEDULE_COMMANDS)[number], name: string): unknown
+  status(): ClusterStatus
+  /** Yields the name and the value of each event of a `ClusterObserver`, and first the status. */
+  observe(): void
+  /** Yields each `LeaderInfo`, or `null`. */
+  observeLeader(): void
+  scale(target: number | FleetTarget | null): void
+  drain(name: string, options: object): void
+  undrain(name: string): void
+  /** Yields the name of each host. */
+  restart(options: Omit<ClusterRestartOptions, 'signal' | 'onHost'>): void
+  rotateSecret(options: object): void
+  'store.get'(options: object): StoreInfo
+  'store.change'(command: (typeof STORE_COMMANDS)[number], options: object, url?: string): unknown
+  /** Yields the bytes of the file. */
+  backup(options: WithoutSignal<BackupOptions>): BackupInfo
+  /** Reads the bytes of the file. */
+  restore(options: WithoutSignal<RestoreOptions>): RestoreInfo
+  /** Both yield what they have not checked. */
+  findDamage(maxReads: number | undefined): Damage[]
+  repair(maxReads: number | undefined): Damage[]
+  findSingleCopies(): readonly SingleCopies[] | undefined
+}
+
+export type ProcedureName = keyof Procedures

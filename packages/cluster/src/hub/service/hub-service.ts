@@ -1,0 +1,141 @@
+// The cluster's side of a hub. The package `hub` admits a tunnel, and hands its streams to `HubService`: `Seats` keep a session for
+// each application, `LeaderLinks` pass workers and producers on to the leader, and the handlers answer all other requests.
+
+import type { TunnelStream } from '@conclave/client'
+import { isRecord, parseJson } from '@conclave/core'
+import { NodeCache } from '@conclave/recipes'
+import type { BackupOptions } from '../../backup/back-up.ts'
+import type { BackupInfo } from '../../backup/backup-records.ts'
+import type { RestoreInfo, RestoreOptions } from '../../backup/restore.ts'
+import type { Cluster } from '../../connect/cluster.ts'
+import type { ConnectedCluster } from '../../connect/connected-cluster.ts'
+import type { ResolvedConnection } from '../../connect/options.ts'
+import { DirectRoute } from '../../queues/client/direct-route.ts'
+import type { AnyTaskModule } from '../../tasks/task.ts'
+import type { ClusterLayout } from '../../znodes/layout.ts'
+import { LeaderLinks, type LeadingNode } from './leader-links.ts'
+import { memberHandlers } from './member-handlers.ts'
+import { operatorHandlers } from './operator-handlers.ts'
+import { serveRequest, type ProcedureHandlers } from './requests.ts'
+import { Seats, type HubVisitor } from './seats.ts'
+import { Spool } from './spool.ts'
+import { checkValueBytes, valueHandlers } from './value-handlers.ts'
+import { workHandlers } from './work-handlers.ts'
+
+/** @internal */
+export interface HubServiceOptions {
+  /** A folder that only this process uses. */
+  readonly spoolFolder: string
+  /** The timeout of a seat's session. */
+  readonly seatTimeoutMs: number
+  /** Whether other hubs can take over. */
+  readonly hasPeers?: boolean | undefined
+  /** The most that all queues hold outside the store, and the largest value. Default: the limits of any cluster. */
+  readonly limits?: (() => { readonly queueBytes: number; readonly valueBytes: number }) | undefined
+}
+
+/** The node that a `HubService` owns. */
+export interface HubNode extends LeadingNode {
+  /** Whether it leads or stands in. */
+  readonly hasOffice: boolean
+  readonly cluster: ConnectedCluster<AnyTaskModule>
+  readonly closed: Promise<void>
+  close(): Promise<void>
+}
+
+/** Serves one cluster to applications that know nothing of its znodes. @internal */
+export class HubService {
+  /** It uses the leader's session. */
+  readonly cluster: Cluster
+  /** The paths of the served cluster. */
+  readonly layout: ClusterLayout
+  /** Rejects if the node has left the cluster by itself. */
+  readonly closed: Promise<void>
+  readonly #node: HubNode
+  readonly #options: HubServiceOptions & ResolvedConnection & { readonly valuesFolder: string | undefined }
+  readonly #seats: Seats
+  readonly #root: NodeCache
+  readonly #closing = new AbortController()
+  #links!: LeaderLinks
+  #handlers!: ProcedureHandlers
+
+  constructor(
+    node: HubNode,
+    options: HubServiceOptions & ResolvedConnection & { readonly valuesFolder: string | undefined },
+  ) {
+    this.cluster = node.cluster
+    this.layout = options.layout
+    this.closed = node.closed
+    this.#node = node
+    this.#options = options
+    this.#seats = new Seats(options, options.seatTimeoutMs)
+    this.#root = new NodeCache(node.cluster.zk, options.layout.root)
+  }
+
+  /** The leader may be another node. */
+  get hasLeader(): boolean {
+    return this.#links.hasLeader && this.cluster.zk.state === 'connected'
+  }
+
+  /** Whether this hub leads or stands in. */
+  get hasOffice(): boolean {
+    return this.#node.hasOffice
+  }
+
+  /** Applications name this reason in their errors. */
+  set trouble(reason: string | undefined) {
+    this.#seats.trouble = reason
+  }
+
+  /** Call this before `accept`. */
+  async start(): Promise<void> {
+    const [{ cluster }, options] = [this.#node, this.#options]
+    const { source } = cluster
+    const spool = await Spool.open(options.platform.disk, options.spoolFolder)
+    const checkBytes = (bytes: number): void => checkValueBytes(bytes, options.limits?.().valueBytes)
+    // Only the znodes of the queues show the other hubs who stands in.
+    if (options.hasPeers === true) await new DirectRoute(source).prepare()
+    this.#handlers = {
+      ...memberHandlers(source, this.#seats),
+      ...valueHandlers(source, spool, checkBytes),
+      ...workHandlers(cluster, options.cron, checkBytes),
+      ...operatorHandlers({ cluster, options, spool, files: this }),
+    }
+    this.#links = new LeaderLinks(this.#node, source, await source.network.open())
+    // It ends only with the node's client.
+    this.#links.follow(this.#closing.signal).catch(() => {})
+    for (const name of ['added', 'changed'] as const) this.#root.on(name, () => this.#readEpoch())
+    await this.#root.start()
+    this.#readEpoch()
+  }
+
+  /** Serves any stream but `zookeeper`. */
+  accept(service: string, stream: TunnelStream, visitor: HubVisitor): void {
+    if (service === 'seat') this.#seats.accept(stream, visitor)
+    else if (service === 'link') this.#links.accept(stream, visitor)
+    else void serveRequest({ handlers: this.#handlers, layout: this.layout }, service, stream, visitor)
+  }
+
+  /** Like `Cluster.backup`, with the hub's folder of values. */
+  backup(file: string, options: BackupOptions = {}): Promise<BackupInfo> {
+    return this.cluster.backup(file, { ...options, valuesFolder: this.#options.valuesFolder })
+  }
+
+  /** Like `Cluster.restore`, with the hub's folder of values. */
+  restore(file: string, options: RestoreOptions = {}): Promise<RestoreInfo> {
+    return this.cluster.restore(file, { ...options, valuesFolder: this.#options.valuesFolder })
+  }
+
+  /** The sessions of the applications stay, for the next start. */
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await Promise.all([this.#root.close(), this.#seats.close(), this.#node.close()])
+  }
+
+  #readEpoch(): void {
+    const root = this.#root.current
+    const record = parseJson(root?.data ?? null)
+    if (root !== undefined)
+      this.#seats.epoch = JSON.stringify([root.stat.ctime, isRecord(record) && record['restoreId']])
+  }
+}

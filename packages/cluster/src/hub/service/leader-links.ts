@@ -1,0 +1,72 @@
+import type { Connection, Network } from '@conclave/core'
+import { NodeCache } from '@conclave/recipes'
+import { FilteredLink } from '../../link/filtered-link.ts'
+import { passingTo, type LinkEnd, type UnstartedLink } from '../../link/link.ts'
+import { startLink } from '../../link/own-link.ts'
+import { observeLeader, type LeaderInfo } from '../../members/observe-leader.ts'
+import type { QueueSource } from '../../queues/client/leader-connection.ts'
+import { decodeLeaderAddress, type LeaderAddress } from '../../queues/model/leader-address.ts'
+import { LinkGuard } from './link-guard.ts'
+import type { HubVisitor } from './seats.ts'
+
+/** The node of a hub, as the links of applications need it. */
+export interface LeadingNode {
+  readonly id: string
+  accept(link: UnstartedLink): void
+}
+
+/** Passes the links of applications to the node that leads or stands in. That may be the hub's own node. */
+export class LeaderLinks {
+  readonly #node: LeadingNode
+  readonly #source: QueueSource
+  readonly #network: Network
+  /** The node of each link. */
+  readonly #links = new Map<LinkEnd, string>()
+  readonly #keeper: NodeCache
+  #leader: LeaderInfo | null = null
+  #target: LeaderAddress | null = null
+
+  constructor(node: LeadingNode, source: QueueSource, network: Network) {
+    this.#node = node
+    this.#source = source
+    this.#network = network
+    this.#keeper = new NodeCache(source.zk, source.layout.queues.keeper)
+    for (const name of ['added', 'changed'] as const) this.#keeper.on(name, () => this.#retarget())
+  }
+
+  get hasLeader(): boolean {
+    return this.#leader !== null
+  }
+
+  async follow(signal: AbortSignal): Promise<void> {
+    await using keeper = this.#keeper
+    await keeper.start()
+    for await (const leader of observeLeader(this.#source.zk, this.#source.layout, signal)) {
+      this.#leader = leader
+      this.#retarget()
+    }
+  }
+
+  /** A node that has taken the queues after the election stands in, or has taken the office back. */
+  #retarget(): void {
+    const [leader, keeper] = [this.#leader, this.#keeper.current]
+    const isNewer = leader !== null && keeper !== undefined && keeper.stat.mzxid > leader.fencingToken
+    const target = (this.#target = (isNewer ? decodeLeaderAddress(keeper) : undefined) ?? leader)
+    for (const [link, nodeId] of this.#links) if (nodeId !== (target?.nodeId ?? nodeId)) link.destroy()
+  }
+
+  accept(stream: Connection, visitor: HubVisitor): void {
+    const { platform, logger } = this.#source
+    const other = this.#target?.nodeId === this.#node.id ? null : this.#target
+    const leaderId = other?.nodeId ?? this.#node.id
+    const guard = new LinkGuard(visitor, leaderId)
+    const link: FilteredLink = new FilteredLink(stream, platform.clock, {
+      onIncoming: (header, lines) => guard.check(header, lines),
+      onClose: () => this.#links.delete(link),
+    })
+    this.#links.set(link, leaderId)
+    if (other === null) return this.#node.accept(link)
+    logger.log('debug', 'a link goes to another node', { leaderId })
+    link.start(passingTo(startLink(this.#network.connect(other.endpoint), platform.clock, passingTo(link))))
+  }
+}

@@ -1,0 +1,97 @@
+import type { HubGrant } from '@conclave/client'
+import { LinkError } from '../../link/link.ts'
+import type { Greeting } from '../../link/messages.ts'
+import { limitOf } from '../../queues/client/list-tasks.ts'
+import { guard, isCommand, unguard, type ProducerMessage, type Request } from '../../queues/model/messages.ts'
+import type { Search } from '../../queues/model/questions.ts'
+import { forbidden, hasScope, queueRefusal, scopeRefusal } from '../protocol/scopes.ts'
+import { actorOf } from './actor.ts'
+import { checkAdds } from './check-adds.ts'
+import type { HubVisitor } from './seats.ts'
+
+const PRODUCER_MESSAGES: readonly ProducerMessage['type'][] = ['frame', 'watch', 'unwatch', 'follow']
+const PAGED: readonly Request['type'][] = ['search', 'list', 'listEnded', 'findByKey', 'backlogByKey']
+
+/** Lets an application be a producer or a worker on its link to the leader, within its scope. A node may do much more. */
+export class LinkGuard {
+  readonly #visitor: HubVisitor
+  readonly #grant: HubGrant
+  readonly #leaderId: string
+  #role: 'producer' | 'worker' | undefined
+
+  constructor(visitor: HubVisitor, leaderId: string) {
+    this.#visitor = visitor
+    this.#grant = visitor.grant
+    this.#leaderId = leaderId
+  }
+
+  /** Returns the header for the leader. Throws for a message that is forbidden or malformed. */
+  check(header: unknown, lines: readonly string[]): unknown {
+    if (this.#role === undefined) return this.#greet(header as Greeting)
+    return this.#role === 'worker' ? header : this.#produce(header as ProducerMessage, lines)
+  }
+
+  #greet(greeting: Greeting): Greeting {
+    if (greeting.type === 'use' && greeting.service === 'queues') {
+      this.#role = 'producer'
+      return { ...greeting, nodeId: this.#leaderId }
+    }
+    if (greeting.type !== 'offer' && greeting.type !== 'dialed')
+      throw forbidden(this.#grant, 'belongs to no node')
+    refuse(scopeRefusal(this.#grant, 'work', 'running tasks'))
+    this.#role = 'worker'
+    return greeting
+  }
+
+  #produce(message: ProducerMessage, lines: readonly string[]): ProducerMessage {
+    const grant = this.#grant
+    if (message.type === 'request') {
+      const request = unguard(message.request)
+      refuse(queueRefusal(grant, { type: request.type }))
+      checkPaging(request)
+      const hidesKeys = request.type === 'stats' && !hasScope(grant, 'read')
+      return { ...message, request: guard(this.#signed(hidesKeys ? { ...request, hidesKeys } : request)) }
+    }
+    // A node that does not serve the queues would take any other message for a greeting.
+    if (!PRODUCER_MESSAGES.includes(message.type)) throw forbidden(grant, 'belongs to no node')
+    if (message.type !== 'frame' || message.watch !== undefined) refuse(queueRefusal(grant, 'watch'))
+    if (message.type === 'frame') return this.#add(message, lines)
+    const isValid =
+      message.type === 'follow'
+        ? message.queues === null || message.queues.every(name => typeof name === 'string')
+        : message.ids.every(Number.isSafeInteger)
+    if (!isValid) throw new LinkError(`a malformed '${message.type}'`)
+    return message
+  }
+
+  #add(message: ProducerMessage & { readonly type: 'frame' }, lines: readonly string[]): ProducerMessage {
+    const { grant, seat, whyFull } = this.#visitor
+    const frame = { ...message.frame, whyFull: whyFull?.() }
+    if (hasScope(grant, 'work')) {
+      frame.items = frame.items.map(item =>
+        isCommand(item) && item.type === 'configure' ? this.#signed(item) : item,
+      )
+      return { ...message, frame }
+    }
+    refuse(scopeRefusal(grant, 'add', 'adding a task'))
+    for (const kind of frame.kinds) refuse(queueRefusal(grant, { kind }))
+    checkAdds(frame, lines)
+    if (seat === undefined) throw new LinkError('a producer needs a seat')
+    return { ...message, frame, seat: String(seat.zk.sessionId) }
+  }
+
+  #signed<Act extends object>(act: Act): Act {
+    return { ...act, by: actorOf(this.#grant, 'by' in act ? act.by : undefined) }
+  }
+}
+
+/** With a limit below 1, or a position that is no number, a search would never advance. */
+function checkPaging(request: Request): void {
+  const { limit, after, afterMs } = request as Partial<Search>
+  if (limit !== undefined || PAGED.includes(request.type)) limitOf({ limit: limit ?? 0 }, 0)
+  if (![after, afterMs].every(each => Number.isFinite(each ?? 0))) throw new LinkError('a malformed position')
+}
+
+function refuse(refusal: Error | undefined): void {
+  if (refusal !== undefined) throw refusal
+}

@@ -1,0 +1,79 @@
+import { isCount, UsageError } from '@conclave/core'
+import { registryWithoutProviders } from '@conclave/discovery'
+import { Candidates } from '../../members/candidates.ts'
+import { PartitionTokens } from '../../partitions/partition-tokens.ts'
+import { DirectRoute } from '../../queues/client/direct-route.ts'
+import type { QueueSource } from '../../queues/client/leader-connection.ts'
+import { MAX_BLOCK_IDS } from '../../queues/client/registration.ts'
+import { inputOwnerOf } from '../../values/queued-owner.ts'
+import { HUB_NODE_ID, WORKERS_SERVICE, type ClusterLayout } from '../../znodes/layout.ts'
+import { untilAnswered } from '../../znodes/until-answered.ts'
+import type { HandlersOf, HubCall } from './requests.ts'
+import type { Seats } from './seats.ts'
+
+/** Creates the znodes of producers and workers in the sessions of their seats. */
+export function memberHandlers(
+  source: QueueSource,
+  seats: Seats,
+): HandlersOf<'queues.' | 'worker.' | 'partition.'> {
+  const { zk, layout } = source
+  const own = new DirectRoute(source)
+  const candidates = new Candidates(zk, layout)
+  const tokens = new PartitionTokens(zk, layout)
+  const routeOf = ({ seat }: HubCall): DirectRoute => new DirectRoute({ ...source, zk: seat().zk })
+  return {
+    'queues.exist': () => own.hasQueues(),
+    'queues.prepare': ({ signal }) => untilAnswered(zk, () => own.prepare(), signal),
+    'queues.unserved': () => own.whyUnserved({ isOpen: false, failure: undefined }),
+    async 'queues.register'(call, count) {
+      if (!isCount(count) || count < 1 || count > MAX_BLOCK_IDS)
+        throw new UsageError('a producer cannot have so many ids')
+      return routeOf(call).register(count, call.signal)
+    },
+    async 'queues.upload'(call, owner) {
+      if (!owner.startsWith(inputOwnerOf(''))) throw new UsageError('an upload has another kind of name')
+      return routeOf(call).beginUpload(owner, call.signal)
+    },
+    async 'queues.release'(call, name) {
+      if (await ownsProducer(call, layout, name)) routeOf(call).release(name)
+    },
+    async 'worker.register'(call, { id = '', address, payload }) {
+      const seat = call.seat()
+      const known = seat.workers.get(id)
+      if (known !== undefined) return (await known).update(payload)
+      if (id.split('@')[0] === HUB_NODE_ID || seats.holderOf(id) !== undefined)
+        throw new UsageError(`a node '${id}' is in this cluster already; choose another id`)
+      const registering = registryWithoutProviders(seat.zk, layout.root).register({
+        serviceName: WORKERS_SERVICE,
+        id,
+        address,
+        payload,
+      })
+      seat.workers.set(id, registering)
+      registering.catch(() => seat.workers.delete(id))
+      await registering
+    },
+    async 'worker.unregister'(call, id) {
+      const { workers } = call.seat()
+      const registering = workers.get(id)
+      workers.delete(id)
+      await (await registering)?.unregister()
+    },
+    'worker.officeToken': () => candidates.officeToken(),
+    async 'partition.token'({ signal }, { path }) {
+      // The counter must not follow a number that an application has named.
+      const stat = path.startsWith(`${layout.partitions}/`) ? await zk.exists(path) : null
+      return stat === null ? undefined : tokens.take({ path, fencingToken: stat.mzxid }, signal)
+    },
+  }
+}
+
+/** Whether the caller's seat has created the znode of this producer or upload. */
+async function ownsProducer(
+  { seat }: HubCall,
+  layout: ClusterLayout,
+  name: number | string,
+): Promise<boolean> {
+  const { zk } = seat()
+  return (await zk.exists(layout.queues.producer(name)))?.ephemeralOwner === zk.sessionId
+}

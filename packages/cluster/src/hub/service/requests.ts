@@ -1,0 +1,113 @@
+import type { HubGrant, TunnelStream } from '@conclave/client'
+import { actingAs, ConclaveError } from '@conclave/core'
+import type { ClusterLayout } from '../../znodes/layout.ts'
+import { Exchange } from '../protocol/exchange.ts'
+import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
+import { PROCEDURE_NEEDS, scopeRefusal } from '../protocol/scopes.ts'
+import { packError } from '../protocol/sent-errors.ts'
+import { actorOf } from './actor.ts'
+import { checkServedCluster, type HeldSeat, type HubVisitor } from './seats.ts'
+
+/** One request of an application, as its handler sees it. */
+export interface HubCall {
+  readonly grant: HubGrant
+  /** Aborts when the application has gone. */
+  readonly signal: AbortSignal
+  /** Without a seat, it ends the stream, and the application repeats its request. */
+  readonly seat: () => HeldSeat
+  /** The application reads its source only from the first `next` on. */
+  readonly input: () => AsyncGenerator<Uint8Array, void, undefined>
+  readonly send: (item: unknown) => Promise<void>
+  /** Like `send`, for a caller that cannot wait. */
+  readonly tell: (item: unknown) => void
+}
+
+export type ProcedureHandlers<Names extends ProcedureName = ProcedureName> = {
+  readonly [Name in Names]: (
+    call: HubCall,
+    ...args: Parameters<Procedures[Name]>
+  ) => Promise<ReturnType<Procedures[Name]>>
+}
+
+/** The handlers whose names begin with one of these words. */
+export type HandlersOf<Topic extends string> = ProcedureHandlers<Extract<ProcedureName, `${Topic}${string}`>>
+
+/** These requests bring new work of any size. */
+const GROWING: readonly ProcedureName[] = ['job.submit', 'queues.upload']
+
+/** Answers one request. Never rejects. */
+export async function serveRequest(
+  { handlers, layout }: { readonly handlers: ProcedureHandlers; readonly layout: ClusterLayout },
+  service: string,
+  stream: TunnelStream,
+  visitor: HubVisitor,
+): Promise<void> {
+  if (!Object.hasOwn(handlers, service))
+    return stream.destroy({
+      code: 'HUB_VERSION',
+      message: `the hub is too old for '${service.slice(0, 64)}'; upgrade it`,
+    })
+  const name = service as ProcedureName
+  const refusal = scopeRefusal(visitor.grant, PROCEDURE_NEEDS[name], `'${name}'`)
+  if (refusal !== undefined) return stream.destroy({ code: refusal.code, message: refusal.message })
+  const exchange = new Exchange(stream)
+  const { seat } = visitor
+  try {
+    const { cluster, by, args } = (await exchange.receive()).value as Envelope
+    checkServedCluster(layout, cluster)
+    const checkRoom = (): void => refuseGrowth(name, visitor)
+    checkRoom()
+    const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
+    const result = await actingAs(actorOf(visitor.grant, by), () =>
+      handle(callOf(exchange, visitor, checkRoom), ...args),
+    )
+    await exchange.send('end', result)
+  } catch (error) {
+    const needsSeat = error === NO_SEAT || seat?.zk.state === 'closed'
+    if (!needsSeat) await exchange.send('error', packError(error)).catch(() => {})
+  }
+  stream.end()
+}
+
+const NO_SEAT = new Error('the application has no seat yet')
+
+function refuseGrowth(name: ProcedureName, visitor: HubVisitor): void {
+  const whyFull = GROWING.includes(name) ? visitor.whyFull?.() : undefined
+  // An earlier attempt of this request may have stored its job.
+  const outcome = name === 'job.submit' ? 'unknown' : 'not-applied'
+  if (whyFull !== undefined)
+    throw new ConclaveError(whyFull, { code: 'HUB_FAILED', outcome, retryable: true })
+}
+
+function callOf(exchange: Exchange, visitor: HubVisitor, checkRoom: () => void): HubCall {
+  return {
+    grant: visitor.grant,
+    signal: exchange.signal,
+    seat() {
+      if (visitor.seat === undefined) throw NO_SEAT
+      return visitor.seat
+    },
+    async *input() {
+      await exchange.send('want')
+      for (let part = await exchange.receive(); part.kind !== 'end'; part = await exchange.receive()) {
+        checkRoom()
+        if (part.kind === 'bytes') yield part.value as Uint8Array
+      }
+    },
+    send: item => exchange.sendItem(item),
+    tell: item => void exchange.sendItem(item).catch(() => {}),
+  }
+}
+
+/** Sends each item, and resolves to what the source returns. */
+export async function sendAll<Last>({ send }: HubCall, items: AsyncIterable<unknown, Last>): Promise<Last> {
+  const source = items[Symbol.asyncIterator]()
+  try {
+    for (let next = await source.next(); ; next = await source.next()) {
+      if (next.done === true) return next.value
+      await send(next.value)
+    }
+  } finally {
+    await source.return?.()
+  }
+}

@@ -1,0 +1,33 @@
+import { ZooKeeper } from '@conclave/client'
+import { orAborted } from '@conclave/core'
+import type { Cluster } from '../connect/cluster.ts'
+import { ConnectedCluster } from '../connect/connected-cluster.ts'
+import type { ResolvedConnection } from '../connect/options.ts'
+import { checkClusterFormat } from '../znodes/access.ts'
+import { HandlerWorkers } from './handlers/handler-workers.ts'
+import type { NodeSettings } from './handlers/node-calls.ts'
+import { loadAndStartNode } from './join-cluster.ts'
+import { SpareLeader } from './spare-leader.ts'
+
+/** `connectCluster` without a hub. */
+export async function connectToServers<Tasks>(
+  resolved: ResolvedConnection,
+  lead?: boolean | NodeSettings,
+): Promise<Cluster<Tasks>> {
+  const zk = await ZooKeeper.connect(resolved.connect, resolved.session)
+  const workers = new HandlerWorkers(resolved, loadAndStartNode)
+  // Only the servers of `embedded:` have a `storeFolder`. All their processes share a machine, so each can reach this one.
+  const spare =
+    lead === undefined && resolved.storeFolder !== undefined
+      ? new SpareLeader(zk, resolved, loadAndStartNode)
+      : undefined
+  try {
+    await orAborted(checkClusterFormat(zk, resolved.layout), resolved.signal)
+    if (lead !== undefined && lead !== false)
+      await orAborted(workers.lead(lead === true ? {} : lead), resolved.signal)
+  } catch (error) {
+    await Promise.all([workers.close({}), zk.close()])
+    throw error
+  }
+  return new ConnectedCluster<Tasks>(zk, resolved, workers, () => zk.close(), spare)
+}

@@ -1,0 +1,58 @@
+import { HubService, type HubNode, type HubServiceOptions } from '../hub/service/hub-service.ts'
+import { FOLD_LIMITS } from '../queues/machine/queue-machine.ts'
+import { CAPACITY, type Capacity } from '../queues/model/limits.ts'
+import type { AnyTaskModule } from '../tasks/task.ts'
+import { HUB_NODE_ID } from '../znodes/layout.ts'
+import { startMember } from './member-node.ts'
+import { PeerMembership } from './node.ts'
+import { resolveJoin, type JoinOptions } from './options.ts'
+
+/** Nodes that share a hub's servers lead only while the hub does not. */
+const HUB_PRIORITY = 1_000_000
+/** Shorter than the servers' own failover, so that a stand-in is ready when they are. */
+const MAX_SILENCE_MS = 1_500
+
+/** Starts the node of a hub, which only leads, and the service for its applications. */
+export async function startService(join: JoinOptions, options: HubServiceOptions): Promise<HubService> {
+  const { hasPeers, limits } = options
+  const resolved = resolveJoin({
+    nodeId: HUB_NODE_ID,
+    ...join,
+    slots: 1,
+    priority: HUB_PRIORITY,
+    workWhileLeading: false,
+  })
+  const node = await startMember<AnyTaskModule, PeerMembership<AnyTaskModule>>(
+    {
+      ...resolved,
+      maxSilenceMs: hasPeers === true ? MAX_SILENCE_MS : undefined,
+      foldLimits: limits && (() => ({ ...FOLD_LIMITS, capacity: capacityOf(limits().queueBytes) })),
+    },
+    home => new PeerMembership(home),
+  )
+  const { id, closed, membership } = node
+  const leading: HubNode = {
+    id,
+    closed,
+    cluster: membership.cluster!,
+    get hasOffice() {
+      return membership.hasOffice
+    },
+    accept: link => node.worker.accept(link),
+    close: () => node.close(),
+  }
+  const service = new HubService(leading, { ...resolved, ...options })
+  try {
+    await service.start()
+  } catch (error) {
+    await service.close()
+    throw error
+  }
+  return service
+}
+
+function capacityOf(bytes: number): Capacity {
+  return bytes < CAPACITY.bytes
+    ? { bytes, tasks: Math.floor((CAPACITY.tasks * bytes) / CAPACITY.bytes) }
+    : CAPACITY
+}

@@ -1,0 +1,122 @@
+import { HubDialer } from '@conclave/client'
+import { nodeClock, nodePlatform } from '@conclave/core'
+import { Seat } from '../../hub/application/seat.ts'
+import { Link } from '../../link/link.ts'
+import type {
+  BegunItem,
+  Greeting,
+  GreetingAnswer,
+  HeldBacklogs,
+  HeldItem,
+  LeaderMessage,
+  PoolIntroduction,
+  WorkerMessage,
+} from '../../link/messages.ts'
+import { processMs } from '../../run/thread/permit.ts'
+import { ROW_CELLS, type SharedState } from './shared-state.ts'
+import type { ClaimedBacklog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'
+
+/** Speaks for a worker whose thread is blocked: it keeps the seat, and shows the leader paused pools with their begun tasks. */
+export class Deputy {
+  readonly #data: WatchdogData
+  readonly #state: SharedState
+  readonly #notes: WorkerNotes
+  readonly #dialer: HubDialer
+  #seat: Seat | undefined
+  #link: Link | undefined
+  /** How many pools had lost their tasks when the link opened. */
+  #overduePools = 0
+
+  constructor(data: WatchdogData, state: SharedState, notes: WorkerNotes) {
+    this.#data = data
+    this.#state = state
+    this.#notes = notes
+    this.#dialer = new HubDialer(data.url)
+  }
+
+  /** The watchdog has taken the gate. A link of an earlier block has named other tasks. */
+  begin(): void {
+    const { session } = this.#notes
+    this.#end()
+    const seat = new Seat({
+      dialer: this.#dialer,
+      cluster: this.#data.cluster,
+      platform: nodePlatform,
+      session,
+    })
+    this.#seat = seat
+    seat.events.on('renewed', () => {
+      // The session has expired, and the tasks with it.
+      if (seat.seated!.session.sessionId !== session?.sessionId) this.#end()
+      else this.#state.seatUntilMs = nodeClock.wallMs() + seat.leftMs
+    })
+    seat.events.on('taken', () => this.look())
+  }
+
+  /** After the block, the link stays until the worker's own link replaces it. */
+  look(): void {
+    if (!this.#state.isTaken) return this.#link === undefined ? this.#end() : undefined
+    const { introduction } = this.#notes
+    if (this.#seat?.isTaken !== true || introduction === undefined) return
+    const overduePools = introduction.pools!.filter(pool => this.#isOverdue(pool)).length
+    if (this.#link !== undefined && overduePools === this.#overduePools) return
+    this.#overduePools = overduePools
+    this.#link?.destroy()
+    const link: Link = new Link(this.#dialer.open('link'), nodeClock, {
+      onConnect: () => link.send({ type: 'offer', workerId: this.#data.nodeId } satisfies Greeting),
+      onMessage: header => this.#onMessage(link, header as Greeting | LeaderMessage),
+      onClose: () => this.#link === link && (this.#link = undefined),
+    })
+    this.#link = link
+    link.start()
+  }
+
+  #end(): void {
+    void this.#seat?.close()
+    this.#link?.destroy()
+    this.#seat = this.#link = undefined
+  }
+
+  #isOverdue({ name }: PoolIntroduction): boolean {
+    return this.#state.blockedMs >= (this.#notes.maxBlockedMs.get(name) ?? Infinity)
+  }
+
+  /** The worker learns of releases and aborts from its next link. */
+  #onMessage(link: Link, message: Greeting | LeaderMessage): void {
+    if (message.type === 'hello') this.#welcome(link)
+    else if (message.type === 'recall' && message.isStrict === true)
+      link.send({ pool: message.pool, type: 'recalled' } satisfies WorkerMessage)
+  }
+
+  #welcome(link: Link): void {
+    const introduction = this.#notes.introduction!
+    const pools = introduction.pools!.map(pool =>
+      // Another incarnation tells the leader that the attempts are lost.
+      this.#isOverdue(pool)
+        ? { ...pool, incarnation: `${pool.incarnation}-blocked`, held: [], begun: [] }
+        : { ...pool, ...begunIn(pool.name, this.#notes) },
+    )
+    // Only now, because a worker that has woken may have begun further tasks.
+    if (!this.#state.isTaken) return link.destroy()
+    const paused = pools.map(({ begun: _begun, ...pool }) => ({ ...pool, isPaused: true }))
+    link.send({ ...introduction, type: 'welcome', pools: paused } satisfies GreetingAnswer)
+    for (const { name, begun } of pools)
+      if (begun.length > 0) link.send({ pool: name, type: 'begun', items: begun } satisfies WorkerMessage)
+  }
+}
+
+function begunIn(pool: string, { rows, backlogs }: WorkerNotes): { held: HeldBacklogs; begun: BegunItem[] } {
+  const items = new Map<ClaimedBacklog, HeldItem[]>()
+  const begun: BegunItem[] = []
+  for (let at = 0; at < rows.length; at += ROW_CELLS) {
+    const backlog = backlogs.get(rows[at]!)
+    if (backlog?.pool !== pool) continue
+    if (!items.has(backlog)) items.set(backlog, [])
+    items.get(backlog)!.push([rows[at + 1]!, rows[at + 2]!])
+    begun.push([backlog.jobId, rows[at + 1]!, Math.floor(processMs() - rows[at + 3]!)])
+  }
+  return {
+    held: [...items].map(([{ jobId, submittedAtMs }, own]) => ({ jobId, submittedAtMs, items: own })),
+    begun,
+  }
+}

@@ -1,0 +1,74 @@
+import type { Network } from '@conclave/core'
+import type { EventsOptions } from '../../jobs/job-events.ts'
+import type { TaskEvent } from '../../tasks/task-event.ts'
+import type { ValueReference } from '../../values/value-reference.ts'
+import type { LeaderAddress } from '../model/leader-address.ts'
+import type { Request } from '../model/messages.ts'
+import type { Entry } from './outbox.ts'
+
+/** How a process reaches its queues: through the servers (`DirectRoute`), or through a hub. */
+export interface QueueRoute {
+  /** The session that owns the znodes of this process's producer and uploads. Absent after its end. */
+  readonly sessionId: bigint | undefined
+  /** Whether that session cannot have expired yet. */
+  readonly isSessionSafe: boolean
+  /** Present if a hub stands between this process and the cluster. There is no inbox then. */
+  readonly hub?: QueueHub
+  hasQueues(): Promise<boolean>
+  /** Creates the queues if necessary. */
+  prepare(signal: AbortSignal): Promise<void>
+  findLeader(listener: LeaderListener): LeaderFinder
+  /** Reserves ids, and creates the znode of their producer. */
+  register(
+    count: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly producer: number; readonly sessionId: bigint }>
+  /** Creates the znode of an upload. Resolves to its session. */
+  beginUpload(owner: string, signal: AbortSignal): Promise<bigint | undefined>
+  /** Removes the znode of a producer or of an upload in the background. */
+  release(name: number | string): void
+  readValue(reference: ValueReference, signal: AbortSignal): Promise<unknown>
+  /** See `taskEvents`. */
+  events(
+    id: string,
+    untilOver: (signal: AbortSignal) => Promise<unknown>,
+    options: EventsOptions,
+  ): AsyncIterable<TaskEvent>
+  /** Says why the leader does not serve this process. Never rejects. */
+  whyUnserved(connection: LeaderState | undefined): Promise<string | undefined>
+}
+
+export interface QueueHub {
+  /** Replaces the default timeouts of adds and requests. */
+  readonly outageMs: number
+  /** Why the hub cannot be reached, or takes no writes. */
+  readonly trouble: string | undefined
+  /** The hub enforces the scope of the secret. This gives callers the reason. */
+  refusalOf(act: Entry['what'] | Request | 'watch'): Error | undefined
+  putValue(owner: string, text: string, signal: AbortSignal): Promise<ValueReference>
+}
+
+export interface LeaderState {
+  readonly isOpen: boolean
+  readonly failure: (LeaderAddress & { readonly reason: string }) | undefined
+}
+
+export interface LeaderListener {
+  onAddress(): void
+  /** The servers have lost the queues. Without `isGone`, new or restored queues have replaced them. */
+  onLost(isGone: boolean): void
+}
+
+/** Follows the address of the node that serves the queues. */
+export interface LeaderFinder {
+  readonly address: LeaderAddress | undefined
+  start(): Promise<Pick<Network, 'connect'>>
+  close(): Promise<void>
+}
+
+/** Provides a leader while no node runs. */
+export interface LeaderOnDemand {
+  /** Dispose of the result when the request is over. */
+  need(isLinked: boolean): Disposable
+  close(): Promise<void>
+}

@@ -1,0 +1,113 @@
+import type { Absentee } from '../../dispatch/absences.ts'
+import type { WorkerPayload } from '../../members/worker-payload.ts'
+import { isAtMostOnce } from '../../tasks/retry-rules.ts'
+import type { TaskKind } from '../../tasks/step-request.ts'
+import type { Ticket } from '../../tasks/task-id.ts'
+import { handlerNameOf } from '../../tasks/task-names.ts'
+import { isTaskNamed } from '../../tasks/task.ts'
+import type { KindEntry } from '../ledger/catalogue.ts'
+import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import { Phase } from '../ready/ready-tasks.ts'
+import type { WaitState } from '../state/queue-state.ts'
+
+/** A slot has a running task, and perhaps a result that the earlier leader has not recorded. */
+const TASKS_PER_SLOT = 2
+
+/** The slots of the absent workers that can run a kind. */
+interface Slots {
+  readonly all: number
+  readonly unsuspected: number
+}
+
+/**
+ * Holds back the tasks that absent workers may have from an earlier leader. Leaders hand out the tasks of each key in order, so
+ * these are the first few of each key. Recording each assignment instead would cost each task a commit.
+ */
+export class Reservations {
+  readonly #state: WaitState
+  /** The functions that free the limits of concurrency. */
+  readonly #occupied: (() => void)[] = []
+  #absentees = 0
+
+  constructor(state: WaitState) {
+    this.#state = state
+  }
+
+  update(absentees: readonly Absentee[]): void {
+    const { tasks, ready, ports } = this.#state
+    const hasGrown = absentees.length > this.#absentees
+    this.#absentees = absentees.length
+    if (!hasGrown && ready.reserved.size === 0) return
+    const slots = new Map([...ready.tracks.keys()].map(kind => [kind, slotsOf(absentees, kind.kind)]))
+    const before = [...ready.reserved]
+      .map(ticket => tasks.rowOfTicket(ticket))
+      .filter(row => row !== NONE && ready.phaseOf(row) === Phase.behind)
+    for (const free of this.#occupied.splice(0)) free()
+    const candidates = hasGrown ? this.#inheritedRows(slots) : before
+    ready.reserved.clear()
+    this.#reserve(candidates, slots)
+    for (const row of before.toReversed()) {
+      if (ready.isReserved(row)) continue
+      ready.place(row, ports.now())
+      ready.putBack(row)
+    }
+    ports.onChange()
+  }
+
+  #inheritedRows(slots: ReadonlyMap<KindEntry, Slots>): Row[] {
+    const { tasks, running } = this.#state
+    const rows: Row[] = []
+    for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
+      const kind = tasks.kinds[row]
+      if (kind !== undefined && slots.get(kind)!.all > 0 && running.wasOnOffer(row)) rows.push(row)
+    }
+    return rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
+  }
+
+  #reserve(rows: readonly Row[], slots: ReadonlyMap<KindEntry, Slots>): void {
+    const { tasks, ready, ports } = this.#state
+    const counts = new Map<unknown, number>()
+    const count = (group: unknown): number => counts.set(group, (counts.get(group) ?? 0) + 1).get(group)!
+    for (const row of rows) {
+      const kind = tasks.kinds[row]!
+      const { all, unsuspected } = slots.get(kind)!
+      const { concurrency, keyConcurrency } = kind.queue.settings
+      const isExclusive = tasks.isSerial(row) || (concurrency ?? keyConcurrency) !== undefined
+      if (count(this.#groupOf(row)) > TASKS_PER_SLOT * (isExclusive ? all : unsuspected)) continue
+      ready.reserved.add(tasks.tickets[row] as Ticket)
+      ready.withdraw(row)
+      ready.place(row, ports.now())
+      const limit = keyConcurrency === undefined ? kind.queue : `${kind.queue.name}/${ready.keyOf(row)}`
+      if ((concurrency ?? keyConcurrency) !== undefined && count(limit) <= all)
+        this.#occupied.push(ready.occupy(row))
+    }
+  }
+
+  /** The tasks of one group have begun in the order of their places. */
+  #groupOf(row: Row): unknown {
+    const { tasks } = this.#state
+    const [kind, details, hasWaited] = [tasks.kinds[row]!, tasks.details[row], tasks.dueAtMs[row]! > 0]
+    // A flow that has resumed may have begun at any time.
+    if (tasks.isSerial(row) || details?.journal !== undefined) return row
+    if (details === undefined && !hasWaited) return kind
+    return [kind.number, tasks.optionsOf(row).priority, hasWaited, details?.key].join()
+  }
+}
+
+function slotsOf(absentees: readonly Absentee[], kind: TaskKind): Slots {
+  const sum = (list: readonly Absentee[]): number =>
+    list.reduce((slots, { payload }) => slots + slotsFor(payload, kind), 0)
+  // The log names the worker of each task with one attempt.
+  const unknown = isAtMostOnce(kind) ? [] : absentees
+  return { all: sum(unknown), unsuspected: sum(unknown.filter(({ isSuspected }) => !isSuspected)) }
+}
+
+function slotsFor({ slots, tasks, queues }: WorkerPayload, { queue, task }: TaskKind): number {
+  const hasModule = tasks.some(full => isTaskNamed(full, task))
+  if (queues === undefined) return hasModule ? slots : 0
+  const hasTask = (handlers: readonly string[] | undefined): boolean =>
+    handlers === undefined ? hasModule : handlerNameOf({ queue, handlers }, { queue, task }) !== undefined
+  return queues
+    .filter(pool => pool.queue === queue && hasTask(pool.handlers))
+    .reduce((sum, pool) => sum + pool.slots, 0)
+}

@@ -1,0 +1,73 @@
+import { expect, test, vi } from 'vitest'
+import { refusalOf, withApplications } from '../support/applications.ts'
+
+test('list - skips its offset, in both orders and across states', () =>
+  withApplications(async ({ connect }) => {
+    const { work, queue } = await connect('a')
+    await work({ other: String })
+    const tasks = await queue.addMany(Array.from({ length: 1_003 }, (_, input) => ({ task: 'run', input })))
+    await tasks[1]!.cancel()
+    const inputsOf = async options =>
+      (await queue.list({ limit: 2, ...options })).tasks.map(({ input }) => input)
+    expect(await inputsOf({ offset: '1' })).toEqual([2, 3])
+    expect(await inputsOf({ offset: 2, state: ['waiting', 'cancelled'] })).toEqual([2, 3])
+    expect(await inputsOf({ offset: 1, order: 'newest' })).toEqual([1_001, 1_000])
+    expect(await inputsOf({ offset: 1_001 })).toEqual([1_002])
+    expect(await inputsOf({ offset: 1_002 })).toEqual([])
+  }))
+
+test('options - no method ignores one silently, and a context is no mistake', () =>
+  withApplications(async ({ connect, world }) => {
+    using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    const { work, queue, cluster } = await connect('a')
+    const worker = await work({
+      run: (_, context) =>
+        context.step('ask', own => Promise.all([queue.stats(context), queue.stats(own)]).then(() => 1), {
+          attempts: 1,
+        }),
+      plain: String,
+    })
+    const [task, job] = [await queue.add('run'), await cluster.submit('plain', [1])]
+    await task.result()
+    expect(warning).not.toHaveBeenCalled()
+
+    const methods: [object, string, ...unknown[]][] = [
+      [
+        queue,
+        'stats list count failureGroups backlogByKey events failures retryDead discardDead drained endWaits empty',
+      ],
+      [queue, 'configure cancelAll retryAll discardAll runAllNow removeAll', {}],
+      [queue, 'addMany', []],
+      [task, 'result info events cancel retry discard runNow input remove'],
+      [task, 'change', { priority: 1 }],
+      [task, 'send', 'event', 1],
+      [cluster.queues, 'exist list tasks count failures'],
+      [cluster.queues, 'findByKey', 'k'],
+      [job, 'results outcomes events'],
+      [worker, 'close'],
+    ]
+    let count = 0
+    for (const [target, names, ...first] of methods)
+      for (const name of names.split(' ')) {
+        const [unknown, aborter] = [`zzz${++count}`, new AbortController()]
+        const call = async () => {
+          const returned = target[name](...first, { signal: aborter.signal, [unknown]: 1 })
+          await (returned.next?.() ?? returned)
+        }
+        const refusal = refusalOf(call())
+        await world.sleep(100)
+        aborter.abort()
+        expect(`${await refusal} ${warning.mock.calls.map(([text]) => String(text)).join()}`, name).toContain(
+          `has no option '${unknown}'`,
+        )
+      }
+
+    warning.mockClear()
+    for (const _ of [1, 2]) await queue.list({ limit: 1, skip: 1, offset: -1 } as never)
+    for (const argument of ['SIGTERM', 255, 256]) await worker.close(argument as never)
+    expect(warning.mock.calls.map(([message]) => message)).toEqual([
+      expect.stringContaining("list has no option 'skip'"),
+      'list ignores its offset; it must be a whole number from 0',
+      'close ignores its number; pass an object of options',
+    ])
+  }))
