@@ -1,0 +1,54 @@
+import type { BackupInfo, Cluster } from '@conclave/cluster'
+import { messageOf, sleep, type Clock, type Logger } from '@conclave/core'
+import type { BackupPlace } from './backup-place.ts'
+import { backupNameOf, planBackup, wholeBackups, type BackupRules } from './backup-plan.ts'
+
+/** The pause after a failure, and between two looks at the wall clock. */
+const LOOK_MS = 300_000
+/** How often a hub looks whether it is in charge. */
+const CHARGE_MS = 1_000
+
+export interface BackupSchedule extends BackupRules {
+  readonly place: BackupPlace
+  /** Of several hubs, only the leader takes backups. */
+  readonly isInCharge: () => boolean
+  readonly hubId: string
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly backup: Cluster['backup']
+  readonly onWhole: (info: BackupInfo) => Promise<void>
+}
+
+/** Resolves when the signal has aborted. */
+export async function takeBackups(schedule: BackupSchedule, signal: AbortSignal): Promise<void> {
+  const { clock, logger, everyMs } = schedule
+  while (!signal.aborted) {
+    const waitMs = await backUpIfDue(schedule, signal).catch((error: unknown) => {
+      if (!signal.aborted)
+        logger.log('error', 'the scheduled backup has failed', { reason: messageOf(error) })
+      return everyMs
+    })
+    await sleep(clock, Math.min(waitMs, LOOK_MS), signal).catch(() => {})
+  }
+}
+
+/** Resolves to the time until the next look. */
+async function backUpIfDue(schedule: BackupSchedule, signal: AbortSignal): Promise<number> {
+  const { clock, logger, place, hubId, backup, onWhole, isInCharge } = schedule
+  if (!isInCharge()) return CHARGE_MS
+  const wallMs = clock.wallMs()
+  const { dueAtMs, before, after } = planBackup(await place.list(signal), hubId, schedule, wallMs)
+  if (wallMs < dueAtMs) return dueAtMs - wallMs
+  for (const name of before) await place.remove(name, signal)
+  const { file, info } = await place.add({
+    name: backupNameOf(hubId, wallMs),
+    earlier: wholeBackups(await place.list(signal), hubId, wallMs),
+    write: path => backup(path, { isDraft: true, signal }),
+    logger,
+    signal,
+  })
+  await onWhole(info)
+  for (const name of after) await place.remove(name, signal)
+  logger.log('info', 'the scheduled backup is whole', { file, bytes: info.bytes })
+  return 0
+}

@@ -1,0 +1,176 @@
+// A hub on Apache ZooKeeper. `QuorumWatch` finds a server that serves, and a `Relay` passes each connection on to it. If the hubs run
+// the servers themselves, their own clients take that way too, so that its rules hold for every write.
+
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { askServer, type ZooKeeper } from '@conclave/client'
+import {
+  codeOf,
+  deferred,
+  formatEndpoint,
+  nodeClock,
+  nodeNetwork,
+  orAborted,
+  sleep,
+  type Connection,
+  type Endpoint,
+  type Listener,
+} from '@conclave/core'
+import { changeAccess, readAccess } from '../access/stored-access.ts'
+import type { HubSettings } from '../hub-options.ts'
+import type { HubServer } from '../server/hub-server.ts'
+import { memoryClient } from '../server/memory-client.ts'
+import type { HubEnsemble } from './hub-ensemble.ts'
+import { QuorumWatch } from './quorum-watch.ts'
+import { fits, fullnessOf, type Fullness } from './relay-rules.ts'
+import { Relay } from './relay.ts'
+
+/** A stand-in does a lost leader's work long before this. */
+const SESSION_MS = 10_000
+const SEED_POLL_MS = 100
+/** The hub measures the server's memory after this time, or after requests of this size. */
+const GAUGE = { everyMs: 2_000, everyBytes: 4 * 1024 * 1024 }
+
+/** Where the commands of the hub's user reach the servers. @internal */
+export function relaySocketOf(dataDir: string): Endpoint {
+  return { host: join(dataDir, 'conclave-server.relay'), port: 0 }
+}
+
+export class EnsembleServer implements HubServer {
+  readonly client: HubServer['client']
+  readonly node: HubEnsemble['node']
+  readonly limits: HubServer['limits']
+  readonly closed: Promise<unknown>
+  readonly #ensemble: HubEnsemble
+  readonly #settings: HubSettings
+  /** The server of each connection that has one. */
+  readonly #relays = new Map<Relay, string | undefined>()
+  #watch: QuorumWatch | undefined
+  #socket: Listener | undefined
+  #sessionKey: string | undefined
+  #fullness: Fullness = 'roomy'
+  #gauged = { atMs: -Infinity, bytesSince: 0 }
+
+  constructor(ensemble: HubEnsemble, settings: HubSettings) {
+    const { connect, tls, node, supervisor } = ensemble
+    const way =
+      supervisor === undefined
+        ? { connect, tls }
+        : memoryClient(relaySocketOf(settings.dataDir), connection => this.#relay(connection, false))
+    this.#ensemble = ensemble
+    this.#settings = settings
+    this.client = { ...way, sessionTimeoutMs: SESSION_MS }
+    this.node = node
+    this.limits = supervisor && (() => supervisor.limits)
+    this.closed = supervisor?.closed ?? deferred().promise
+  }
+
+  get shortage(): 'memory' | undefined {
+    return this.#fullness === 'roomy' ? undefined : 'memory'
+  }
+
+  get isCutOff(): boolean {
+    return this.#watch!.isCutOff
+  }
+
+  /** Resolves when a server serves, and this hub may use the cluster. Call `close` also after a failure. */
+  async start(): Promise<void> {
+    const { connect, tls, supervisor } = this.#ensemble
+    const { auth, sasl, logger, signal } = this.#settings
+    const waiting = { waitForServer: supervisor === undefined, establishTimeoutMs: SESSION_MS }
+    const watch = (this.#watch = await QuorumWatch.start(
+      connect,
+      { tls, auth, sasl: supervisor?.login ?? sasl, signal, ...waiting },
+      {
+        isServerDown: () => supervisor?.isDown === true,
+        onQuorum: () => {
+          if (this.#sessionKey !== undefined) supervisor?.onQuorum()
+          if (nodeClock.nowMs() >= this.#gauged.atMs + GAUGE.everyMs) void this.#gauge()
+        },
+        onChange: isCutOff =>
+          isCutOff
+            ? logger.log(
+                'warn',
+                'this hub reaches no majority of the servers, so it sends its applications away',
+              )
+            : logger.log('info', 'this hub reaches a majority of the servers again'),
+      },
+    ))
+    watch.zk.on('state', ({ state }) => state === 'connected' && this.#followWatch())
+    await orAborted(Promise.race([watch.firstQuorum, this.closed]), signal)
+    const lacksCluster = async (): Promise<boolean> =>
+      (await readAccess(watch.zk).catch(unlessDisconnected)) === undefined
+    for (let polls = 0; supervisor?.isSeed === false && (await lacksCluster()); polls++) {
+      if (polls === 100)
+        logger.log('warn', 'this hub waits until the founding hub has made or restored the cluster')
+      await sleep(nodeClock, SEED_POLL_MS, signal)
+    }
+  }
+
+  async prepare(zk: ZooKeeper): Promise<void> {
+    if (this.#ensemble.supervisor !== undefined) {
+      const made = randomBytes(32).toString('base64url')
+      this.#sessionKey = (
+        await changeAccess(zk, record => ({ ...record, sessionKey: record.sessionKey ?? made }))
+      ).sessionKey
+    }
+    // File permissions do not protect sockets on Windows.
+    if (process.platform !== 'win32')
+      this.#socket = await nodeNetwork.listen(relaySocketOf(this.#settings.dataDir), connection =>
+        this.#relay(connection, false),
+      )
+  }
+
+  accept(connection: Connection): void {
+    this.#relay(connection, true)
+  }
+
+  async close(): Promise<void> {
+    for (const relay of this.#relays.keys()) relay.destroy()
+    await Promise.all([this.#socket?.close(), this.#watch?.close()])
+    await this.#ensemble.supervisor?.close()
+  }
+
+  /** The connection waits for a server. A refusal would only raise the backoff of its client. */
+  #relay(connection: Connection, isApplication: boolean): void {
+    const watch = this.#watch!
+    const relay: Relay = new Relay(connection, {
+      sessionKey: this.#sessionKey,
+      login: this.#ensemble.supervisor?.login,
+      fits: request => {
+        if ((this.#gauged.bytesSince += request.length) >= GAUGE.everyBytes) void this.#gauge()
+        return fits(request, this.#fullness, isApplication)
+      },
+      onClose: () => this.#relays.delete(relay),
+    })
+    this.#relays.set(relay, undefined)
+    if (watch.zk.state === 'connected') this.#join(relay)
+  }
+
+  #join(relay: Relay): void {
+    const { endpoint, platform } = this.#watch!.zk
+    this.#relays.set(relay, formatEndpoint(endpoint!))
+    relay.join(platform.network.connect(endpoint!))
+  }
+
+  /** The watch has found a server. If that is another server, the earlier one has failed. */
+  #followWatch(): void {
+    const present = formatEndpoint(this.#watch!.zk.endpoint!)
+    for (const [relay, server] of this.#relays)
+      if (server === undefined) this.#join(relay)
+      else if (server !== present) relay.destroy()
+  }
+
+  async #gauge(): Promise<void> {
+    const { endpoint, platform } = this.#watch!.zk
+    const { supervisor } = this.#ensemble
+    this.#gauged = { atMs: nodeClock.nowMs(), bytesSince: 0 }
+    if (supervisor === undefined || endpoint === undefined) return
+    const figures = await askServer(platform, endpoint, 'mntr').catch(() => '')
+    this.#fullness = fullnessOf(figures, supervisor.limits.znodeBytes) ?? this.#fullness
+  }
+}
+
+function unlessDisconnected(error: unknown): undefined {
+  if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_EXPIRED') throw error
+}

@@ -1,0 +1,8 @@
+export * from './access/access-record.ts'
+export { newPrivateKey, pinOfKey } from './access/hub-key.ts'
+export { formatPresets, newSecret, parsePresets } from './access/secrets.ts'
+export { changeAccess, readAccess } from './access/stored-access.ts'
+export { relaySocketOf } from './ensemble/ensemble-server.ts'
+export type { HubEnsemble, HubLimits, ServerSupervisor } from './ensemble/hub-ensemble.ts'
+export { startHub, type Hub } from './hub.ts'
+export type { HubOptions } from './hub-options.ts'

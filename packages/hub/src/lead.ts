@@ -1,0 +1,63 @@
+import type { ZooKeeper } from '@conclave/client'
+import { checkBackup, clusterNames, connectCluster, serveCluster, type HubService } from '@conclave/cluster'
+import { UsageError } from '@conclave/core'
+import { readAccess } from './access/stored-access.ts'
+import { fetchBackup } from './backups/backup-place.ts'
+import { bucketAccessOf, fileOf, type HubSettings } from './hub-options.ts'
+import { connectTo, type HubServer } from './server/hub-server.ts'
+
+/** Chooses the cluster, restores it at a first start, and starts the hub's node. `isNew`: the servers had no key of a hub. */
+export async function lead(
+  server: HubServer,
+  settings: HubSettings,
+): Promise<{ service: HubService; isNew: boolean }> {
+  const { auth, sasl, cron, openS3, store, storeFolder, logger, restore, signal } = settings
+  await using zk = await connectTo(server, settings)
+  const lacksKey = async (): Promise<boolean> => (await readAccess(zk)) === undefined
+  await using backup =
+    restore !== undefined && (await lacksKey())
+      ? await fetchBackup(restore, bucketAccessOf(settings), signal)
+      : undefined
+  const cluster = await chooseCluster(zk, backup && (await checkBackup(backup.file)).cluster, settings)
+  const connection = { ...server.client, auth, sasl, cron, openS3, store, storeFolder, logger, cluster }
+  const valuesFolder = fileOf(settings, 'values')
+  if (backup !== undefined) {
+    await using restored = await connectCluster(connection)
+    if (store !== undefined) await restored.store.set(store)
+    await restored.restore(backup.file, { valuesFolder })
+  }
+  const isNew = await lacksKey()
+  await server.prepare(zk, cluster)
+  const service = await serveCluster(
+    { ...connection, ...server.node, valuesFolder },
+    {
+      spoolFolder: fileOf(settings, 'spool'),
+      seatTimeoutMs: settings.workerTimeoutMs,
+      hasPeers: settings.ensemble !== undefined,
+      limits: server.limits,
+    },
+  )
+  return { service, isNew }
+}
+
+async function chooseCluster(
+  zk: ZooKeeper,
+  saved: string | undefined,
+  settings: HubSettings,
+): Promise<string> {
+  const names = await clusterNames(zk)
+  const {
+    dataDir,
+    ensemble,
+    logger,
+    cluster = saved ?? (names.length === 1 ? names[0]! : 'default'),
+  } = settings
+  const others = names.filter(name => name !== cluster).join(', ')
+  if (others !== '' && settings.cluster === undefined && !names.includes(cluster))
+    throw new UsageError(
+      `${ensemble === undefined ? dataDir : 'the ensemble'} has the clusters ${others}, and a hub serves one: choose it with --cluster`,
+    )
+  if (others !== '' && ensemble === undefined)
+    logger.log('warn', 'the hub does not serve the other clusters of its folder', { cluster, others })
+  return cluster
+}

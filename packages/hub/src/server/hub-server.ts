@@ -1,0 +1,27 @@
+import { ZooKeeper } from '@conclave/client'
+import type { HubServiceOptions, JoinOptions } from '@conclave/cluster'
+import type { Connection } from '@conclave/core'
+import type { HubSettings } from '../hub-options.ts'
+
+/** Where a hub keeps its znodes: in its embedded server, or in an ensemble. */
+export interface HubServer {
+  /** The options for a client in this process. */
+  readonly client: Pick<JoinOptions, 'connect' | 'platform' | 'tls' | 'sessionTimeoutMs'>
+  readonly node?: Pick<JoinOptions, 'nodeId' | 'host' | 'advertisedHost' | 'port'>
+  readonly limits?: HubServiceOptions['limits']
+  readonly shortage: 'disk' | 'memory' | undefined
+  /** Whether applications had better use another hub. */
+  readonly isCutOff: boolean
+  /** Rejects if the server has ended for good. */
+  readonly closed: Promise<unknown>
+  /** Serves the connection of an application. */
+  accept(connection: Connection): void
+  /** Runs before the hub's node joins. Clients from before this call must not go on. */
+  prepare(zk: ZooKeeper, cluster: string): Promise<void>
+  close(): Promise<void>
+}
+
+export function connectTo({ client }: HubServer, { auth, sasl, signal }: HubSettings): Promise<ZooKeeper> {
+  const { connect, ...options } = client
+  return ZooKeeper.connect(connect, { ...options, auth, sasl, signal })
+}

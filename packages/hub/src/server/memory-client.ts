@@ -1,0 +1,20 @@
+import { formatEndpoint, nodeNetwork, type Connection, type Endpoint, type Network } from '@conclave/core'
+import type { HostProvider } from '@conclave/client'
+import { MemoryPipe } from './memory-pipe.ts'
+
+/** Returns the options of a client whose connections to this endpoint stay in the process. */
+export function memoryClient(
+  own: Endpoint,
+  accept: (connection: Connection) => void,
+): { readonly connect: HostProvider; readonly platform: { readonly network: Network } } {
+  const connect = (endpoint: Endpoint): Connection => {
+    if (formatEndpoint(endpoint) !== formatEndpoint(own)) return nodeNetwork.connect(endpoint)
+    const pipe = new MemoryPipe()
+    accept(pipe.other)
+    return pipe
+  }
+  return {
+    connect: { resolve: () => Promise.resolve([own]) },
+    platform: { network: { ...nodeNetwork, connect } },
+  }
+}

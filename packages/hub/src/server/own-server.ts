@@ -1,0 +1,46 @@
+import { HUB_NODE_ID, sessionsOfNode } from '@conclave/cluster'
+import { nodeNetwork, type Network } from '@conclave/core'
+import { EmbeddedServer } from '@conclave/server'
+import { DEFAULT_WORKER_TIMEOUT_MS, MIN_WORKER_TIMEOUT_MS, type HubSettings } from '../hub-options.ts'
+import type { HubServer } from './hub-server.ts'
+import { memoryClient } from './memory-client.ts'
+
+/** The leader shares its thread with the server, so no network can come between them. */
+const SESSION_MS = 40_000
+
+/** Starts the embedded server of a hub. Other programs of the hub's user reach it through the folder, as with `embedded:`. */
+export async function startOwnServer({
+  dataDir,
+  workerTimeoutMs,
+  sasl,
+  logger,
+}: HubSettings): Promise<HubServer> {
+  let accept!: HubServer['accept']
+  const listen: Network['listen'] = (endpoint, onConnection) =>
+    nodeNetwork.listen(endpoint, (accept = onConnection))
+  const server = await EmbeddedServer.start({
+    dataDir,
+    // File permissions do not protect sockets on Windows.
+    ...(process.platform === 'win32' ? { port: 0 } : { socket: true }),
+    minSessionTimeoutMs: MIN_WORKER_TIMEOUT_MS,
+    maxSessionTimeoutMs: Math.max(workerTimeoutMs, DEFAULT_WORKER_TIMEOUT_MS),
+    expiryStepMs: 250,
+    sasl: sasl && { users: { [sasl.username]: sasl.password } },
+    logger,
+    platform: { network: { ...nodeNetwork, listen } },
+  })
+  return {
+    client: { ...memoryClient(server.endpoint, accept), sessionTimeoutMs: SESSION_MS },
+    get shortage() {
+      return server.shortage
+    },
+    isCutOff: false,
+    closed: server.closed,
+    accept,
+    // This process has the lock of the folder, which proves the end of the previous hub, even in another container.
+    async prepare(zk, cluster) {
+      for (const sessionId of await sessionsOfNode(zk, cluster, HUB_NODE_ID)) server.expireSession(sessionId)
+    },
+    close: () => server.close(),
+  }
+}

@@ -1,0 +1,151 @@
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
+import { deferred } from '@conclave/core'
+import { eventually, VirtualClock } from '@conclave/testing'
+import { expect, test } from 'vitest'
+import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
+import { newSecret } from '../src/access/secrets.ts'
+import { MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
+import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
+
+/** The real port on loopback. Its clock stands still. */
+async function portScene() {
+  const [clock, secret] = [new VirtualClock(), newSecret()]
+  const access = addSecret(newAccess(), { name: 'app', scope: 'work' }, secret)
+  const log: object[] = []
+  const streams: TunnelStream[] = []
+  const tunnels = new Tunnels({
+    clock,
+    logger: { log: (level, message, fields) => void (level === 'warn' && log.push({ message, ...fields })) },
+    hasPeers: false,
+    isCutOff: () => false,
+    whyFull: () => undefined,
+    onStream: (_service, stream) => streams.push(stream),
+  })
+  tunnels.setAccess(access)
+  const listener = await openPort({ host: '127.0.0.1', port: 0 }, clock, {
+    isReady: () => true,
+    onTls: tunnels.accept.bind(tunnels),
+  })
+  const { endpoint } = listener
+  const url = formatHubUrl({ endpoints: [endpoint], name: 'app', secret, pins: pinsOf(access) })
+  return {
+    clock,
+    log,
+    streams,
+    plain: () => stranger(connect(endpoint), 'connect'),
+    secure: () => stranger(connectTls({ ...endpoint, ca: [], rejectUnauthorized: false }), 'secureConnect'),
+    /** An application with one stream, which it does not read. */
+    async application() {
+      const [own, closed] = [new HubDialer(url).open('any'), deferred()]
+      own.pause()
+      own.start({ onData: () => {}, onClose: () => closed.resolve() })
+      const stream = await eventually(() => streams.pop())
+      const application = { stream, isOpen: true, closed: closed.promise }
+      stream.start({ onData: () => {}, onClose: () => (application.isOpen = false) })
+      return application
+    },
+    [Symbol.asyncDispose]: () => (tunnels.close(), listener.close()),
+  }
+}
+
+/** `received` resolves at the end of the connection. */
+async function stranger(socket: Socket, event: string) {
+  let text = ''
+  socket.on('error', () => {}).on('data', bytes => (text += bytes))
+  const received = new Promise<string>(resolve => socket.on('close', () => resolve(text)))
+  await once(socket, event)
+  return { received, send: (bytes: string | Uint8Array) => (socket.write(bytes), received) }
+}
+
+function frame(type: number, payload: string): Buffer {
+  const bytes = Buffer.from(`\0\0\0\0${String.fromCharCode(type)}\0\0\0\0${payload}`)
+  bytes.writeUInt32BE(bytes.length - 4)
+  return bytes
+}
+
+const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: hub\r\n\r\n`
+
+test("hub's port - a client without a secret gets a refusal at most", async () => {
+  await using scene = await portScene()
+  const answerTo = async (...frames: Buffer[]) => (await scene.secure()).send(Buffer.concat(frames))
+  const [open, ping] = [frame(1, 'zookeeper'), frame(5, '')]
+  const refusal = await answerTo(frame(0, '{"name":"app","secret":"wrong","versions":[1]}'), open, ping)
+  expect(JSON.parse(refusal.slice(9))).toEqual({ refusal: expect.objectContaining({ code: 'AUTH_FAILED' }) })
+  for (const hello of ['{"name":"app"}', 'null', '{'.repeat(2_043)])
+    expect(await answerTo(frame(0, hello))).toBe(refusal)
+  for (const first of [open, ping, frame(0, '{'.repeat(2_044))]) expect(await answerTo(first)).toBe('')
+  expect(await (await scene.plain()).send(get('/api/v1/metrics'))).toMatch(/^HTTP\/1.1 404/)
+  expect(await (await scene.plain()).send('dump\n')).toMatch(/^HTTP\/1.1 400/)
+  await (await scene.plain()).send('\x16 is no handshake')
+  expect(scene.streams).toEqual([])
+})
+
+test("hub's port - a client without a secret stays for ten seconds", async () => {
+  await using scene = await portScene()
+  const [prober, silent, halfHttp, halfTls] = await Promise.all([
+    scene.plain(),
+    scene.plain(),
+    scene.plain(),
+    scene.plain(),
+  ])
+  const ends = [
+    silent.received,
+    halfHttp.send('GET /'),
+    halfTls.send('\x16'),
+    (await scene.secure()).send('\0'),
+  ]
+  const application = await scene.application()
+  await scene.clock.advance(9_999)
+  expect(await prober.send(get('/'))).toMatch(/^HTTP\/1.1 200/)
+  await scene.clock.advance(1)
+  expect(await Promise.all(ends)).toEqual(['', '', '', ''])
+  expect(application.isOpen).toBe(true)
+})
+
+test("hub's port - idle clients lock no application out", { tags: ['slow'] }, async () => {
+  await using scene = await portScene()
+  const earlier = await scene.application()
+  const [oldest, second] = [await scene.secure(), await scene.plain()]
+  for (let count = 2; count <= MAX_STRANGERS; count++) await scene.plain()
+  await oldest.received
+  expect(await second.send(get('/'))).toMatch(/^HTTP\/1.1 200/)
+  await scene.plain()
+  expect([earlier.isOpen, (await scene.application()).isOpen]).toEqual([true, true])
+})
+
+test("hub's port - only the slowest reader goes when all together cost too much, and the log names it", async () => {
+  await using scene = await portScene()
+  const [slow, slowest] = [await scene.application(), await scene.application()]
+  const megabyte = Buffer.alloc(2 ** 20)
+  for (let count = 0; count < MAX_QUEUED_BYTES / megabyte.length - 1; count++)
+    (count % 3 === 0 ? slow : slowest).stream.write(megabyte)
+  await scene.clock.advance(500)
+  expect([slow.isOpen, slowest.isOpen]).toEqual([true, true])
+  slow.stream.write(Buffer.concat([megabyte, megabyte]))
+  await scene.clock.advance(500)
+  await slowest.closed
+  expect(slow.isOpen).toBe(true)
+  expect(scene.log).toMatchObject([
+    { message: 'an application reads too slowly, so its connection ends', name: 'app' },
+  ])
+})
+
+test('port - spends no handshake on a client that has given up in the backlog', async () => {
+  const greetings: string[] = []
+  const listener = await openPort({ host: '127.0.0.1', port: 0 }, new VirtualClock(), {
+    isReady: () => true,
+    onTls: socket => void greetings.push(String(socket.read()).slice(1)),
+  })
+  // This process accepts nothing until the other has ended.
+  const leave = `net.connect(${listener.endpoint.port}, '127.0.0.1').end('\\x16gone', () => process.exit())`
+  execFileSync(process.execPath, ['-e', leave])
+  const patient = connect(listener.endpoint).on('error', () => {})
+  patient.write('\x16waiting')
+  await eventually(() => greetings.includes('waiting'))
+  await listener.close()
+  expect(greetings).toEqual(['waiting'])
+})
