@@ -3,6 +3,7 @@ import { type Clock, type Timer } from '@conclave/core'
 import type { NodeTasks } from './contract/recent-tasks.ts'
 import type { ClusterView, Figures, JobView } from './contract/view.ts'
 import { ClusterModel } from './model/cluster-model.ts'
+import type { TrendRecorder } from './queues/trend-recorder.ts'
 import type { ServerMonitor } from './servers/server-monitor.ts'
 import type { Facts } from './troubles/facts.ts'
 import { findTroubles } from './troubles/find-troubles.ts'
@@ -31,6 +32,12 @@ export interface MonitorHandler {
   onFigures(figures: Figures): void
 }
 
+interface MonitorSources {
+  readonly cluster: Cluster
+  readonly servers: ServerMonitor
+  readonly trends: TrendRecorder
+}
+
 /** Keeps the model of a cluster up to date. */
 export class ClusterMonitor {
   readonly #cluster: Cluster
@@ -39,19 +46,21 @@ export class ClusterMonitor {
   readonly #model: ClusterModel
   readonly #serverFacts: ServerFacts
   readonly #queues: Probe<Facts['queues']>
+  readonly #trends: TrendRecorder
   #observer: ClusterObserver | undefined
   #gathering: Timer | undefined
   #ticking: Timer | undefined
   /** The last view without its time, as text. */
   #last = ''
 
-  constructor(cluster: Cluster, servers: ServerMonitor, clock: Clock, handler: MonitorHandler) {
+  constructor({ cluster, servers, trends }: MonitorSources, clock: Clock, handler: MonitorHandler) {
     this.#cluster = cluster
     this.#clock = clock
     this.#handler = handler
     this.#model = new ClusterModel(clock.wallMs())
     this.#serverFacts = new ServerFacts(cluster.zk, servers, clock)
-    this.#queues = probeQueues(cluster.queues, clock)
+    this.#queues = probeQueues(cluster.queues, clock, stats => trends.updateOverview(stats))
+    this.#trends = trends
   }
 
   /** The view for a client. The next view contains what the servers answer to the questions that this one causes. */
@@ -62,7 +71,7 @@ export class ClusterMonitor {
   }
 
   get figures(): Figures {
-    return this.#model.figures(this.#clock.wallMs())
+    return { ...this.#model.figures(this.#clock.wallMs()), queues: this.#trends.overview }
   }
 
   get recentTasks(): readonly NodeTasks[] {
@@ -108,6 +117,7 @@ export class ClusterMonitor {
 
   #changed(apply: (nowMs: number) => void): void {
     apply(this.#clock.wallMs())
+    if (!this.#handler.isWatched()) return
     const gatherMs = Math.max(GATHER_MS, this.#last.length / MAX_VIEW_CHARACTERS_PER_MS)
     this.#gathering ??= this.#clock.setTimer(gatherMs, () => this.#tellView(), { unref: true })
   }

@@ -70,6 +70,11 @@ export interface GatewayOptions {
   /** Serves HTTPS instead of HTTP. Default none. */
   readonly tls?: TlsFiles | undefined
   /**
+   * Certificates whose expiry the metrics report besides that of `tls`, by name. Each is the path of a PEM file, or a
+   * function that returns PEM. Default none.
+   */
+  readonly certificates?: Readonly<Record<string, string | (() => string)>> | undefined
+  /**
    * Whether the user of this process and root need no token on the loopback address. Windows cannot tell who connects, so
    * everybody needs a token there. Default: true without `tokens` and `tokensFile`, and else false, because a proxy may run
    * as this user.
@@ -108,6 +113,7 @@ const OPTIONS: OptionNames<GatewayOptions> = {
   tokens: true,
   tokensFile: true,
   tls: true,
+  certificates: true,
   admitOwner: true,
   history: true,
   readOnly: true,
@@ -144,14 +150,15 @@ export class Gateway {
     this.#options = options
     this.#access = access
     const servers = new ServerMonitor(cluster.zk, this.#clock)
-    this.#monitor = new ClusterMonitor(cluster, servers, this.#clock, {
+    this.#trends = new TrendRecorder(cluster.queues, this.#clock)
+    this.#monitor = new ClusterMonitor({ cluster, servers, trends: this.#trends }, this.#clock, {
       hasControls: controls !== undefined,
       hasLessons: lessons !== undefined,
       isWatched: () => this.#events.clients > 0,
       onView: view => this.#events.publish('view', view),
       onFigures: figures => this.#events.publish('figures', figures),
     })
-    this.#trends = new TrendRecorder(cluster.queues, this.#clock)
+    const certificates = { ...(options.tls && { gateway: options.tls.certFile }), ...options.certificates }
     const routes = withDocument([
       ...accessRoutes(),
       ...clusterRoutes(this.#monitor, this.#events),
@@ -172,7 +179,7 @@ export class Gateway {
       ...lockRoutes(cluster.zk, this.#clock),
       ...configRoutes(cluster.zk),
       ...serverRoutes(servers),
-      ...healthRoutes(cluster, this.#monitor, this.#clock),
+      ...healthRoutes(cluster, this.#monitor, { clock: this.#clock, certificates }),
       ...(controls === undefined ? [] : nodeRoutes(controls, this.#monitor)),
       ...(lessons === undefined ? [] : lessonRoutes(lessons)),
     ])

@@ -24,7 +24,6 @@ export type {
   QueuedTaskDetails,
   QueuedTaskPage,
   QueuedTaskResult,
-  QueueFailureDetails,
   StepDetails,
 } from './contract/queued-tasks.ts'
 export type { BulkAction, BulkResult, ChangedFields, TaskRetry } from './contract/task-control.ts'
@@ -36,6 +35,7 @@ export type {
   QueueEventDetails,
   TaskCount,
   TaskFilterQuery,
+  QueueFailureDetails,
 } from './contract/task-search.ts'
 export type { Schedule } from './contract/schedules.ts'
 export type { Server, Servers, ServerSession, ServerSessions } from './contract/servers.ts'
@@ -58,7 +58,7 @@ export * as contract from './contract/index.ts'
 export { Gateway, startGateway, type GatewayOptions } from './gateway.ts'
 export type { TlsFiles } from '@conclave/core'
 export type { Tokens } from './http/access.ts'
-export { taskDetailsOf } from './queues/task-details.ts'
+export { taskDetailsOf, withPlainResults } from './queues/task-details.ts'
 export { taskResultOf } from './routes/queued-tasks.ts'
 export { failuresOf } from './routes/job-failures.ts'
 export type { DiscoveryControls, EnsembleControls, Lesson, Lessons } from './routes/lessons.ts'

@@ -53,3 +53,13 @@ test.each([
   }
   expect(book.read('0', 300_000, 50_000).periods.filter(period => period !== null)).toHaveLength(kept)
 })
+
+test('trend - a sum has only the samples after its time', () => {
+  const book = new TrendBook()
+  for (const [n, added] of [100, 103, 110].entries()) book.add([queue('a', added)], n * 5_000)
+  expect([4_999, 5_000, 10_000].map(fromMs => book.since('a', fromMs))).toMatchObject([
+    { added: 10, measuredMs: 10_000 },
+    { added: 7, measuredMs: 5_000 },
+    undefined,
+  ])
+})

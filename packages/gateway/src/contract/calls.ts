@@ -2,7 +2,9 @@ import { z } from 'zod'
 import { milliseconds, whole } from './quantities.ts'
 
 export const CalledTask = z.object({
-  task: z.string().describe('The name of the task: `function`, or `module#function` with `%23` for `#`.'),
+  task: z
+    .string()
+    .describe('The name of the task: a handler, `function`, or `module#function` with `%23` for `#`.'),
 })
 
 /** Options of a call, in the query. Numbers arrive as text there. */

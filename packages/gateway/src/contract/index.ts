@@ -7,14 +7,14 @@ export {
   QueuedTaskDetails,
   QueuedTaskPage,
   QueuedTaskResult,
-  QueueFailureDetails,
   StepDetails,
 } from './queued-tasks.ts'
 export { QueueDetails, QueueSettingsDetails, SweptDeadLetters } from './queues.ts'
 export { BulkResult } from './task-control.ts'
-export { FailureGroupDetails, QueueEventDetails } from './task-search.ts'
+export { FailureGroupDetails, QueueEventDetails, QueueFailureDetails } from './task-search.ts'
 export { Schedule } from './schedules.ts'
 export { Lock, LockContender, Locks } from './locks.ts'
+export { ReleasedLocks, TtlLockGrant } from './ttl-locks.ts'
 export { Instance } from './services.ts'
 export { StoreHealth } from './store.ts'
 export { Stat } from './znodes.ts'

@@ -22,6 +22,10 @@ export const NewJobOptions = z.object({
   backoffMs: Duration.describe(
     'The longest wait of a task before its second attempt; it doubles each time. Default: none.',
   ),
+  jitter: z
+    .union([z.boolean(), z.stringbool()])
+    .optional()
+    .describe('With `false`, the waits of `backoffMs` are exact. Default `true`.'),
   maxBackoffMs: Duration.describe(
     'The limit for the waits of `backoffMs`. Default one hour, or `backoffMs` if that is longer.',
   ),
@@ -43,7 +47,7 @@ export type NewJobOptions = z.infer<typeof NewJobOptions>
 
 /** The query of a submission. */
 export const Submission = NewJobOptions.extend({
-  task: z.string().describe('The name of the task: `function`, or `module#function`.'),
+  task: z.string().describe('The name of the task: a handler, `function`, or `module#function`.'),
   jobId: z
     .string()
     .optional()
@@ -55,7 +59,9 @@ export const Submission = NewJobOptions.extend({
 /** How the tasks of a job run, with the defaults. */
 export const JobOptions = z.object({
   attempts: Count,
-  backoff: z.object({ delayMs: Count, maxDelayMs: Count.optional() }).optional(),
+  backoff: z
+    .object({ delayMs: Count, maxDelayMs: Count.optional(), jitter: z.boolean().optional() })
+    .optional(),
   retentionMs: z.number().describe('How long the finished job is kept.'),
   timeoutMs: z.number().optional(),
   deadlineMs: Count.optional(),
@@ -90,6 +96,7 @@ export const JobDetails = z
     retriedFrom: Count.optional().describe('Failures before this result segment do not count any more.'),
     leader: z.string().optional().describe('The only node that may lead a job with a fixed leader.'),
     parentId: z.string().optional().describe('The queued task that has started the job with `map`.'),
+    handlerQueue: z.string().optional().describe('The only queue whose handlers run this job of a `map`.'),
     maxAttempts: Count.meta({ deprecated: true, description: 'Use `attempts`.' }),
   })
   .meta({ id: 'Job' })

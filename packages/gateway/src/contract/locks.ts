@@ -18,6 +18,13 @@ export const LockContender = z
         'When it joined the queue, by the clock of the servers, in milliseconds since the epoch. ' +
           'A holder that did not have to wait has held the lock since then.',
       ),
+    expiresAtMs: z
+      .number()
+      .nullable()
+      .optional()
+      .describe(
+        'Only for the holder of a lock with a time to live: its end, which may have passed, or `null` if it has none.',
+      ),
   })
   .meta({ id: 'LockContender' })
 export type LockContender = z.infer<typeof LockContender>

@@ -23,8 +23,8 @@ export function milliseconds(min: number, max?: number): z.ZodType<number> {
 }
 
 /** An ISO 8601 time with a zone, or milliseconds since 1970. The zone of the server means nothing to a client. */
-export function time(): z.ZodType<string | number> {
-  const error = 'must be a time with a zone, such as 2030-01-31T09:00:00Z, or milliseconds since 1970'
+export function time(otherForms = ''): z.ZodType<string | number> {
+  const error = `must be ${otherForms}a time with a zone, such as 2030-01-31T09:00:00Z, or milliseconds since 1970`
   const text = z.string({ error }).refine(value => parseTime(value, 'invalid') !== undefined, { error })
   return z.union([text, z.number()], { error })
 }

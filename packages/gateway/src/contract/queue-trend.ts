@@ -10,12 +10,12 @@ export const TrendQuery = z.object({
   spanMs: milliseconds(300_000, MAX_TREND_MS).default(MAX_TREND_MS).describe('How far back to look.'),
 })
 
-const TrendPeriod = z.object({
+export const TrendPeriod = z.object({
   measuredMs: z.number().describe('The time that the counts cover. Divide by it to get rates.'),
   added: Count,
   succeeded: Count,
   failed: Count.describe('Tasks that have failed for good.'),
-  retried: Count.describe('Failed attempts that another attempt has followed.'),
+  retried: Count.describe('Failed attempts of tasks and steps that another attempt follows.'),
   started: Count.describe('Attempts that a worker has got.'),
   waitedMs: z.number().describe('How long these attempts were due before they started, in sum.'),
   oldestWaitingMs: Count.describe('The highest age of a waiting task.'),

@@ -1,5 +1,7 @@
 import { z } from 'zod'
+import { JobOptions } from './jobs.ts'
 import { milliseconds, optional, time, whole } from './quantities.ts'
+import { Waits } from './queues.ts'
 import { ErrorDetails } from './task-error.ts'
 import { FailedStepAttempt, HistoryDetails } from './task-history.ts'
 import { TaskFilterQuery } from './task-search.ts'
@@ -48,17 +50,23 @@ export const ListQuery = LeaderQuery.extend({
   ...TaskFilterQuery.shape,
   order: z.enum(['oldest', 'newest']).optional().describe('Which tasks come first. Default `oldest`.'),
   after: z.string().optional().describe('The `next` of the page before.'),
+  offset: whole(0, 100_000).optional().describe('How many tasks to skip. `after` is faster. Default 0.'),
   limit: whole(1, 1_000).optional().describe('A page with large inputs has fewer tasks. Default 100.'),
 })
 
 export const NewTask = z
   .strictObject({
-    task: z.string().describe('The name of the task: `function`, or `module#function`.'),
+    task: z.string().describe('The name of the task: a handler, `function`, or `module#function`.'),
     input: Value.describe('Default `null`.'),
     id: Key.describe('Your own id. While the task or its outcome is kept, a further add returns that task.'),
     attempts: optional(whole(1)).describe('How often the task is tried. Default 3.'),
+    maxLosses: optional(whole(0)).describe('How many deaths of its worker use no attempt. Default 0.'),
     backoff: optional(
-      z.strictObject({ delayMs: milliseconds(1), maxDelayMs: optional(milliseconds(1)) }),
+      z.strictObject({
+        delayMs: milliseconds(1),
+        maxDelayMs: optional(milliseconds(1)),
+        jitter: optional(z.boolean()),
+      }),
     ).describe('The wait after a failed attempt. It doubles each time. Default: none.'),
     timeoutMs: optional(milliseconds(1)).describe('How long each attempt may take. Default: no limit.'),
     priority: optional(whole()).describe('Tasks with a higher priority start first. Default 0.'),
@@ -72,6 +80,12 @@ export const NewTask = z
     dedupKey: Key.describe('While a task with this key has not ended, a further add returns that task.'),
     dedupMs: optional(milliseconds(0)).describe('The `dedupKey` lasts at least this long after the add.'),
     debounceKey: Key.describe('The task replaces a waiting task with this key. Use it with `delayMs`.'),
+    retentionMs: optional(milliseconds(0)).describe(
+      "How long its outcome and its own id stay: 0, or at least a second. Default: the queue's.",
+    ),
+    deadLetterMs: optional(milliseconds(0)).describe(
+      "How long it stays as a dead letter. With 0, it is gone when it has failed. Default: the queue's.",
+    ),
   })
   .meta({ id: 'NewTask' })
 export type NewTask = z.infer<typeof NewTask>
@@ -130,9 +144,18 @@ export const QueuedTaskDetails = z
       .describe('`parked`: it waits for a child, a job, a time or an event. `dead`: it is a dead letter.'),
     attempts: Count.describe('Attempts that have ended since the last recorded step, or the last retry.'),
     addedAtMs: TimeMs,
+    startedAtMs: TimeMs.optional().describe('When its latest attempt has begun.'),
+    progress: Value.describe('The last value that any attempt has passed to `progress`.'),
+    options: JobOptions.pick({ attempts: true, backoff: true, timeoutMs: true, priority: true, needs: true })
+      .extend({ maxLosses: Count, retentionMs: Count, deadLetterMs: Count })
+      .partial()
+      .optional()
+      .describe('How the task runs. Absent for an outcome from before 0.5.0.'),
     dueAtMs: TimeMs.optional().describe('When a delayed task may start, or a dead letter is removed.'),
     endedAtMs: TimeMs.optional(),
+    waits: Waits.describe('Why a waiting or delayed task has not begun.'),
     orderKey: z.string().optional(),
+    debounceKey: z.string().optional(),
     key: z.string().optional(),
     priority: z.int().optional().describe('Only until the task has an outcome. Absent if it is 0.'),
     restarts: Count.optional().describe('How often the flow has started afresh. Absent if it never has.'),
@@ -170,16 +193,3 @@ export const QueuedTaskResult = z.object({
   error: ErrorDetails.optional(),
 })
 export type QueuedTaskResult = z.infer<typeof QueuedTaskResult>
-
-/** A failed attempt at a task of a queue. */
-export const QueueFailureDetails = z.object({
-  id: z.string(),
-  queue: z.string(),
-  task: z.string(),
-  attempt: Count,
-  workerId: z.string().describe('Empty if the leader has failed the task.'),
-  atMs: TimeMs,
-  error: ErrorDetails,
-  retryAtMs: TimeMs.optional().describe('When the next attempt is due. Absent after the last attempt.'),
-})
-export type QueueFailureDetails = z.infer<typeof QueueFailureDetails>

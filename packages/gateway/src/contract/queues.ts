@@ -1,4 +1,4 @@
-import { DURATION_BOUNDS_MS } from '@conclave/cluster'
+import { DURATION_BOUNDS_MS, QUEUE_WAIT_REASONS } from '@conclave/cluster'
 import { z } from 'zod'
 import { milliseconds, whole } from './quantities.ts'
 
@@ -15,9 +15,13 @@ const SETTINGS = {
   keyConcurrency: 'How many tasks with the same `key` may run at a time.',
   keyRateLimit: 'How many tasks with the same `key` may start in a period.',
   maxBytes: 'The queue is full when its tasks, dead letters and remembered dedup keys have this size.',
-  retentionMs: 'How long the outcome of a task can be read.',
+  retentionMs: 'How long the outcome of a task can be read: 0, or at least a second.',
   deadLetterMs: 'How long a dead letter stays. With 0, a failure is an outcome like any other.',
+  maxOutcomes: 'The queue keeps only this many outcomes, the newest.',
+  maxDeadLetters: 'The queue keeps only this many dead letters, the newest.',
   keepDetails: 'Whether each outcome also keeps the input, and the worker and the logs of each attempt.',
+  namesTakeTurns:
+    'Whether tasks with different names or options take turns, instead of beginning in the order of their adds.',
 }
 
 /** The settings of a queue. A limit that is absent does not apply. */
@@ -30,7 +34,10 @@ export const QueueSettingsDetails = z.object({
   maxBytes: Count.describe(SETTINGS.maxBytes),
   retentionMs: Count.describe(SETTINGS.retentionMs),
   deadLetterMs: Count.describe(SETTINGS.deadLetterMs),
+  maxOutcomes: Count.optional().describe(SETTINGS.maxOutcomes),
+  maxDeadLetters: Count.optional().describe(SETTINGS.maxDeadLetters),
   keepDetails: z.boolean().optional().describe(SETTINGS.keepDetails),
+  namesTakeTurns: z.boolean().optional().describe(SETTINGS.namesTakeTurns),
 })
 
 const NewRateLimit = z.strictObject({ max: whole(1), durationMs: milliseconds(1) })
@@ -43,9 +50,12 @@ export const SettingChanges = z
     keyConcurrency: whole(1).nullish().describe(SETTINGS.keyConcurrency),
     keyRateLimit: NewRateLimit.nullish().describe(SETTINGS.keyRateLimit),
     maxBytes: whole(1).nullish().describe(SETTINGS.maxBytes),
-    retentionMs: milliseconds(1_000).nullish().describe(SETTINGS.retentionMs),
+    retentionMs: milliseconds(0).nullish().describe(SETTINGS.retentionMs),
     deadLetterMs: milliseconds(0).nullish().describe(SETTINGS.deadLetterMs),
+    maxOutcomes: whole(1).nullish().describe(SETTINGS.maxOutcomes),
+    maxDeadLetters: whole(1).nullish().describe(SETTINGS.maxDeadLetters),
     keepDetails: z.boolean().nullish().describe(SETTINGS.keepDetails),
+    namesTakeTurns: z.boolean().nullish().describe(SETTINGS.namesTakeTurns),
   })
   .describe('A setting that is absent stays as it is. `null` restores the default.')
   .meta({ id: 'SettingChanges' })
@@ -60,7 +70,7 @@ const COUNTS = {
   succeeded: Count,
   failed: Count.describe('Tasks that have failed for good.'),
   cancelled: Count,
-  retried: Count.describe('Failed attempts that another attempt has followed.'),
+  retried: Count.describe('Failed attempts of tasks and steps that another attempt follows.'),
   oldestWaitingMs: Count.describe('How long the oldest waiting task has been due. 0 if none waits.'),
 }
 
@@ -71,6 +81,20 @@ const Durations = z.object({
     .describe(`Not cumulative. The buckets end at ${DURATION_BOUNDS_MS.join(', ')} ms and at infinity.`),
   sumMs: z.number(),
 })
+
+/** Why tasks cannot begin. */
+export const Waits = z
+  .array(
+    z.object({
+      reason: z.enum(QUEUE_WAIT_REASONS).describe('Later releases may add further reasons.'),
+      message: z.string().describe('The reason in words. It quotes no key and no time.'),
+      untilMs: z.number().optional().describe("When the wait ends, by the servers' clock, if that is known."),
+      key: z.string().optional().describe('Set if only the tasks with this key wait.'),
+      taskId: z.string().optional().describe('The earlier task that must end first.'),
+    }),
+  )
+  .readonly()
+  .optional()
 
 /** A queue, as the API shows it. */
 export const QueueDetails = z
@@ -88,6 +112,9 @@ export const QueueDetails = z
       'Dedup keys that have outlasted their tasks. They count towards `bytes`.',
     ),
     waitingForRoom: Count.optional().describe('The waiting tasks that are flows, and wait for room.'),
+    waits: Waits.describe(
+      'What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason.',
+    ),
     settings: QueueSettingsDetails,
     tasks: z
       .array(

@@ -11,6 +11,8 @@ const Keys = z.object({
   dedupKey: z.string().optional().describe('A run adds nothing while a task with this key has not ended.'),
   dedupMs: z.int().min(0).optional().describe('The `dedupKey` lasts at least this long after the add.'),
   debounceKey: z.string().optional().describe('The task replaces a waiting task with this key.'),
+  maxLosses: z.int().min(0).optional().describe('How many deaths of its worker use no attempt of the task.'),
+  deadLetterMs: z.int().min(0).optional().describe('How long the task stays as a dead letter.'),
 })
 
 const Queue = z
@@ -22,7 +24,7 @@ const Queue = z
 export const NewSchedule = NewJobOptions.extend({
   times: z.string().describe('A cron expression, such as `0 3 * * *` for 3:00 every day.'),
   timeZone: z.string().optional().describe('Such as `Europe/Berlin`. Default: that of the gateway.'),
-  task: z.string().describe('The name of the task: `function`, or `module#function`.'),
+  task: z.string().describe('The name of the task: a handler, `function`, or `module#function`.'),
   input: z.unknown().optional().describe('The input of the task. Default `null`.'),
   maxMissed: MaxMissed.optional(),
   queue: Queue,
@@ -41,7 +43,9 @@ export const Schedule = z
     input: z.unknown(),
     options: JobOptions.describe('How the job or the task of each run runs.'),
     queue: Queue,
-    keys: Keys.optional(),
+    keys: Keys.extend({
+      retentionMs: z.int().min(0).optional().describe('How long the outcome of the task stays.'),
+    }).optional(),
     maxMissed: MaxMissed,
     hasDefaultZone: z.literal(true).optional().describe('The declaration names no time zone.'),
     isPaused: z.boolean(),

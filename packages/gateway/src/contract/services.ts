@@ -33,6 +33,10 @@ export const Instance = z
     sslPort: Count.nullable(),
     status: Status,
     isFailing: z.literal(true).optional().describe('It is out of service only because a check fails.'),
+    meta: z
+      .record(z.string(), z.string())
+      .optional()
+      .describe('Its metadata from Consul, Eureka or Spring Cloud ZooKeeper.'),
     weight: z.number().describe('The share of requests that it can take, compared with others.'),
     zone: z.string().nullable(),
     tags: z.array(z.string()),

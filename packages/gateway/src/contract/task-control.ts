@@ -44,10 +44,15 @@ export const SpreadAction = BulkAction.extend({
 /** The body of an action on many tasks. */
 export type BulkAction = z.infer<typeof SpreadAction>
 
+export const EndedWaits = z.strictObject({
+  key: optional(z.string()).describe('Ends only the waits of this key. Default: all waits.'),
+})
+
 export const DryRunQuery = LeaderQuery.extend({ dryRun: z.stringbool().default(false).describe(DRY_RUN) })
 
 /** The answer to an action on many tasks. */
 export const BulkResult = z.object({
   count: z.int().min(0).describe('How many tasks the action has touched, or would touch.'),
+  warning: z.string().optional().describe('Set if the action cannot apply to the `state` of its filter.'),
 })
 export type BulkResult = z.infer<typeof BulkResult>

@@ -1,3 +1,4 @@
+import { parseDay, parseList } from '@conclave/core'
 import { z } from 'zod'
 import { time } from './quantities.ts'
 import { ErrorDetails } from './task-error.ts'
@@ -5,23 +6,34 @@ import { ErrorDetails } from './task-error.ts'
 const Count = z.int().min(0)
 const TimeMs = z.number().describe("Milliseconds since 1970, by the servers' clock.")
 const Text = z.string().min(1).max(1_024)
-/** A query has milliseconds as text. */
-const Time = z.preprocess(
-  value => (typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value),
-  time(),
-)
+const State = z.enum(['waiting', 'delayed', 'running', 'parked', 'dead', 'succeeded', 'failed', 'cancelled'])
+/** A year, a month, or a time without separators. As milliseconds, each would choose all tasks or none. */
+const COMPACT_DATE = /^20\d\d(?:\d\d){0,5}$/
+const Time = z.preprocess(value => {
+  if (typeof value !== 'string' && typeof value !== 'number') return value
+  // A query has milliseconds as text.
+  const isMs = /^\d+$/.test(String(value)) && !COMPACT_DATE.test(String(value))
+  return parseDay(String(value), 'utc') ?? (isMs ? Number(value) : value)
+}, time('a day such as 2030-01-31, '))
 
 /** Chooses tasks of a queue, in a query or in a body. */
 export const TaskFilterQuery = z.object({
-  state: z
-    .enum(['waiting', 'delayed', 'running', 'parked', 'dead', 'succeeded', 'failed', 'cancelled'])
+  state: State.optional().describe(
+    '`dead` means the dead letters, and the last three mean retained outcomes. Default: the first five.',
+  ),
+  states: z
+    .preprocess(value => (typeof value === 'string' ? parseList(value) : value), z.array(State).min(1))
     .optional()
-    .describe(
-      '`dead` means the dead letters, and the last three mean retained outcomes. Default: the first five.',
-    ),
+    .describe('Several states, instead of `state`. A query separates them with commas.'),
   task: Text.optional().describe('The name of the task. `charge` also matches `payments#charge`.'),
   key: Text.optional().describe('The `key` or the `orderKey` of the task, or its own id.'),
-  since: Time.optional().describe('The end of the task, or else its add, is at this time or later.'),
+  matchOwnIds: z
+    .union([z.boolean(), z.stringbool()])
+    .optional()
+    .describe('With `false`, `key` leaves own ids alone. Default `true`.'),
+  since: Time.optional().describe(
+    'The end of the task, or else its add, is at this time or later. A day stands for its start in UTC.',
+  ),
   until: Time.optional().describe('The end of the task, or else its add, is before this time.'),
   error: Text.optional().describe('A part of an error of any attempt. Case does not matter.'),
   errorPattern: Text.optional().describe('The `errorPattern` of a group of failures.'),
@@ -56,6 +68,28 @@ export const KeyBacklogDetails = z.object({
 })
 export type KeyBacklogDetails = z.infer<typeof KeyBacklogDetails>
 
+/** A failed attempt at a task of a queue. */
+export const QueueFailureDetails = z.object({
+  id: z.string(),
+  queue: z.string(),
+  task: z.string(),
+  attempt: Count,
+  workerId: z.string().describe('Empty if the leader has failed the task.'),
+  atMs: TimeMs,
+  error: ErrorDetails,
+  retryAtMs: TimeMs.optional().describe('When the next attempt is due. Absent after the last attempt.'),
+})
+export type QueueFailureDetails = z.infer<typeof QueueFailureDetails>
+
+const EVENT_FIELDS = { id: z.string(), ownId: z.string().optional(), task: z.string(), atMs: TimeMs }
+
+/** What a running task reports, with `progress=true`. */
+export const TaskProgressDetails = z.object({
+  type: z.literal('progress'),
+  ...EVENT_FIELDS,
+  progress: z.unknown(),
+})
+
 /** A change of a task of a queue, or a gap among the changes. */
 export const QueueEventDetails = z.union([
   z.object({
@@ -72,9 +106,10 @@ export const QueueEventDetails = z.union([
       'changed',
       'discarded',
     ]),
-    id: z.string(),
-    task: z.string(),
-    atMs: TimeMs,
+    ...EVENT_FIELDS,
+    failure: QueueFailureDetails.optional().describe('The attempt that has caused `retrying` or `failed`.'),
+    result: z.unknown().optional().describe('For `succeeded`, with `results=true`.'),
+    resultBytes: Count.optional().describe('Replaces a `result` of more than 256 KiB.'),
   }),
   z
     .object({ type: z.literal('missed') })

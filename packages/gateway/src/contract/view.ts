@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { QueueOverview } from './queue-overview.ts'
 import { StoreHealth } from './store.ts'
 import { Trouble } from './troubles.ts'
 
@@ -230,6 +231,7 @@ export const Figures = z
     waitingInQueues: Count.optional().describe(
       'The waiting tasks of all queues. Only in the stream of events.',
     ),
+    queues: QueueOverview.optional().describe('Absent until a leader has answered for the queues.'),
   })
   .meta({ id: 'Figures' })
 export type Figures = z.infer<typeof Figures>

@@ -98,7 +98,11 @@ export type FoundZnodes = z.infer<typeof FoundZnodes>
 
 /** The result of an import. */
 export const Imported = z
-  .object({ created: z.int(), existing: z.int().describe('Znodes that existed already.') })
+  .object({
+    created: z.int(),
+    existing: z.int().describe('Znodes that existed already.'),
+    lowCounters: z.array(z.string()).optional().describe('Parents that will repeat sequence numbers.'),
+  })
   .meta({ id: 'Imported' })
 export type Imported = z.infer<typeof Imported>
 

@@ -4,6 +4,7 @@
 import type { Fleet } from '../contract/fleet.ts'
 import type { JobDetails } from '../contract/jobs.ts'
 import type { Partition } from '../contract/partitions.ts'
+import type { ListedQueue, QueueOverview } from '../contract/queue-overview.ts'
 import type { QueuedTaskDetails, QueuedTaskPage, StepDetails } from '../contract/queued-tasks.ts'
 import type { QueueDetails } from '../contract/queues.ts'
 import type { NodeTasks } from '../contract/recent-tasks.ts'
@@ -11,7 +12,7 @@ import type { Schedule } from '../contract/schedules.ts'
 import type { Server, Servers } from '../contract/servers.ts'
 import type { AttemptDetails, HistoryDetails } from '../contract/task-history.ts'
 import type { Trouble, TroubleKind } from '../contract/troubles.ts'
-import type { ClusterView, JobView, Node } from '../contract/view.ts'
+import type { ClusterView, Figures, JobView, Node } from '../contract/view.ts'
 
 /** Reduces a result, or each result of a list. */
 export type View = (value: unknown) => unknown
@@ -117,8 +118,19 @@ const job = numbersAnd<JobDetails>(
   { reason: hidden },
 )
 
+const waits = only<NonNullable<QueueDetails['waits']>[number]>(['reason', 'message', 'untilMs', 'taskId'], {
+  key: hidden,
+})
+
 const queue = numbersAnd<QueueDetails>(['name'], {
+  waits,
   tasks: numbersAnd<QueueDetails['tasks'][number]>(['task', 'stalled']),
+})
+
+const figures = numbersAnd<Figures>([], {
+  queues: only<QueueOverview>(['atMs', 'count', 'waiting', 'running'], {
+    listed: numbersAnd<ListedQueue>(['name'], { waits }),
+  }),
 })
 
 const step = only<StepDetails>([
@@ -157,8 +169,20 @@ const historyEntry = only<AttemptDetails & Omit<ActionDetails, 'type'> & { count
 )
 
 const task = only<QueuedTaskDetails>(
-  ['id', 'queue', 'task', 'state', 'attempts', 'addedAtMs', 'dueAtMs', 'endedAtMs', 'parentId'],
-  { steps, history: historyEntry },
+  [
+    'id',
+    'queue',
+    'task',
+    'state',
+    'attempts',
+    'addedAtMs',
+    'startedAtMs',
+    'options',
+    'dueAtMs',
+    'endedAtMs',
+    'parentId',
+  ],
+  { waits, steps, history: historyEntry },
 )
 
 const schedule = only<Schedule>([
@@ -181,19 +205,21 @@ const server = numbersAnd<Server>(['address', 'state', 'refusedWords', 'role', '
 
 /** Reduces an event of the stream `/events`. */
 export function reduceEvent(name: 'view' | 'figures', data: unknown): unknown {
-  return JSON.parse(withoutStepNames(JSON.stringify((name === 'view' ? clusterView : numbers)(data))))
+  return JSON.parse(withoutStepNames(JSON.stringify((name === 'view' ? clusterView : figures)(data))))
 }
 
 /** The paths that such a token may read. `asAnswered`: the route makes its own `Response`, and reduces it itself. */
 export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<string, View | 'asAnswered'>([
   ['/cluster', clusterView],
   ['/events', 'asAnswered'],
-  ['/figures', numbers],
+  ['/figures', figures],
   ['/fleet', only<Fleet>(['target', 'drained'], { agents: AGENT })],
   ['/jobs', job],
   ['/jobs/{id}', job],
   ['/metrics', 'asAnswered'],
   ['/partitions', only<Partition>(['partition', 'nodeId'])],
+  ['/queue-task-count', numbers],
+  ['/queue-tasks', only<QueuedTaskPage>(['next'], { tasks: task })],
   ['/queues', queue],
   ['/queues/{name}', queue],
   ['/queues/{name}/task-count', numbers],

@@ -18,7 +18,19 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set(['GET /access', 'GET /openap
 const ADDING: ReadonlySet<string> = new Set(['POST /queues/{name}/tasks', 'POST /queues/{name}/tasks/bulk'])
 
 /** A filter by keys or by the texts of errors would let a client guess them. */
-const FIGURE_PARAMETERS = ['waitMs', 'spanMs', 'state', 'task', 'since', 'until', 'order', 'after', 'limit']
+const FIGURE_PARAMETERS = [
+  'waitMs',
+  'spanMs',
+  'state',
+  'states',
+  'queues',
+  'task',
+  'since',
+  'until',
+  'order',
+  'after',
+  'limit',
+]
 
 /** The client of a route that needs no token. */
 export const ANYBODY: Grant = { name: '(anybody)', scope: 'add', queues: [] }

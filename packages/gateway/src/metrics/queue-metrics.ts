@@ -105,7 +105,7 @@ function taskMetrics(series: readonly Series[]): readonly Metric[] {
     ),
     counter(
       'conclave_queue_retries_total',
-      'Failed attempts that another attempt has followed.',
+      'Failed attempts of tasks and steps that another attempt follows.',
       sums(({ retried }) => retried),
     ),
     histogram('conclave_queue_wait_seconds', 'How long tasks were due before a worker got them.', 'waitMs'),

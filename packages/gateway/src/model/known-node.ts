@@ -61,7 +61,7 @@ export class KnownNode {
     if (this.diedAtMs !== undefined) return 'dead'
     if (this.isolatedAtMs !== undefined) return 'isolated'
     if (this.report.isLeaving) return 'leaving'
-    return nowMs - this.reportedAtMs > FROZEN_AFTER_MS ? 'frozen' : 'up'
+    return nowMs - this.reportedAtMs > FROZEN_AFTER_MS + (this.report.nextReportMs ?? 0) ? 'frozen' : 'up'
   }
 
   describe(

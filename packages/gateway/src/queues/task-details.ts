@@ -11,3 +11,11 @@ export function taskDetailsOf(task: QueuedTaskInfo): QueuedTaskDetails {
     steps: task.steps.map(step => ({ ...step, value: toPlainData(step.value) })),
   }
 }
+
+/** Converts the rich results in the events of a queue to JSON. @internal */
+export async function* withPlainResults<Event extends object>(
+  events: AsyncIterable<Event>,
+): AsyncGenerator<Event> {
+  for await (const event of events)
+    yield 'result' in event ? { ...event, result: toPlainData(event.result) } : event
+}

@@ -57,6 +57,15 @@ export class TrendBook {
     }
     return { fromMs, periodMs, periods }
   }
+
+  /** Sums the samples after a time, if there are any. */
+  since(queue: string, fromMs: number): TrendPeriod | undefined {
+    const first = this.#samples.findLastIndex(({ atMs }) => atMs <= fromMs) + 1
+    let period: TrendPeriod | null = null
+    for (const { measuredMs, queues } of this.#samples.slice(first))
+      period = merged(period, { ...(queues.get(queue) ?? IDLE), measuredMs })
+    return period ?? undefined
+  }
 }
 
 function totalsOf({ added, succeeded, failed, retried, oldestWaitingMs, tasks }: QueueStats): Counts {

@@ -20,7 +20,7 @@ export function clusterRoutes(monitor: ClusterMonitor, events: ClusterEvents): r
     route({
       method: 'GET',
       path: '/figures',
-      summary: 'Read the live figures of the nodes and of the running jobs',
+      summary: 'Read the live figures of the nodes, the running jobs and the most urgent queues',
       result: Figures,
       handle: () => monitor.figures,
     }),

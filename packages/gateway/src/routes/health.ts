@@ -1,4 +1,4 @@
-import type { Cluster } from '@conclave/cluster'
+import { readBackupTime, type Cluster } from '@conclave/cluster'
 import type { Clock } from '@conclave/core'
 import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { withoutStepNames } from '../http/figure-views.ts'
@@ -8,15 +8,23 @@ import { mayReadData } from '../http/scopes.ts'
 import { clusterMetrics } from '../metrics/cluster-metrics.ts'
 import { formatMetrics } from '../metrics/exposition.ts'
 import { queueMetrics } from '../metrics/queue-metrics.ts'
+import { backupMetric, certificateMetric, type Certificates } from '../metrics/upkeep-metrics.ts'
 import { Shared } from '../servers/shared.ts'
 
 /** How long a scrape waits for the leader. Prometheus gives up after 10 seconds. */
 const QUEUES_MS = 2_000
 
 /** Operations for probes and for Prometheus. */
-export function healthRoutes(cluster: Cluster, monitor: ClusterMonitor, clock: Clock): readonly Route[] {
+export function healthRoutes(
+  cluster: Cluster,
+  monitor: ClusterMonitor,
+  { clock, certificates }: { readonly clock: Clock; readonly certificates: Certificates },
+): readonly Route[] {
   const { zk } = cluster
   const queues = new Shared(clock, () => cluster.queues.list({ timeoutMs: QUEUES_MS }).catch(() => undefined))
+  const backup = new Shared(clock, () =>
+    readBackupTime(zk, monitor.view.cluster, AbortSignal.timeout(QUEUES_MS)).catch(() => undefined),
+  )
   return [
     route({
       method: 'GET',
@@ -38,9 +46,12 @@ export function healthRoutes(cluster: Cluster, monitor: ClusterMonitor, clock: C
       summary: 'Read the figures in the format of Prometheus',
       returns: 'text/plain',
       async handle({ grant }) {
+        const [stats, backupMs] = await Promise.all([queues.get(), backup.get()])
         const metrics = [
           ...clusterMetrics(monitor.view, monitor.figures),
-          ...queueMetrics(await queues.get()),
+          ...queueMetrics(stats),
+          backupMetric(backupMs, clock.wallMs()),
+          certificateMetric(certificates),
         ]
         const text = formatMetrics(metrics)
         return new Response(mayReadData(grant) ? text : withoutStepNames(text), {

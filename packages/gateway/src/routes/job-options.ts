@@ -6,6 +6,7 @@ import type { NewJobOptions } from '../contract/jobs.ts'
 export function jobOptionsOf({
   backoffMs,
   maxBackoffMs,
+  jitter,
   rateMax,
   rateDurationMs,
   needs,
@@ -13,10 +14,11 @@ export function jobOptionsOf({
 }: NewJobOptions): Omit<SubmitOptions, 'jobId' | 'budgetBytes' | 'signal'> {
   if (backoffMs === undefined && maxBackoffMs !== undefined)
     throw new UsageError('maxBackoffMs limits the waits of backoffMs, so add backoffMs')
+  if (backoffMs === undefined && jitter !== undefined) throw new UsageError('jitter needs backoffMs')
   const labels = parseList(needs ?? '')
   return {
     ...options,
-    backoff: backoffMs === undefined ? undefined : { delayMs: backoffMs, maxDelayMs: maxBackoffMs },
+    backoff: backoffMs === undefined ? undefined : { delayMs: backoffMs, maxDelayMs: maxBackoffMs, jitter },
     rateLimit: rateMax === undefined ? undefined : { max: rateMax, durationMs: rateDurationMs },
     needs: labels.length === 0 ? undefined : labels,
   }

@@ -4,6 +4,7 @@ import type { LockGraph } from '@conclave/recipes'
 import { Locks, LocksQuery } from '../contract/locks.ts'
 import { route, type Route } from '../http/route.ts'
 import { findLocks } from '../znodes/find-locks.ts'
+import { ttlLockRoutes } from './ttl-locks.ts'
 
 /** Operations on locks. */
 export function lockRoutes(zk: ZooKeeper, clock: Clock): readonly Route[] {
@@ -29,5 +30,6 @@ export function lockRoutes(zk: ZooKeeper, clock: Clock): readonly Route[] {
         return { ...graph, locks, hiddenZnodes: graph.hidden.length, atMs: clock.wallMs() }
       },
     }),
+    ...ttlLockRoutes(zk),
   ]
 }

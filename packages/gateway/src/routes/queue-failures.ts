@@ -1,7 +1,7 @@
 import type { Cluster, QueueFailure } from '@conclave/cluster'
 import type { Clock, Timer } from '@conclave/core'
 import { z } from 'zod'
-import { QueueFailureDetails } from '../contract/queued-tasks.ts'
+import { QueueFailureDetails } from '../contract/task-search.ts'
 import { EVENT_HEADERS, EventStream, PING_MS } from '../http/event-stream.ts'
 import { HttpError } from '../http/problem.ts'
 import { route, type Route } from '../http/route.ts'

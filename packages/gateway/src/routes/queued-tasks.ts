@@ -50,6 +50,18 @@ export function queuedTaskRoutes(cluster: Cluster): readonly Route[] {
     }),
     route({
       method: 'GET',
+      path: '/tasks/{id}/input',
+      summary: 'Read the whole input of a task, however large it is',
+      request,
+      result: QueuedTaskDetails.pick({ id: true, input: true }),
+      async handle({ params: { id }, query, signal }) {
+        const wait = { timeoutMs: query.waitMs, signal }
+        const input = await (await find(id, wait)).input(wait)
+        return { id, input: toPlainData(input) }
+      },
+    }),
+    route({
+      method: 'GET',
       path: '/tasks/{id}/result',
       summary: 'Wait for the end of a task, and read its result or its error',
       request: { params: TaskId, query: ResultQuery },

@@ -101,11 +101,18 @@ export function queueRoutes(cluster: Cluster, clock: Clock): readonly Route[] {
       summary: 'List the tasks of a queue that match a filter, in pages',
       request: { params: QueueName, query: ListQuery },
       result: QueuedTaskPage,
-      async handle({ params, query: { waitMs, order, after, limit, ...filter }, signal }) {
+      async handle({ params, query: { waitMs, order, after, offset, limit, ...filter }, signal }) {
         const queue = cluster.queue(params.name)
         const wait = { timeoutMs: waitMs, signal }
         if (!(await cluster.queues.exist(wait))) return { tasks: [] }
-        const { tasks, next } = await queue.list({ ...filterOf(filter), order, after, limit, ...wait })
+        const { tasks, next } = await queue.list({
+          ...filterOf(filter),
+          order,
+          after,
+          offset,
+          limit,
+          ...wait,
+        })
         return { tasks: tasks.map(taskDetailsOf), next }
       },
     }),

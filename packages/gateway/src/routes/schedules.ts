@@ -38,6 +38,17 @@ export function scheduleRoutes(schedules: Schedules): readonly Route[] {
       handle: ({ params }) => schedules.resume(params.name),
     }),
     route({
+      method: 'POST',
+      path: '/schedules/{name}/run-now',
+      summary: 'Start a further run of a schedule at once',
+      request,
+      result: z.object({
+        taskId: z.string().optional().describe('If the schedule has a queue.'),
+        jobId: z.string().optional().describe('If it has none.'),
+      }),
+      handle: ({ params }) => schedules.runNow(params.name),
+    }),
+    route({
       method: 'DELETE',
       path: '/schedules/{name}',
       summary: 'Remove a schedule; a run that has begun continues',

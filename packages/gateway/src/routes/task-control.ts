@@ -1,4 +1,4 @@
-import { TaskNotFoundError, type Cluster, type Queue, type QueuedTask } from '@conclave/cluster'
+import { TaskNotFoundError, whyNoMatch, type Cluster, type Queue, type QueuedTask } from '@conclave/cluster'
 import { parseTime } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { LeaderQuery, TaskId } from '../contract/queued-tasks.ts'
@@ -8,6 +8,7 @@ import {
   BulkResult,
   ChangedFields,
   DryRunQuery,
+  EndedWaits,
   SpreadAction,
   TaskRetry,
 } from '../contract/task-control.ts'
@@ -20,6 +21,7 @@ const BULK_ACTIONS = [
   ['cancel', 'cancelAll', BulkAction, 'Cancel the tasks that match a filter'],
   ['retry', 'retryAll', SpreadAction, 'Run the dead letters that match a filter again'],
   ['discard', 'discardAll', BulkAction, 'Remove the dead letters that match a filter'],
+  ['remove', 'removeAll', BulkAction, 'Remove the tasks and the outcomes that match a filter'],
   ['run-now', 'runAllNow', SpreadAction, 'End the delay of the tasks that match a filter'],
 ] as const
 
@@ -78,6 +80,16 @@ export function taskControlRoutes(cluster: Cluster): readonly Route[] {
       handle: call =>
         change(call, 'is not a dead letter', (task, wait) => task.retry({ ...call.body, ...wait })),
     }),
+    route({
+      method: 'DELETE',
+      path: '/tasks/{id}',
+      summary: 'Remove a task in any state, and free its own id',
+      request,
+      async handle({ params: { id }, query, signal }) {
+        const [task, wait] = [cluster.task(id), { timeoutMs: query.waitMs, signal }]
+        if (!(await cluster.queues.exist(wait)) || !(await task.remove(wait))) throw new TaskNotFoundError(id)
+      },
+    }),
     ...BULK_ACTIONS.map(([operation, method, body, summary]) =>
       route({
         method: 'POST',
@@ -85,12 +97,22 @@ export function taskControlRoutes(cluster: Cluster): readonly Route[] {
         summary,
         request: { params: QueueName, query: LeaderQuery, body },
         result: BulkResult,
-        handle(call) {
-          const { filter, ...options } = call.body
-          return count(call, (queue, wait) => queue[method](filterOf(filter), { ...options, ...wait }))
+        async handle(call) {
+          const { filter: given, ...options } = call.body
+          const filter = filterOf(given)
+          const result = await count(call, (queue, wait) => queue[method](filter, { ...options, ...wait }))
+          return { ...result, warning: whyNoMatch(method, filter) }
         },
       }),
     ),
+    route({
+      method: 'POST',
+      path: '/queues/{name}/end-waits',
+      summary: 'End the waits that tasks have asked for with a RetryLaterError',
+      request: { params: QueueName, query: LeaderQuery, body: EndedWaits.optional() },
+      result: BulkResult,
+      handle: call => count(call, (queue, wait) => queue.endWaits({ ...call.body, ...wait })),
+    }),
     ...CLEARANCES.map(([method, path, operation, summary]) =>
       route({
         method,

@@ -1,4 +1,4 @@
-import { NoQueueLeaderError, type Queues } from '@conclave/cluster'
+import { NoQueueLeaderError, type Queues, type QueueStats } from '@conclave/cluster'
 import type { Clock } from '@conclave/core'
 import type { Facts } from './facts.ts'
 import { Probe } from './probe.ts'
@@ -8,10 +8,16 @@ const REST_MS = 2_000
 const PATIENCE_MS = 15_000
 
 /** Asks the leader about the queues. While no leader answers, a question stays open, so the first answer comes at once. */
-export function probeQueues(queues: Queues, clock: Clock): Probe<Facts['queues']> {
+export function probeQueues(
+  queues: Queues,
+  clock: Clock,
+  onAnswer: (stats: readonly QueueStats[]) => void,
+): Probe<Facts['queues']> {
   const read = async (): Promise<Facts['queues']> => {
     try {
-      return await queues.list({ timeoutMs: PATIENCE_MS })
+      const stats = await queues.list({ timeoutMs: PATIENCE_MS })
+      onAnswer(stats)
+      return stats
     } catch (error) {
       if (error instanceof NoQueueLeaderError) return 'unserved'
       throw error
