@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { DurableRegistry, ServiceCatalog } from '@conclave/discovery'
+import { TtlLocks } from '@conclave/recipes'
 import type { ClusterView } from '@conclave/gateway'
 import { eventually, TestProcess, type TemporaryFolder } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, startGateway, ZooKeeper } from 'conclave'
@@ -70,6 +71,7 @@ test(
 test('queues - a dead letter leads from the overview to its input and error', options, async () => {
   const body = JSON.stringify({ task: 'fails', input: 'a letter', attempts: 1 })
   await fetch(`${url}api/v1/queues/mails/tasks`, { method: 'POST', body })
+  await page.locator('[data-column="Dead letters"]').getByRole('link', { name: '1' }).waitFor()
   await page.getByRole('link', { name: '1 dead letter in mails' }).click()
   await page.getByText('Input "a letter"').waitFor()
   await page.locator('.queued').getByText('RangeError: no luck with a letter').waitFor()
@@ -274,6 +276,8 @@ test('znodes - the keyboard moves through the tree, also among 10,000 children',
 
 test('znodes - the slider shows an earlier tree, without buttons that write', options, async () => {
   await page.goto(`${url}#znodes`)
+  // A change of the hash keeps the tree open and scrolled, as the test before has left it.
+  await page.reload()
   await page.getByRole('slider').focus()
   await page.keyboard.press('Home')
   await page.getByRole('heading', { name: 'Znodes at' }).waitFor()
@@ -307,6 +311,10 @@ test(
     await page.getByRole('row', { name: 'web-2' }).getByText('in maintenance').waitFor()
     await page.getByText('ann waits for /locks/palette, which bob holds.').waitFor()
     await page.getByText('2 locks are in use. There is 1 deadlock.').waitFor()
+    const carts = new TtlLocks(session, '/carts')
+    await carts.acquire('17', { owner: 'checkout', ttlMs: 3_600_000 })
+    await page.locator('.lock', { hasText: 'checkout' }).getByText('expires in').waitFor()
+    await carts.release('17', { owner: 'checkout' })
     await using catalog = new ServiceCatalog(session, '/services')
     await catalog.start()
     const checks = [{ id: 'alive', probe: { kind: 'reported' } }] as const

@@ -109,12 +109,12 @@ test('calls - the answer is what the task returns', async () => {
 })
 
 test('schedules - one adds to a queue', async () => {
-  const schedule = { times: '0 3 * * *', task: 'double', orderKey: 'k' }
+  const schedule = { times: '0 3 * * *', task: 'double', orderKey: 'k', maxLosses: 1 }
   const put = (body: object): Promise<Response> => api('/schedules/queued', { method: 'PUT', ...json(body) })
   expect((await put(schedule)).status).toBe(400)
   expect((await put({ ...schedule, queue: 'reports' })).status).toBe(204)
   expect(await (await api('/schedules')).json()).toMatchObject([
-    { queue: 'reports', keys: { orderKey: 'k' } },
+    { queue: 'reports', keys: { orderKey: 'k', maxLosses: 1 } },
   ])
   await api('/schedules/queued', { method: 'DELETE' })
 })
@@ -280,7 +280,9 @@ test('errors - a wrong parameter is named in one line', async () => {
   })
 })
 
-test.each(commandsIn('docs/guides/http-api.md'))('docs - the commands at $document:$line', async example => {
+const documented = ['docs/guides/http-api.md', 'docs/reference/rules/http-api.md'].flatMap(commandsIn)
+
+test.each(documented)('docs - the commands at $document:$line', async example => {
   await using runner = new CommandRunner()
   await runner.run(example, { API: `${gateway.url}/api/v1` })
 })

@@ -47,24 +47,25 @@ export class QueuePages {
     return this.page.getByRole('region', { name, exact: true })
   }
 
-  /** The page is accessible, and fits a laptop in the light theme and a phone in the dark theme. */
-  async expectGoodLooks(name: string): Promise<void> {
-    const { page } = this
-    await page.emulateMedia({ reducedMotion: 'reduce' })
-    for (const viewport of [PHONE, LAPTOP]) {
-      await page.setViewportSize(viewport)
-      await page.evaluate(
-        `document.documentElement.dataset.theme = '${viewport === PHONE ? 'dark' : 'light'}'`,
-      )
-      // The picture of the nodes and its moving dots follow a new width only in a later frame.
-      await expect.poll(() => tooWide(page), { timeout: PATIENCE_MS }).toEqual([])
-      await takePicture(page, `${name}-${viewport.width}`)
-      expect(await brokenRules(page)).toEqual([])
-    }
+  expectGoodLooks(name: string): Promise<void> {
+    return expectGoodLooks(this.page, name)
   }
 
   async close(): Promise<void> {
     await this.cluster.close()
     await this.dashboard.close()
+  }
+}
+
+/** The page is accessible, and fits a laptop in the light theme and a phone in the dark theme. */
+export async function expectGoodLooks(page: Page, name: string): Promise<void> {
+  await page.emulateMedia({ reducedMotion: 'reduce' })
+  for (const viewport of [PHONE, LAPTOP]) {
+    await page.setViewportSize(viewport)
+    await page.evaluate(`document.documentElement.dataset.theme = '${viewport === PHONE ? 'dark' : 'light'}'`)
+    // The picture of the nodes and its moving dots follow a new width only in a later frame.
+    await expect.poll(() => tooWide(page), { timeout: PATIENCE_MS }).toEqual([])
+    await takePicture(page, `${name}-${viewport.width}`)
+    expect(await brokenRules(page)).toEqual([])
   }
 }

@@ -62,6 +62,7 @@ test('the options of a task arrive, and a delayed task can be cancelled', async 
   const id = await add('options', {
     ...task,
     attempts: 8,
+    maxLosses: 2,
     backoff: { delayMs: '1s' },
     timeoutMs: 5,
     needs: ['a'],
@@ -72,6 +73,7 @@ test('the options of a task arrive, and a delayed task can be cancelled', async 
   expect(await read(`/tasks/${id}/result?waitMs=100`)).toEqual({ id, status: 'pending' })
   expect((await ask('POST', `/tasks/${id}/cancel`)).status).toBe(204)
   expect(await read(`/tasks/${id}/result`)).toEqual({ id, status: 'cancelled' })
+  expect(await read(`/tasks/${id}`)).toMatchObject({ options: { attempts: 8, maxLosses: 2 } })
 })
 
 test('a paused queue lists its tasks in pages, and null restores a setting', async () => {
@@ -228,7 +230,7 @@ test.each([
   ['POST', '/queues/q/tasks', { task: 'echo', at: 5, delayMs: 5 }, 400, 'either at or delayMs'],
   ['POST', '/queues/q/tasks', { task: 'echo', backoff: { delay: 5 } }, 400, 'backoff'],
   ['POST', '/queues/q/tasks?waitMs=1h', { task: 'echo' }, 400, 'waitMs'],
-  ['POST', '/queues/q/tasks/bulk', [{ task: 'echo' }, { task: 'a/b' }], 400, 'task 1'],
+  ['POST', '/queues/q/tasks/bulk', [{ task: 'echo' }, { task: './a.js#b' }], 400, 'task 1'],
   ['POST', '/queues/a%2Fb/pause', undefined, 400, 'cannot be the name of a queue'],
   ['PATCH', '/queues/q/settings', { concurrency: 0 }, 400, 'concurrency'],
   ['GET', '/queues/q', undefined, 404, "nobody has used a queue 'q'"],
@@ -280,4 +282,33 @@ test('the logs of a task stream until its end', async () => {
     { type: 'log', text: 'hello' },
   ])
   expect((await ask('GET', '/tasks/999-1/logs')).status).toBe(404)
+})
+
+test('a page of jobs has several queues and states, with options, starts and progress', async () => {
+  await read(`/tasks/${await add('page-a', { task: 'echo' })}/result`)
+  const events = await fetch(`${gateway.url}/api/v1/queues/page-a/events?results=true&progress=true`)
+  const backoff = { delayMs: 5, jitter: false }
+  await read(`/tasks/${await add('page-a', { task: 'tells', input: 'x', id: '42', backoff })}/result`)
+  await read(`/tasks/${await add('page-a', { task: 'echo', input: 'back' })}/result`)
+  await add('page-b', { task: 'echo', key: '42', delayMs: '1h' })
+  const query = 'queues=page-a/page-b&states=delayed,succeeded&key=42'
+  expect((await read(`/queue-tasks?${query}`)).tasks).toMatchObject([
+    { options: { backoff }, startedAtMs: expect.any(Number), progress: { done: 1 } },
+    { queue: 'page-b' },
+  ])
+  expect(await read(`/queue-task-count?${query}&matchOwnIds=false`)).toEqual({ count: 1 })
+  let text = ''
+  for await (const chunk of events.body!)
+    if ((text += Buffer.from(chunk).toString()).includes('"result":"back"')) break
+  expect(text).toContain('"ownId":"42","progress":{"done":1}')
+})
+
+test('a day in a filter is no number of milliseconds, and an impossible state has a warning', async () => {
+  await read(`/tasks/${await add('days', { task: 'resize', input: 'broken', attempts: 1 })}/result`)
+  const discard = (filter: object) => ask('POST', '/queues/days/tasks/discard', { filter })
+  for (const since of ['20990131', 20990131, '2099-01-31'])
+    expect((await discard({ since })).body).toEqual({ count: 0 })
+  for (const since of ['2099', '20990231']) expect((await discard({ since })).status).toBe(400)
+  expect((await discard({ state: 'succeeded' })).body.warning).toContain('cannot apply to succeeded')
+  expect((await discard({ until: '20990131' })).body).toEqual({ count: 1 })
 })

@@ -118,3 +118,26 @@ test.each([
     body: { detail: expect.stringContaining(detail) },
   })
 })
+
+test('control - removes tasks, and takes their periods and the limits of their queue', async () => {
+  const add = async (options: object) =>
+    (await ask('POST', '/queues/brief/tasks', { task: 'charge', id: 'a', input: 'good', ...options })).body
+  await add({ delayMs: '1d', retentionMs: '1h', deadLetterMs: 0 })
+  expect(await read('/tasks/brief%2Fa')).toMatchObject({
+    options: { retentionMs: 3_600_000, deadLetterMs: 0 },
+  })
+  expect(await ask('DELETE', '/tasks/brief%2Fa')).toEqual({ status: 204 })
+  for (const options of [{ retentionMs: 0 }, {}]) {
+    expect(await ask('DELETE', '/tasks/brief%2Fa')).toMatchObject({ status: 404 })
+    const { id } = await add(options)
+    await local.cluster.queue('brief').drained()
+    expect(await read(`/tasks/${id}/result`)).toMatchObject({ status: 'succeeded' })
+  }
+  expect((await ask('POST', '/queues/brief/tasks/remove', { filter: { state: 'succeeded' } })).body).toEqual({
+    count: 1,
+  })
+  const settings = { retentionMs: 0, maxOutcomes: 5, maxDeadLetters: 7 }
+  await ask('PATCH', '/queues/brief/settings', settings)
+  expect(await read('/queues/brief')).toMatchObject({ settings })
+  expect(await ask('PATCH', '/queues/brief/settings', { retentionMs: 999 })).toMatchObject({ status: 400 })
+})

@@ -3,7 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { TaskContext } from 'conclave'
+import { RetryLaterError, type TaskContext } from 'conclave'
 import { afterEach, beforeAll, expect, test } from 'vitest'
 import { PHONE, README_PICTURES } from './page-checks.ts'
 import { LAPTOP, NAME, QueuePages } from './queue-pages.ts'
@@ -41,6 +41,34 @@ function shop(reserved: string[]) {
   }
 }
 
+test('task - its page and its queue say why it waits, and buttons end each wait', async () => {
+  const { page, cluster } = pages
+  const queue = cluster.queue('throttled')
+  let calls = 0
+  await using _ = await queue.work(
+    () => {
+      if (++calls === 1) throw new RetryLaterError({ delayMs: 1_800_000_000, scope: 'key' })
+    },
+    { lead: false },
+  )
+  await queue.configure({ rateLimit: { max: 1, durationMs: 3_600_000 } })
+  await queue.add('sync', 1, { orderKey: `${NAME} 2` })
+  await queue.drained()
+  await queue.pause()
+  const task = await queue.add('sync', 2, { orderKey: `${NAME} 2` })
+  await pages.open(`#tasks/${task.id}`)
+  await page.getByText(`a RetryLaterError has stopped the key (${NAME} 2), until`).waitFor()
+  await pages.expectGoodLooks('waiting-task')
+  await pages.click('Resume the queue')
+  await pages.open('#queues/throttled')
+  await pages.heading('throttled')
+  await pages.click('Lift the limit')
+  await pages.click('Lift it for the whole queue')
+  await pages.click('End the wait')
+  await task.result()
+  expect(calls).toBe(3)
+})
+
 test('task - the search finds order 17, its page tells what happened, and a corrected input fixes it', async () => {
   const { page, cluster } = pages
   const queue = cluster.queue('orders')
@@ -55,15 +83,14 @@ test('task - the search finds order 17, its page tells what happened, and a corr
   await page.keyboard.press('Enter')
   await pages.heading('checkout order-17 is a dead letter')
   const timeline = pages.region('Timeline')
-  const attempts = timeline.getByRole('listitem').filter({ hasText: /Attempt \d failed/ })
+  await timeline.getByText('Attempts and workers').click()
+  const attempts = timeline.locator('.attempts').getByRole('listitem')
   expect(await attempts.locator('.bad').allTextContents()).toEqual(CARD_ERRORS.map(text => `Error: ${text}`))
   await attempts.nth(1).getByText('Last progress {"request":2}').waitFor()
   await pages.region('Logs').getByText('attempt 3').first().waitFor()
   expect(await pages.region('Logs').getByText('POST /charges with visa').count()).toBe(3)
-  await page.getByText('First failure: Error: 500 after charging').waitFor()
+  await page.getByText('First failure, in step “charge”: Error: 500 after charging').waitFor()
   await pages.expectGoodLooks('dead-task')
-  if (README_PICTURES !== undefined)
-    await page.screenshot({ path: join(README_PICTURES, 'dashboard.png'), fullPage: true })
 
   await pages.click('Edit and retry')
   await page.getByRole('textbox', { name: 'Input' }).fill('{"card":')
@@ -77,6 +104,104 @@ test('task - the search finds order 17, its page tells what happened, and a corr
   await pages.region('Input').getByText('"card": "spare"').waitFor()
   await pages.click('Send')
   await pages.heading('checkout order-17 has succeeded')
+})
+
+async function failures(): Promise<string[]> {
+  return pages.region('Failures').locator('summary').allInnerTexts()
+}
+
+test('task - a flow appears as its steps, below the first failure of a step with its own attempts', async () => {
+  const { page, cluster } = pages
+  const queue = cluster.queue('shop')
+  const answers = [...CARD_ERRORS]
+  const checkout = async ({ card }: Order, { log, step, sleep }: TaskContext): Promise<void> => {
+    await step('reserve', () => ({ reservation: 81 }))
+    await sleep('grace period', 200)
+    const charge = (): never => {
+      log(`POST /charges with ${card}`)
+      throw new Error(answers.shift())
+    }
+    await step('charge', charge, { attempts: 3, backoff: { delayMs: 3_600_000 } })
+  }
+  await using _ = await queue.work({ checkout }, { lead: false })
+  await queue.add('checkout', { customer: 'ada@example.com', amount: 4200, card: 'visa' }, { id: 'order-17' })
+  await pages.open('#tasks/shop/order-17')
+  for (const error of CARD_ERRORS.slice(0, 2)) {
+    await page.getByText(`Last failure, in step “charge”: Error: ${error}`).waitFor()
+    await page.getByText('It waits for the next attempt of a step').waitFor()
+    await pages.click('Run now')
+  }
+  await pages.heading('checkout order-17 is a dead letter')
+  await pages.expectGoodLooks('flow')
+  expect(await failures()).toEqual([
+    'First failure, in step “charge”: Error: 500 after charging',
+    'Last failure, in step “charge”: Error: 409 duplicate',
+  ])
+  const timeline = pages.region('Timeline')
+  const titles = (): Promise<string[]> => timeline.locator('.what b:visible').allInnerTexts()
+  const steps = ['Added', 'reserve', 'grace period', 'charge', 'Changed', 'Changed']
+  expect(await titles()).toEqual(steps)
+  if (README_PICTURES !== undefined) await page.screenshot({ path: join(README_PICTURES, 'task.png') })
+  await timeline.getByText('Attempts and workers').click()
+  expect(await titles()).toEqual([...steps, 'Parked', 'Parked', 'Failed'])
+  expect(await page.getByText('Attempt 1').count()).toBe(1)
+})
+
+test('task - a flow shows the first failure of the child that has stopped it', async () => {
+  const queue = pages.cluster.queue('parents')
+  const handlers = {
+    checkout: (_: null, { spawn }: TaskContext) => spawn('payment', 'charge', null),
+    charge(_: null, { attempt }: TaskContext): never {
+      throw new Error(CARD_ERRORS[attempt - 1])
+    },
+  }
+  await using _ = await queue.work(handlers, { lead: false })
+  const task = await queue.add('checkout', null)
+  await expect(task.result()).rejects.toThrow('409 duplicate')
+  await pages.open(`#tasks/${task.id}`)
+  await pages.page.getByText('First failure, in child “payment”: Error: 500 after charging').waitFor()
+  expect((await failures()).slice(1)).toEqual([
+    expect.stringMatching(/^Last failure, in child “payment”: .*409/),
+  ])
+})
+
+test.each([
+  ['has succeeded', 0, 'Remove for good'],
+  ['is delayed', 3_600_000, 'Cancel and remove for good'],
+])('task - a button removes a task that %s, and frees its id', async (state, delayMs, confirmation) => {
+  const queue = pages.cluster.queue(`removed ${delayMs}`)
+  const task = await queue.add('echo', 1, { id: 'once', delayMs })
+  await pages.open(`#tasks/${task.id}`)
+  await pages.heading(`echo once ${state}`)
+  await pages.click('Remove')
+  await pages.click(confirmation)
+  await pages.heading(queue.name)
+  expect((await queue.add('echo', 2, { id: 'once' })).id).not.toBe(task.id)
+  // A poll of the page can meet the removal.
+  const complaints = await pages.dashboard.reset()
+  expect(complaints.filter(text => !(text.includes('404') && text.includes(task.id)))).toEqual([])
+})
+
+test('task - a schedule runs by hand, and its task shows its options, its start and its progress', async () => {
+  const { page, cluster } = pages
+  const queue = cluster.queue('yearly')
+  const report = (_: unknown, { progress, signal }: TaskContext) => (progress(0.25), once(signal, 'abort'))
+  const worker = await queue.work({ report }, { lead: false })
+  const options = { queue: 'yearly', attempts: 7, backoff: { delayMs: 5_000, jitter: false } }
+  await cluster.schedule('report', '0 3 1 1 *', 'report', null, options)
+  await pages.open('#jobs')
+  await pages.heading('Schedules')
+  await pages.expectGoodLooks('schedules')
+  await pages.click('Run now: report')
+  await pages.region('Progress').getByText('0.25').waitFor()
+  expect(await pages.region('Details').innerText()).toMatch(
+    /Started.*Attempts allowed\s+7\s+Backoff\s+5.*, exact/s,
+  )
+  await pages.open('#queues/yearly?state=running')
+  await page.getByText('Progress 0.25').waitFor()
+  await cluster.schedules.remove('report')
+  await worker.close({ timeoutMs: 0 })
+  await queue.empty()
 })
 
 test('task - an own id has an address, and a retry can begin at a chosen step', async () => {

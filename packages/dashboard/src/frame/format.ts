@@ -11,6 +11,12 @@ export function perSecond(value: number): string {
   return value > 0 && value < 10 ? value.toFixed(1) : number(value)
 }
 
+/** `0.05/s`, `2.5/s`: how often something has happened within a time. */
+export function rate(times: number, withinMs: number): string {
+  const value = (1_000 * times) / withinMs
+  return `${value < 0.1 ? value.toFixed(2) : perSecond(value)}/s`
+}
+
 /** `31/01/2030, 09:00:00`, in the time zone of the browser. */
 export function dateAndTime(atMs: number): string {
   return new Date(atMs).toLocaleString('en-GB')

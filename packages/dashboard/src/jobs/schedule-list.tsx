@@ -1,5 +1,6 @@
 import type { Schedule } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { addressOf } from '../frame/address.ts'
 import { Failure } from '../frame/failure.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
@@ -25,6 +26,11 @@ export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.El
     action.act(method, url`/schedules/${name}` + operation, {
       onDone: onWritten,
     })
+  const runNow = ({ name }: Schedule): void =>
+    action.act<{ taskId: string } | { jobId: string }>('POST', url`/schedules/${name}/run-now`, {
+      onDone: run =>
+        (location.hash = 'taskId' in run ? addressOf('tasks', run.taskId) : addressOf('jobs', run.jobId)),
+    })
   return (
     <section aria-labelledby="h-schedules">
       <div class="section-head sub">
@@ -43,6 +49,14 @@ export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.El
               <code title={each.timeZone}>{each.times}</code>
             </div>
             <div class="btns writes">
+              <button
+                class="btn small"
+                disabled={action.isBusy}
+                aria-label={`Run now: ${each.name}`}
+                onClick={() => runNow(each)}
+              >
+                Run now
+              </button>
               <button
                 class="btn small"
                 disabled={action.isBusy}

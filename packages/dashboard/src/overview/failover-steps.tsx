@@ -3,7 +3,11 @@ import type { JSX } from 'preact'
 import { ago, count, duration } from '../frame/format.ts'
 
 /** The last death of a node, and what followed, with measured times. */
-export function FailoverSteps({ view: { failover, atMs } }: { readonly view: ClusterView }): JSX.Element {
+export function FailoverSteps({
+  view: { failover, atMs, hasControls },
+}: {
+  readonly view: ClusterView
+}): JSX.Element {
   return (
     <section aria-labelledby="h-steps">
       <div class="section-head">
@@ -11,7 +15,9 @@ export function FailoverSteps({ view: { failover, atMs } }: { readonly view: Clu
         <span class="note">{failover === null ? '' : ago(atMs - failover.atMs)}</span>
       </div>
       {failover === null ? (
-        <p class="note">No node has died since this page was served. Kill one to see what happens.</p>
+        <p class="note">
+          No node has died since this page was served.{hasControls && ' Kill one to see what happens.'}
+        </p>
       ) : (
         <ol class="steps">
           {failover.steps.map(step => (

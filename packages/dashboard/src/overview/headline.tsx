@@ -1,7 +1,7 @@
 import type { ClusterView, Figures } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
-import { count, duration } from '../frame/format.ts'
+import { count, duration, number } from '../frame/format.ts'
 import { inOffice, outageOf } from '../live/cluster-state.ts'
 
 export interface HeadlineProps {
@@ -11,8 +11,8 @@ export interface HeadlineProps {
 }
 
 /** The state of the cluster in one sentence, and in the next line what it does. */
-export function Headline({ view, isLost }: HeadlineProps): JSX.Element {
-  const { title, more } = isLost ? describeLast(view) : describe(view)
+export function Headline({ view, figures, isLost }: HeadlineProps): JSX.Element {
+  const { title, more } = isLost ? describeLast(view) : describe(view, figures)
   return (
     <div aria-live="polite">
       <h1>{title}</h1>
@@ -26,7 +26,7 @@ interface Sentences {
   readonly more: JSX.Element | string
 }
 
-function describe(view: ClusterView): Sentences {
+function describe(view: ClusterView, figures: Figures | undefined): Sentences {
   const { nodes, troubles = [] } = view
   const outage = outageOf(view)
   if (outage !== undefined) {
@@ -34,7 +34,7 @@ function describe(view: ClusterView): Sentences {
       outage.kind === 'quorumLost'
         ? 'The cluster waits for its servers'
         : 'The state of the cluster is unknown'
-    return { title, more: 'The nodes and the jobs below may be out of date.' }
+    return { title, more: 'The figures below may be out of date.' }
   }
   const leader = inOffice(nodes)
   if (leader === undefined) return { title: 'The cluster waits for a leader', more: <Jobs view={view} /> }
@@ -48,7 +48,8 @@ function describe(view: ClusterView): Sentences {
         : `${leader.id} ${verb} ${count(workers.length, 'worker')} on ${count(hosts, 'host')}`,
     more: (
       <>
-        <Jobs view={view} /> {newsOf(view) ?? (troubles.length === 0 && 'All nodes are healthy.')}
+        {queuesOf(view, figures)} <Jobs view={view} />{' '}
+        {newsOf(view) ?? (troubles.length === 0 && 'All nodes are healthy.')}
       </>
     ),
   }
@@ -64,7 +65,15 @@ function newsOf({ atMs, nodes, failover }: ClusterView): string | undefined {
   return `Failover took ${duration(takeover.afterMs)}. No tasks were lost.`
 }
 
-function Jobs({ view }: { readonly view: ClusterView }): JSX.Element {
+function queuesOf({ jobs }: ClusterView, figures: Figures | undefined): string | undefined {
+  const queues = figures?.queues
+  if (queues === undefined) return undefined
+  if (queues.count === 0) return jobs.length === 0 ? 'There are no tasks.' : undefined
+  return `${count(queues.running, 'task')} running and ${number(queues.waiting)} waiting in ${count(queues.count, 'queue')}.`
+}
+
+function Jobs({ view }: { readonly view: ClusterView }): JSX.Element | null {
+  if (view.jobs.length === 0) return null
   const running = view.jobs.filter(({ phase }) => phase === 'running' || phase === 'waiting')
   if (running.length === 0) return <>No jobs are running.</>
   return (

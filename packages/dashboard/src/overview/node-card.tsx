@@ -24,7 +24,10 @@ const ACTIONS = [
 export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX.Element | null {
   const card = useRef<HTMLDivElement>(null)
   // The card takes the focus, and not its first button: pressing Enter twice must do no harm.
-  useLayoutEffect(() => card.current?.focus({ preventScroll: true }), [nodeId])
+  useLayoutEffect(() => {
+    card.current?.focus({ preventScroll: true })
+    card.current?.scrollIntoView({ block: 'nearest' })
+  }, [nodeId])
   const { isBusy, failure, act } = useAction()
   const node = view.nodes.find(({ id }) => id === nodeId)
   if (node === undefined) return null

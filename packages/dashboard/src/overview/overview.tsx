@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import type { LiveState } from '../live/live-cluster.ts'
+import { hasWatches } from '../picture/layout.ts'
 import { Picture } from '../picture/picture.tsx'
 import { WorkersByNode } from '../queues/workers.tsx'
 import { Controls } from './controls.tsx'
@@ -10,6 +11,7 @@ import { Headline } from './headline.tsx'
 import { Connecting, Sentence } from './no-cluster.tsx'
 import { NodeCard } from './node-card.tsx'
 import { Numbers } from './numbers.tsx'
+import { QueueTable } from './queue-table.tsx'
 import { Stopwatch, useStopwatch } from './stopwatch.tsx'
 import { Store } from './store.tsx'
 import { Timeline } from './timeline.tsx'
@@ -21,13 +23,30 @@ export interface OverviewProps {
   readonly selected: string
 }
 
-/** The first view: who leads, what the nodes do, and what has happened. */
+/** The first view: what is wrong, what the queues and the nodes do, and what has happened. */
 export function Overview({ state, selected }: OverviewProps): JSX.Element {
   const { connection, view, figures, history } = state
   const withoutLeaderMs = useStopwatch(view?.failover ?? null)
   if (view === undefined) return <Connecting />
   // Without the gateway, nobody knows whether a trouble lasts.
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
+  if (view.nodes.length === 0 && (figures?.queues?.count ?? 0) > 0) {
+    return (
+      <>
+        <div class="head">
+          <div>
+            <h1>No worker runs</h1>
+            <p class="more">
+              The tasks wait until a process calls <code>queue.work</code>, or a node starts.
+            </p>
+          </div>
+        </div>
+        <Troubles troubles={troubles} />
+        <QueueTable figures={figures} hasNodes={false} />
+        <Fleet view={view} />
+      </>
+    )
+  }
   if (view.nodes.length === 0) {
     return (
       <>
@@ -61,20 +80,23 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
         {connection === 'live' && <Controls view={view} />}
       </div>
       <Troubles troubles={troubles} />
+      <QueueTable figures={figures} hasNodes />
       <figure class={withoutLeaderMs === undefined ? '' : 'leaderless'}>
-        {withoutLeaderMs !== undefined && <Stopwatch ms={withoutLeaderMs} />}
+        {withoutLeaderMs !== undefined && <Stopwatch ms={withoutLeaderMs} nodes={view.nodes.length} />}
         <Picture view={view} figures={figures} onOpen={id => (location.hash = addressOf('overview', id))} />
         {selected !== '' && <NodeCard nodeId={selected} view={view} figures={figures} onClose={close} />}
-        <figcaption>
-          <span>
-            <b>Above:</b> the leader sends tasks to the workers. <b>Below:</b> each node watches the one
-            before it.{' '}
-            {leader?.role === 'leader' &&
-              leader.state !== 'dead' &&
-              next !== undefined &&
-              `If ${leader.id} dies, ${next.id} takes over.`}
-          </span>
-        </figcaption>
+        {hasWatches(view.nodes) && (
+          <figcaption>
+            <span>
+              <b>Above:</b> the leader sends tasks to the workers. <b>Below:</b> each node watches the one
+              before it.{' '}
+              {leader?.role === 'leader' &&
+                leader.state !== 'dead' &&
+                next !== undefined &&
+                `If ${leader.id} dies, ${next.id} takes over.`}
+            </span>
+          </figcaption>
+        )}
       </figure>
       <Numbers view={view} history={history} />
       <WorkersByNode view={view} />

@@ -34,9 +34,12 @@ export function useStopwatch(failover: Failover | null): number | undefined {
   return shownMs
 }
 
-export function Stopwatch({ ms }: { readonly ms: number }): JSX.Element {
+/** The picture of fewer nodes has no room for large digits. */
+const MIN_NODES_FOR_LARGE = 5
+
+export function Stopwatch({ ms, nodes }: { readonly ms: number; readonly nodes: number }): JSX.Element {
   return (
-    <div class="stopwatch" aria-hidden="true">
+    <div class={nodes < MIN_NODES_FOR_LARGE ? 'stopwatch small' : 'stopwatch'} aria-hidden="true">
       <b>{duration(ms)}</b>
       <span>without a leader</span>
     </div>

@@ -25,6 +25,11 @@ export interface CrowdLayout {
 
 const LARGEST_PITCH = 40
 
+/** The height of the picture, which grows with the number of squares. */
+export function crowdHeight(nodes: number): number {
+  return Math.min(460, 260 + nodes)
+}
+
 /** Gives each host a panel of equal width, and its nodes equal squares in rows, in the order of the election. */
 export function layOutCrowd(nodes: readonly Node[], width: number, height: number): CrowdLayout {
   const hosts = [...Map.groupBy(inLine(nodes), ({ host }) => host)]

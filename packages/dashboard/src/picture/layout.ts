@@ -47,6 +47,19 @@ export function layOut(nodes: readonly Node[], width: number): Layout {
   return { panels, nodes: placed, column }
 }
 
+/** The room above and below the middle of the nodes. Each worker adds an arc above, and the watches run below. */
+export function roomFor(nodes: readonly Node[]): { readonly above: number; readonly below: number } {
+  return {
+    above: nodes.length < 2 ? 64 : Math.min(200, 84 + 14 * nodes.length),
+    below: hasWatches(nodes) ? 108 : 78,
+  }
+}
+
+/** Whether one node watches another. Nodes that cannot lead have no place in the election. */
+export function hasWatches(nodes: readonly Node[]): boolean {
+  return nodes.filter(({ place }) => place !== null).length > 1
+}
+
 /** The width of an average character in a name. */
 const CHARACTER = 7.5
 

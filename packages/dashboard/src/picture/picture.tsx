@@ -3,10 +3,11 @@ import type { JSX, TargetedKeyboardEvent } from 'preact'
 import { useState } from 'preact/hooks'
 import { useSize } from '../frame/use-size.ts'
 import { inOffice } from '../live/cluster-state.ts'
+import { crowdHeight } from './crowd-layout.ts'
 import { Crowd } from './crowd.tsx'
 import { Dots } from './dots.tsx'
 import { pathOfArc, pathOfWatch, taskArcs, watchLines, type PlacedNode } from './geometry.ts'
-import { fitted, layOut, MIN_COLUMN } from './layout.ts'
+import { fitted, layOut, MIN_COLUMN, roomFor } from './layout.ts'
 
 export interface PictureProps {
   readonly view: ClusterView
@@ -41,8 +42,12 @@ export function Picture({ view, figures, onOpen }: PictureProps): JSX.Element {
   const [frame, size] = useSize()
   const [hovered, hover] = useState<string>()
   const { width, height } = size
-  const middle = Math.round(Math.max(height * 0.5, Math.min(height * 0.575, height - 150)))
   const { panels, nodes: placed, column } = layOut(view.nodes, width)
+  const isCrowd = width > 0 && column < MIN_COLUMN
+  const { above, below } = roomFor(view.nodes)
+  const neededHeight = isCrowd ? crowdHeight(view.nodes.length) : above + below
+  // The full screen has more room than the nodes need.
+  const middle = above + Math.round((height - neededHeight) / 2)
   const line = view.nodes
     .filter(({ place }) => place !== null)
     .toSorted((a, b) => a.place! - b.place!)
@@ -56,11 +61,9 @@ export function Picture({ view, figures, onOpen }: PictureProps): JSX.Element {
       ? new Map()
       : taskArcs(placed.get(leader.id)!, workers, { top: 44, bottom: middle - 30 })
   return (
-    <div class="picture" ref={frame}>
-      {width > 0 && column < MIN_COLUMN && (
-        <Crowd view={view} figures={figures} width={width} height={height} onOpen={onOpen} />
-      )}
-      {width > 0 && column >= MIN_COLUMN && (
+    <div class="picture" ref={frame} style={{ '--height': `${neededHeight}px` }}>
+      {isCrowd && <Crowd view={view} figures={figures} width={width} height={height} onOpen={onOpen} />}
+      {width > 0 && !isCrowd && (
         <svg role="group" aria-label="Hosts, nodes, tasks in flight, and the order of the election">
           {panels.map(panel => (
             <g key={panel.x}>

@@ -11,10 +11,13 @@ interface FilterFormProps {
 
 const TEXTS = ['task', 'key', 'error'] as const
 const TIMES = ['since', 'until'] as const
-const CLEARED = Object.fromEntries([...TEXTS, ...TIMES, 'errorPattern'].map(name => [name, undefined]))
+const CLEARED = Object.fromEntries(
+  [...TEXTS, ...TIMES, 'errorPattern', 'matchOwnIds'].map(name => [name, undefined]),
+)
 
 /** The conditions of a list of tasks. Give it a new `key` when the filter changes. */
 export function FilterForm({ filter, tasks, onChange }: FilterFormProps): JSX.Element {
+  const skipsOwnIds = filter.matchOwnIds === 'false'
   const onSubmit = (event: SubmitEvent): void => {
     event.preventDefault()
     const data = new FormData(event.currentTarget as HTMLFormElement)
@@ -62,6 +65,17 @@ export function FilterForm({ filter, tasks, onChange }: FilterFormProps): JSX.El
           {filter.errorPattern !== undefined && (
             <>
               Only errors like <code>{filter.errorPattern}</code>{' '}
+            </>
+          )}
+          {filter.key !== undefined && (
+            <>
+              <button
+                type="button"
+                class="btn small"
+                onClick={() => onChange({ matchOwnIds: skipsOwnIds ? undefined : 'false' })}
+              >
+                {skipsOwnIds ? 'Match own ids too' : 'Skip own ids'}
+              </button>{' '}
             </>
           )}
           <button type="button" class="btn small" onClick={() => onChange(CLEARED)}>

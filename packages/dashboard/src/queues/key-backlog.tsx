@@ -42,7 +42,7 @@ export function KeyBacklog({ queue, view }: Pick<SectionProps, 'queue' | 'view'>
                 <td class="text">
                   <a
                     class="link"
-                    href={addressOf('queues', queue.name, { state, key })}
+                    href={addressOf('queues', queue.name, { state, key, matchOwnIds: 'false' })}
                     onClick={showTaskList}
                   >
                     {key}

@@ -15,6 +15,7 @@ import { KeyBacklog } from './key-backlog.tsx'
 import { QueueCharts } from './queue-charts.tsx'
 import type { SectionProps } from './sections.ts'
 import { TaskList } from './task-list.tsx'
+import { Waits } from './waits.tsx'
 import { Workers } from './workers.tsx'
 
 type QueueProps = Pick<SectionProps, 'queue'>
@@ -25,6 +26,8 @@ export function QueuePanel(props: SectionProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const mayReadData = useMayReadData()
   const { isPaused } = queue.settings
+  // The heading shows a pause, and the stalls have their own lines.
+  const waits = (queue.waits ?? []).filter(({ reason }) => reason !== 'paused' && reason !== 'noWorker')
   const toggle = url`/queues/${queue.name}/${isPaused ? 'resume' : 'pause'}`
   return (
     <div>
@@ -64,6 +67,7 @@ export function QueuePanel(props: SectionProps): JSX.Element {
             </p>
           ))}
       </div>
+      <Waits queue={queue.name} waits={waits} />
       <dl class="numbers">
         <Figure name="Waiting" value={number(queue.waiting)} />
         <Figure
@@ -153,12 +157,15 @@ function Settings({ queue }: QueueProps): JSX.Element {
           Rate: rate(rateLimit),
           'Concurrency per key': limit(keyConcurrency),
           'Rate per key': rate(keyRateLimit),
+          'Task names': queue.settings.namesTakeTurns === true ? 'take turns' : undefined,
           Size: `${binaryBytes(queue.bytes)} of ${binaryBytes(maxBytes)}`,
           'In the store':
             queue.stored && `${count(queue.stored.tasks, 'task')}, ${binaryBytes(queue.stored.bytes)}`,
-          'Outcomes stay': duration(retentionMs),
+          'Outcomes stay': retentionMs === 0 ? 'not at all' : duration(retentionMs),
+          'Most outcomes': queue.settings.maxOutcomes?.toString(),
           'Inputs and logs of successes': queue.settings.keepDetails === true ? 'kept' : 'not kept',
           'Dead letters stay': deadLetterMs === 0 ? 'not at all' : duration(deadLetterMs),
+          'Most dead letters': queue.settings.maxDeadLetters?.toString(),
         }}
       />
     </section>

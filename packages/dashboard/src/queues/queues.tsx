@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { addressOf } from '../frame/address.ts'
 import { Failure } from '../frame/failure.tsx'
-import { count, duration, number } from '../frame/format.ts'
+import { count, duration, number, shortTime } from '../frame/format.ts'
 import { Split } from '../frame/split.tsx'
 import { Toast } from '../frame/toast.tsx'
 import { refreshQueues, useLeaderRead } from '../live/use-leader-read.ts'
@@ -103,13 +103,15 @@ interface QueueLinkProps {
 
 function QueueLink({ queue, isSelected }: QueueLinkProps): JSX.Element {
   const { name, waiting, running, oldestWaitingMs, dead, settings, tasks } = queue
+  const untilMs = queue.waits?.find(
+    ({ reason, key }) => reason === 'retryLater' && key === undefined,
+  )?.untilMs
+  const activity = untilMs === undefined ? `${number(running)} running` : `waits until ${shortTime(untilMs)}`
   const isStalled = tasks.some(({ stalled }) => stalled !== undefined)
   return (
     <a href={addressOf('queues', name)} aria-current={isSelected ? true : undefined}>
       <b>{name}</b>
-      <span class="end">
-        {settings.isPaused ? 'paused' : isStalled ? 'stalled' : `${number(running)} running`}
-      </span>
+      <span class="end">{settings.isPaused ? 'paused' : isStalled ? 'stalled' : activity}</span>
       <span>
         {number(waiting)} waiting{waiting > 0 && ` for ${duration(oldestWaitingMs)}`}
       </span>

@@ -18,6 +18,7 @@ export const STATE_NAMES: Readonly<Record<TaskState, string>> = {
 const CONDITIONS = {
   task: 'Task',
   key: 'Key',
+  matchOwnIds: 'Own ids',
   error: 'Error contains',
   errorPattern: 'Error',
   since: 'Since',
@@ -43,11 +44,15 @@ export function nameOf(condition: Condition): string {
 
 /** The conditions of a filter besides its state, by their names for people. */
 export function describeFilter(filter: TaskFilter): Readonly<Record<string, string>> {
-  const entries = (Object.keys(CONDITIONS) as Condition[]).flatMap(condition => {
+  const entries = (Object.keys(CONDITIONS) as Condition[]).flatMap((condition): [string, string][] => {
     const value = filter[condition]
     if (value === undefined) return []
+    if (condition === 'matchOwnIds')
+      return filter.key === undefined
+        ? []
+        : [[CONDITIONS[condition], value === 'false' ? 'do not match' : 'match too']]
     const isTime = (condition === 'since' || condition === 'until') && !Number.isNaN(Date.parse(value))
-    return [[CONDITIONS[condition], isTime ? dateAndTime(Date.parse(value)) : value] as const]
+    return [[CONDITIONS[condition], isTime ? dateAndTime(Date.parse(value)) : value]]
   })
   return Object.fromEntries(entries)
 }

@@ -5,6 +5,9 @@ import { count, number } from '../frame/format.ts'
 
 type ServedQueue = NonNullable<Node['queues']>[number]
 
+/** The card of a node lists all of its queues. */
+const MAX_QUEUES_IN_ROW = 12
+
 /** The nodes that have slots for certain queues, such as the processes that call `queue.work`. */
 export function WorkersByNode({ view }: { readonly view: ClusterView }): JSX.Element | null {
   const nodes = view.nodes.filter(({ state, queues = [] }) => state !== 'dead' && queues.length > 0)
@@ -15,7 +18,7 @@ export function WorkersByNode({ view }: { readonly view: ClusterView }): JSX.Ele
         <Row key={node.id} node={node}>
           <td class="text">
             <ul class="served">
-              {node.queues!.map(served => (
+              {node.queues!.slice(0, MAX_QUEUES_IN_ROW).map(served => (
                 <li key={served.queue}>
                   <a class="link" href={addressOf('queues', served.queue)}>
                     {served.queue}
@@ -24,6 +27,9 @@ export function WorkersByNode({ view }: { readonly view: ClusterView }): JSX.Ele
                   <State node={node} served={served} />
                 </li>
               ))}
+              {node.queues!.length > MAX_QUEUES_IN_ROW && (
+                <li class="note">and {number(node.queues!.length - MAX_QUEUES_IN_ROW)} more</li>
+              )}
             </ul>
           </td>
         </Row>

@@ -59,13 +59,11 @@ export function LockList(props: LockListProps): JSX.Element {
 function LockRow({ lock, atMs }: { readonly lock: Lock; readonly atMs: number }): JSX.Element {
   const { path, holders, waiters, moreContenders } = lock
   const more = Math.max(0, waiters.length - MAX_WAITERS) + moreContenders
-  const oldest = Math.min(...holders.map(({ sinceMs }) => sinceMs))
   return (
     <div class="lock">
       <div>
         <b>{path}</b>
-        {/* An upper bound: the time includes the holder's wait for the lock. */}
-        <span class="note">held for at most {duration(Math.max(0, atMs - oldest))}</span>
+        <span class="note">{describeTime(holders, atMs)}</span>
       </div>
       <div class="queue">
         {holders.map(each => (
@@ -83,6 +81,19 @@ function LockRow({ lock, atMs }: { readonly lock: Lock; readonly atMs: number })
       </div>
     </div>
   )
+}
+
+function describeTime(holders: readonly LockContender[], atMs: number): string {
+  if (holders[0] === undefined) return 'kept for its first waiter'
+  const { expiresAtMs } = holders[0]
+  if (expiresAtMs === null) return 'held until its release'
+  if (expiresAtMs !== undefined)
+    return expiresAtMs > atMs
+      ? `expires in ${duration(expiresAtMs - atMs)}`
+      : `expired ${duration(atMs - expiresAtMs)} ago`
+  const oldest = Math.min(...holders.map(({ sinceMs }) => sinceMs))
+  // An upper bound: the time includes the holder's wait for the lock.
+  return `held for at most ${duration(Math.max(0, atMs - oldest))}`
 }
 
 function nameOf({ owner, isReader }: LockContender): string {

@@ -67,7 +67,7 @@ function details(services: readonly ShownService[] | undefined, locks: Locks | u
   const gone = instances.filter(({ goneAtMs }) => goneAtMs !== undefined).length
   const resting = instances.filter(isResting).length
   const failing = instances.filter(({ isFailing, goneAtMs }) => isFailing && goneAtMs === undefined).length
-  const { length } = locks.locks
+  const { length } = locks.locks.filter(({ holders }) => (holders[0]?.expiresAtMs ?? Infinity) > locks.atMs)
   return [
     resting > 0 && `${count(resting, 'instance')} ${resting === 1 ? 'is' : 'are'} in maintenance.`,
     failing > 0 && `${count(failing, 'instance')} ${failing === 1 ? 'is' : 'are'} failing.`,

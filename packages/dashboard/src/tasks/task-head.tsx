@@ -8,6 +8,7 @@ import { shortTime } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { refreshQueues } from '../live/use-leader-read.ts'
+import { Waits } from '../queues/waits.tsx'
 import { ChangeDialog, RetryDialog } from './task-dialogs.tsx'
 
 const VERBS: Readonly<Record<QueuedTaskDetails['state'], string>> = {
@@ -28,12 +29,15 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
   const { id, ownId, state, parentId, dueAtMs } = task
   const queueAddress = addressOf('queues', task.queue)
   const isLive = task.endedAtMs === undefined
+  // The heading explains the other waits.
+  const waits = (task.waits ?? []).filter(({ reason }) => !['turn', 'delay', 'backoff'].includes(reason))
   const isInBackoff =
     state === 'parked' && task.steps.some(step => step.kind === 'step' && step.state === 'pending')
   const post =
     (operation: string, onDone = refreshQueues) =>
     (): void =>
       act('POST', url`/tasks/${id}/${operation}`, { onDone })
+  const leave = (): void => void (location.hash = queueAddress)
   const onClose = (): void => setDialog(undefined)
   const onDone = (): void => {
     onClose()
@@ -54,7 +58,9 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
                 , a child of <a href={addressOf('tasks', parentId)}>{parentId}</a>
               </>
             )}
-            .{state === 'parked' && ' It waits for a child, a job, a time or an event, and holds no slot.'}
+            .
+            {state === 'parked' &&
+              ` It waits for ${isInBackoff ? 'the next attempt of a step' : 'a child, a job, a time or an event'}, and holds no slot.`}
             {state === 'delayed' && dueAtMs !== undefined && ` It is due at ${shortTime(dueAtMs)}.`}
           </p>
         </div>
@@ -71,7 +77,7 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
                 name="Discard"
                 confirmation="Discard for good"
                 isBusy={isBusy}
-                onConfirm={post('discard', () => void (location.hash = queueAddress))}
+                onConfirm={post('discard', leave)}
               />
             </>
           )}
@@ -93,9 +99,18 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
               onConfirm={post('cancel')}
             />
           )}
+          {state !== 'dead' && (
+            <ConfirmButton
+              name="Remove"
+              confirmation={isLive ? 'Cancel and remove for good' : 'Remove for good'}
+              isBusy={isBusy}
+              onConfirm={() => act('DELETE', url`/tasks/${id}`, { onDone: leave })}
+            />
+          )}
         </div>
       </div>
       <Failure reason={failure} />
+      <Waits queue={task.queue} waits={waits} />
       {dialog === 'change' && <ChangeDialog task={task} onDone={onDone} onClose={onClose} />}
       {dialog === 'retry' && <RetryDialog task={task} onDone={onDone} onClose={onClose} />}
     </>

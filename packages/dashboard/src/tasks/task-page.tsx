@@ -4,15 +4,16 @@ import { Hidden } from '../frame/access-notes.tsx'
 import { addressOf } from '../frame/address.ts'
 import { Facts } from '../frame/facts.tsx'
 import { Failure } from '../frame/failure.tsx'
-import { dateAndTime, number } from '../frame/format.ts'
+import { dateAndTime, duration, number } from '../frame/format.ts'
 import { TaskLog } from '../frame/task-log.tsx'
 import { useMayReadData } from '../live/access.ts'
 import { url } from '../live/url.ts'
 import { refreshQueues, useLeaderRead } from '../live/use-leader-read.ts'
+import { KeyFailures } from './key-failures.tsx'
 import { SendEvent } from './send-event.tsx'
 import { TaskHead } from './task-head.tsx'
 import { Timeline } from './timeline.tsx'
-import { ErrorLine, ValueBox } from './value-lines.tsx'
+import { ValueBox } from './value-lines.tsx'
 
 interface TaskPageProps {
   /** An id, or a queue and an own id with a slash between them. */
@@ -35,21 +36,15 @@ export function TaskPage({ id, view, nowMs }: TaskPageProps): JSX.Element {
     )
   }
   const isLive = task.endedAtMs === undefined
-  const firstError = task.history.flatMap(entry => (entry.type === 'attempt' && entry.error) || [])[0]
-  // The last error is often only a consequence of the first.
-  const isMisleading = firstError !== undefined && firstError.message !== task.error?.message
+  // The lines of a log know only the attempt of the task, which would contradict the attempts of such a step.
+  const hasStepAttempts = task.steps.some(({ attempts }) => attempts !== undefined)
   const lastRetry = task.history.findLast(entry => entry.type === 'action' && entry.action === 'retry')
   return (
     <div class="task-page">
       <TaskHead task={task} />
       <Failure reason={failure && `This page is out of date: ${failure}`} />
       <Hidden what="Inputs, results, errors and logs" />
-      {task.error !== undefined && (
-        <div class="last-error">
-          {isMisleading && <ErrorLine name="First failure:" error={firstError} />}
-          <ErrorLine name="Last failure:" error={task.error} />
-        </div>
-      )}
+      <KeyFailures task={task} view={view} />
       <div class="columns">
         <div>
           <Timeline task={task} nowMs={nowMs} />
@@ -60,12 +55,18 @@ export function TaskPage({ id, view, nowMs }: TaskPageProps): JSX.Element {
               title="Logs"
               path={url`/tasks/${task.id}/logs`}
               isRunning={isLive}
-              sourceOf={({ attempt }) => `attempt ${attempt}`}
+              sourceOf={({ attempt }) => (hasStepAttempts ? '' : `attempt ${attempt}`)}
             />
           )}
         </div>
         <div>
-          <ValueBox name="Input" value={task.input} bytes={task.inputBytes} />
+          <ValueBox
+            name="Input"
+            value={task.input}
+            bytes={task.inputBytes}
+            href={isLive || task.state === 'dead' ? url`/api/v1/tasks/${task.id}/input` : undefined}
+          />
+          {isLive && <ValueBox name="Progress" value={task.progress} />}
           <ValueBox
             name="Result"
             value={task.result}
@@ -89,6 +90,7 @@ export function TaskPage({ id, view, nowMs }: TaskPageProps): JSX.Element {
 }
 
 function Details({ task }: { readonly task: QueuedTaskDetails }): JSX.Element {
+  const { attempts, maxLosses, backoff, timeoutMs, needs } = task.options ?? {}
   const timeOf = (atMs: number | undefined): string | undefined =>
     atMs === undefined ? undefined : dateAndTime(atMs)
   const linkOf = (key: string | undefined): JSX.Element | undefined =>
@@ -105,11 +107,18 @@ function Details({ task }: { readonly task: QueuedTaskDetails }): JSX.Element {
       <Facts
         facts={{
           Added: timeOf(task.addedAtMs),
+          Started: timeOf(task.startedAtMs),
           Ended: timeOf(task.endedAtMs),
           [task.state === 'dead' ? 'Stays until' : 'Due']: timeOf(task.dueAtMs),
           Priority: task.priority === undefined ? undefined : number(task.priority),
+          'Attempts allowed': attempts?.toString(),
+          'Losses excused': maxLosses ? number(maxLosses) : undefined,
+          Backoff: backoff && `${duration(backoff.delayMs)}${backoff.jitter === false ? ', exact' : ''}`,
+          Timeout: timeoutMs === undefined ? undefined : duration(timeoutMs),
+          Needs: needs?.join(', ') || undefined,
           'Fresh starts': task.restarts === undefined ? undefined : number(task.restarts),
           'Order key': linkOf(task.orderKey),
+          'Debounce key': linkOf(task.debounceKey),
           Key: linkOf(task.key),
         }}
       />

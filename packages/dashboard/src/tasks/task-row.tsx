@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import { count, shortTime } from '../frame/format.ts'
 import { url } from '../live/url.ts'
+import { WaitText } from '../queues/waits.tsx'
 import { ErrorLine, ValueLine } from './value-lines.tsx'
 
 interface TaskRowProps {
@@ -13,7 +14,8 @@ interface TaskRowProps {
 
 /** A task in a list of the class `queued`. */
 export function TaskRow({ task, children }: TaskRowProps): JSX.Element {
-  const key = task.key ?? task.orderKey
+  const key = task.key ?? task.orderKey ?? task.debounceKey
+  const wait = task.waits?.find(({ reason }) => !['turn', 'delay', 'backoff'].includes(reason))
   return (
     <li>
       <div class="title">
@@ -32,7 +34,13 @@ export function TaskRow({ task, children }: TaskRowProps): JSX.Element {
         </p>
         {children}
       </div>
+      {wait !== undefined && (
+        <p class="note">
+          Waiting: <WaitText wait={wait} />
+        </p>
+      )}
       <ValueLine name="Input" value={task.input} bytes={task.inputBytes} />
+      {task.endedAtMs === undefined && <ValueLine name="Progress" value={task.progress} />}
       <ValueLine
         name="Result"
         value={task.result}
@@ -44,8 +52,9 @@ export function TaskRow({ task, children }: TaskRowProps): JSX.Element {
   )
 }
 
-function timeOf({ state, attempts, addedAtMs, dueAtMs, endedAtMs }: QueuedTaskDetails): string {
+function timeOf({ state, attempts, addedAtMs, startedAtMs, dueAtMs, endedAtMs }: QueuedTaskDetails): string {
   if (endedAtMs !== undefined) return `ended ${shortTime(endedAtMs)}, ${count(attempts, 'attempt')}`
+  if (state === 'running' && startedAtMs !== undefined) return `started ${shortTime(startedAtMs)}`
   return state === 'delayed' && dueAtMs !== undefined
     ? `due ${shortTime(dueAtMs)}`
     : `added ${shortTime(addedAtMs)}`

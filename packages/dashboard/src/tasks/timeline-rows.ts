@@ -1,4 +1,5 @@
 import type { QueuedTaskDetails, StepDetails } from '@conclave/gateway'
+import { stepWith } from './failures.ts'
 
 export type HistoryEntry = QueuedTaskDetails['history'][number]
 export type Attempt = Extract<HistoryEntry, { type: 'attempt' }>
@@ -37,6 +38,14 @@ export function rowsOf({ addedAtMs, endedAtMs, steps, history }: Task, nowMs: nu
     ...until(Math.min(step.startedAtMs, step.failedAttempts?.[0]?.startedAtMs ?? Infinity), step.endedAtMs),
   }))
   return [...entries, ...stepRows].toSorted((a, b) => a.fromMs - b.fromMs)
+}
+
+/** Whether a row of a flow only tells how its steps were run. The running attempt is no detail, nor is a failure outside of the steps. */
+export function isDetail({ entry }: Row, steps: readonly StepDetails[]): boolean {
+  if (steps.length === 0 || entry.type === 'step' || entry.type === 'action') return false
+  if (entry.type === 'omitted') return true
+  if (entry.state === 'lost' || entry.state === 'running') return false
+  return entry.error === undefined || stepWith(entry.error, steps) !== undefined
 }
 
 /** The times in which the task, a child or a job has run. A sleep or an event counts as two moments, which separate the waits. */

@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import { count, dateAndTime, duration, number, shortTime } from '../frame/format.ts'
 import { axisOf, lengthOf, type TimeAxis } from './time-axis.ts'
-import { rowsOf, workOf, type Attempt, type Interval, type Row } from './timeline-rows.ts'
+import { isDetail, rowsOf, workOf, type Attempt, type Interval, type Row } from './timeline-rows.ts'
 import { ErrorLine, ValueLine } from './value-lines.tsx'
 
 const ACTIONS = {
@@ -14,13 +14,13 @@ const ACTIONS = {
 } as const
 
 const OUTCOMES: Readonly<Record<Attempt['state'], string>> = {
-  running: 'running',
-  succeeded: 'succeeded',
-  failed: 'failed',
-  lost: 'worker lost',
-  postponed: 'postponed',
-  parked: 'parked',
-  cancelled: 'cancelled',
+  running: 'Running',
+  succeeded: 'Succeeded',
+  failed: 'Failed',
+  lost: 'Worker lost',
+  postponed: 'Postponed',
+  parked: 'Parked',
+  cancelled: 'Cancelled',
 }
 
 interface TimelineProps {
@@ -28,7 +28,7 @@ interface TimelineProps {
   readonly nowMs: number
 }
 
-/** The attempts and steps of a task, and what people did to it, on one axis of time. */
+/** The steps of a flow or the attempts of a plain task, and what people did to it, on one axis of time. */
 export function Timeline({ task, nowMs }: TimelineProps): JSX.Element {
   const rows = rowsOf(task, nowMs)
   const added = { fromMs: task.addedAtMs, toMs: rows[0]?.fromMs ?? task.endedAtMs ?? nowMs }
@@ -36,15 +36,17 @@ export function Timeline({ task, nowMs }: TimelineProps): JSX.Element {
   const first = task.history.find(entry => entry.type === 'attempt')
   const isWaitKnown = first === undefined ? task.attempts === 0 : first.startedAtMs !== undefined
   const axis = axisOf([added, ...rows], workOf(rows))
+  const entryOf = (row: Row): JSX.Element => <Entry key={keyOf(row)} row={row} axis={axis} task={task} />
+  const attempts = rows.filter(({ entry }) => entry.type === 'attempt' || entry.type === 'omitted')
   return (
-    <section class="journal" aria-labelledby="h-timeline">
+    <section class="journal" aria-labelledby="h-timeline" style={{ '--cuts': gradientOf(axis) }}>
       <div class="section-head">
         <h2 id="h-timeline">Timeline</h2>
         <span class="note">
           {duration(lengthOf(axis))} in all{axis.cuts.length > 0 && '; hatched waits are shortened'}
         </span>
       </div>
-      <ol style={{ '--cuts': gradientOf(axis) }}>
+      <ol>
         <Line
           title={<b>Added</b>}
           interval={added}
@@ -52,10 +54,14 @@ export function Timeline({ task, nowMs }: TimelineProps): JSX.Element {
           look="wait"
           note={`${isWaitKnown ? 'waited ' : ''}${duration(Math.max(0, lengthOf(added)))}`}
         />
-        {rows.map(row => (
-          <Entry key={keyOf(row)} row={row} axis={axis} task={task} />
-        ))}
+        {rows.filter(row => !isDetail(row, task.steps)).map(entryOf)}
       </ol>
+      {attempts.some(row => isDetail(row, task.steps)) && (
+        <details class="attempts">
+          <summary>Attempts and workers</summary>
+          <ol>{attempts.map(entryOf)}</ol>
+        </details>
+      )}
     </section>
   )
 }
@@ -109,11 +115,15 @@ function Entry({ row, axis, task }: EntryProps): JSX.Element {
     }
     case 'attempt': {
       const { attempt, state, startedAtMs, workerId, codeVersion, progress, error } = entry
-      const title = (
-        <>
-          <b>Attempt {attempt}</b> <span class={`note ${state}`}>{OUTCOMES[state]}</span>
-        </>
-      )
+      // Numbers would repeat: each step of a flow begins the count again, and a postponement uses no attempt.
+      const title =
+        task.steps.length > 0 || state === 'postponed' || state === 'parked' ? (
+          <b class={state}>{OUTCOMES[state]}</b>
+        ) : (
+          <>
+            <b>Attempt {attempt}</b> <span class={`note ${state}`}>{OUTCOMES[state].toLowerCase()}</span>
+          </>
+        )
       const note = startedAtMs === undefined ? undefined : duration(lengthOf(row))
       return (
         <Line title={title} interval={row} axis={axis} look={state} note={note}>
@@ -159,10 +169,10 @@ function StepLine({ row, axis, task, step }: EntryProps & { readonly step: StepD
   const title = (
     <>
       {address === undefined ? (
-        <span>{name}</span>
+        <b>{name}</b>
       ) : (
         <a class="link" href={address}>
-          {name}
+          <b>{name}</b>
         </a>
       )}{' '}
       <span class="note">
@@ -181,7 +191,6 @@ function StepLine({ row, axis, task, step }: EntryProps & { readonly step: StepD
   const isErrorShown = failedAttempts.length > 0 && failedAttempts.at(-1)!.error.message === error?.message
   return (
     <Line
-      isStep
       title={title}
       interval={row}
       axis={axis}
@@ -213,11 +222,10 @@ interface LineProps {
   /** The attempts within a step. */
   readonly runs?: readonly (Interval & { readonly look: string })[]
   readonly note?: string | undefined
-  readonly isStep?: boolean
   readonly children?: ComponentChildren
 }
 
-function Line({ title, interval, axis, look, runs = [], note, isStep, children }: LineProps): JSX.Element {
+function Line({ title, interval, axis, look, runs = [], note, children }: LineProps): JSX.Element {
   const bar = ({ fromMs, toMs }: Interval, classes: string): JSX.Element => {
     const [left, right] = [100 * axis.placeOf(fromMs), 100 * axis.placeOf(toMs)]
     return (
@@ -228,7 +236,7 @@ function Line({ title, interval, axis, look, runs = [], note, isStep, children }
     )
   }
   return (
-    <li class={isStep ? 'step' : ''}>
+    <li>
       <time class="note" title={dateAndTime(interval.fromMs)}>
         {shortTime(interval.fromMs)}
       </time>

@@ -14,7 +14,7 @@ interface ValueLineProps {
   /** Replaces a large value. */
   readonly bytes?: number | undefined
   /** Where the browser gets a large value. */
-  readonly href?: string
+  readonly href?: string | undefined
 }
 
 /** An input or a result. It draws nothing for `undefined`. */
