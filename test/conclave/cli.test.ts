@@ -170,7 +170,7 @@ describe('conclave run - results', () => {
     expectOneSentence(full.stderr, /cannot write to \/dev\/full: ENOSPC/)
   })
 
-  test('--output - earlier results stay until the new job is submitted', async () => {
+  test('--output - earlier results stay until the new ones are whole', async () => {
     writeFileSync(path('kept.ndjson'), 'precious')
     const to = ['-o', 'kept.ndjson']
     expect((await conclave(['run', './tasks.js#square', ...to], '{bad\n')).code).toBe(2)

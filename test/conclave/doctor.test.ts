@@ -1,9 +1,9 @@
 // @module-tag slow
 
 import { fileURLToPath } from 'node:url'
-import { EmbeddedServerProcess, freePort, TestProcess } from '@conclave/testing'
-import { READ_ACL, ZooKeeper } from 'conclave'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { EmbeddedServerProcess, eventually, freePort, TestProcess } from '@conclave/testing'
+import { READ_ACL, ServiceRegistry, ZooKeeper } from 'conclave'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
@@ -105,4 +105,32 @@ test('doctor - names maxClientCnxns if the server closes each connection of this
   expect(code).toBe(1)
   expect(stdout).toContain('raise maxClientCnxns')
   expect(stdout).not.toMatch(/Start it|could be reached/)
+})
+
+test("doctor - notices the services that lack Spring's format, once the registry has it", async () => {
+  const register = (serviceName: string, payload: object | null) =>
+    new ServiceRegistry(zk, '/mixed/services').register({
+      serviceName,
+      address: 'h',
+      port: 1,
+      payload,
+    })
+  const findings = async () => {
+    const { stdout } = await doctor('--connect', `${server.connectString}/mixed`, '--json')
+    return JSON.parse(stdout).findings.filter(({ check }) => check === 'registry')
+  }
+  await register('db', null)
+  await register('web', { version: '7' })
+  expect(await findings()).toEqual([])
+  const args = ['--connect', `${server.connectString}/mixed`, '--format', 'spring', '--', 'sleep', '600']
+  const orders = new TestProcess(process.execPath, [program, 'services', 'register', 'orders', ...args])
+  onTestFinished(async () => {
+    orders.signal('SIGTERM')
+    await orders.ended
+  })
+  await eventually(() => orders.stderr.includes('is listed'))
+  expect(await findings()).toMatchObject([
+    { where: '/services/db', problem: expect.stringContaining('even while they fail') },
+    { where: '/services/web', problem: expect.stringContaining('finds no instance') },
+  ])
 })

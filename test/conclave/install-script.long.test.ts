@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { DEBIAN_CLASS_PATH } from '@conclave/core'
 import {
   eventually,
   findZooKeeper,
@@ -14,6 +13,7 @@ import {
 import { ZooKeeper } from 'conclave'
 import { EmbeddedServer } from 'conclave/server'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { currentZooKeeper } from '../../scripts/zookeeper.mjs'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
@@ -40,20 +40,20 @@ class Host {
   #server: TestProcess | undefined
 
   constructor(root: string, port: number) {
-    const { java, classPath } = findZooKeeper()!
+    const { java } = findZooKeeper()!
     this.root = root
     this.port = port
     for (const path of ['bin', 'etc/systemd/system']) mkdirSync(this.path(path), { recursive: true })
     for (const name of ['zoo.cfg', 'zookeeper.service', 'install.sh']) {
       const moved = readFileSync(this.path(name), 'utf8')
-        .replace(/\/(etc|var\/lib)\//g, `${this.root}$&`)
+        .replace(/\/(etc|opt|var\/lib)\//g, `${this.root}$&`)
         .replaceAll('/usr/bin/java', this.path('bin/java'))
-        .replaceAll(DEBIAN_CLASS_PATH, `'${classPath}'`)
         .replace(/ -[og] zookeeper/g, '')
       writeFileSync(this.path(name), moved)
     }
     this.program('java', `exec '${java}' -XX:TieredStopAtLevel=1 "$@"`)
     for (const name of ['apt-get', 'chown', 'useradd']) this.program(name, ':')
+    this.program('mvn', `cp -r '${currentZooKeeper}/lib' .`)
     this.program('journalctl', `cat '${this.path('log')}'`)
     const started = this.path('started')
     const restart = `rm -f '${started}'; echo restart; until [ -e '${started}' ]; do sleep 0.1; done`
@@ -72,8 +72,15 @@ class Host {
     writeFileSync(this.path('zoo.cfg'), readFileSync(this.path('zoo.cfg'), 'utf8').replace(from, to))
   }
 
-  async install(waitSeconds = 240): Promise<{ code: number | null; stdout: string; stderr: string }> {
-    const env = { PATH: `${this.path('bin')}:${process.env['PATH']}`, WAIT_SECONDS: String(waitSeconds) }
+  async install(
+    waitSeconds = 240,
+    home = '',
+  ): Promise<{ code: number | null; stdout: string; stderr: string }> {
+    const env = {
+      PATH: `${this.path('bin')}:${process.env['PATH']}`,
+      WAIT_SECONDS: String(waitSeconds),
+      CONCLAVE_ZOOKEEPER_HOME: home,
+    }
     const script = new TestProcess('sh', [this.path('install.sh')], { env })
     const asksForRestart = script.line(line => line === 'restart' || undefined).catch(() => false)
     if (await asksForRestart) await this.#restart()
@@ -116,13 +123,59 @@ async function threeHosts(command: readonly string[] = ['init']): Promise<readon
   return hosts as [Host, Host, Host]
 }
 
-describe('install.sh', { tags: ['apache-zookeeper'] }, () => {
+describe('install.sh', { tags: ['apache-zookeeper', 'current-zookeeper'] }, () => {
   test('ZooKeeper 3.4 is refused before anything is configured', async () => {
     const [host] = await threeHosts()
     host.program('java', 'echo 3.4.13')
     const { code, stderr } = await host.install()
     expect(stderr).toMatch(/^install.sh: this system has ZooKeeper 3.4.13, and zoo.cfg needs 3.5 or newer/)
     expect([code, existsSync(host.path('etc/zookeeper'))]).toEqual([1, false])
+  })
+
+  test('--memory sets the heap, which the script compares with the machine', async () => {
+    const [host] = await threeHosts(['init', '--memory', '9000GB'])
+    host.program('systemctl', ':')
+    expect((await host.install(0)).stderr).toContain('too little memory for a heap of 6144000 MiB')
+  })
+
+  test('a jar with another checksum is refused', async () => {
+    const [host] = await threeHosts()
+    host.program('mvn', `cp -r '${currentZooKeeper}/lib' .; for jar in lib/netty-*; do echo >>$jar; done`)
+    expect(await host.install()).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('do not match their checksums'),
+    })
+    expect(existsSync(host.path('opt'))).toBe(false)
+  })
+
+  test("without Maven's jars the system's package runs, and a second run keeps each choice", async () => {
+    const [host] = await threeHosts()
+    host.program('java', 'echo 3.8.0')
+    host.program('systemctl', ':')
+    host.program('mvn', 'exit 1')
+    const classPathAfter = async (home: string): Promise<string> => {
+      await host.install(0, home)
+      return / -cp (\S+)/.exec(readFileSync(host.path('etc/systemd/system/zookeeper.service'), 'utf8'))![1]!
+    }
+    expect((await host.install(0)).stderr).toMatch(
+      /Maven could not fetch.*3.8.0 can lose acknowledged writes/s,
+    )
+    host.program('mvn', `cp -r '${currentZooKeeper}/lib' .`)
+    expect(await classPathAfter('')).toContain('/usr/share/java/zookeeper.jar')
+    for (const home of ['/own', '']) expect(await classPathAfter(home)).toBe('/own/conf:/own/lib/*:/own/*')
+  })
+
+  test('a server with passwords for SASL leaves FIPS mode', async () => {
+    const [host] = await threeHosts()
+    const [unit, jaas] = [host.path('zookeeper.service'), host.path('jaas.conf')]
+    writeFileSync(jaas, 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_a="b"; };')
+    writeFileSync(
+      unit,
+      readFileSync(unit, 'utf8').replace(' -cp ', ` -Djava.security.auth.login.config=${jaas}$&`),
+    )
+    host.program('systemctl', ':')
+    await host.install(0)
+    expect(readFileSync(host.path('etc/zookeeper/zoo.cfg'), 'utf8')).toMatch(/^fips-mode=false$/m)
   })
 
   test('a server that cannot start is a failure, and a heap above the memory is a warning', async () => {

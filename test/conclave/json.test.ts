@@ -141,12 +141,15 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   'queues configure': () => ['limited', '--rate', '1/s', '--reset', 'concurrency'],
   'queues pause': () => ['paused'],
   'queues resume': () => ['paused'],
+  'queues end-waits': () => ['paused'],
   'queues tasks': () => ['numbers'],
   'queues task': async () => [await deadLetter()],
   'queues logs': async () => [await toldTask()],
+  'queues input': async () => [await deadLetter()],
   'queues result': async () => [await deadLetter()],
   'queues cancel': async () => [await deadLetter()],
   'queues change': async () => [await deadLetter(), '--priority', '1'],
+  'queues remove-task': async () => [await deadLetter()],
   'queues run-now': () => ['--all', 'numbers'],
   'queues empty': () => ['numbers', '--dry-run'],
   'queues remove': () => ['numbers', '--dry-run'],
@@ -160,7 +163,11 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   status: () => [],
   nodes: () => [],
   top: () => [],
-  locks: () => [],
+  locks: () => heldLock().then(() => []),
+  'locks acquire': () => ['/shop', 'b', '--owner', 'ann', '--ttl', 'forever'],
+  'locks extend': async () => [...(await heldLock()), '--ttl', '1h'],
+  'locks release': heldLock,
+  'locks release-all': () => ['/shop', '--owner', 'ann'],
   'services list': () => [],
   'config list': () => [],
   'config get': () => ['app'],
@@ -213,6 +220,12 @@ const endless: Readonly<Record<string, readonly string[]>> = {
 
 /** An embedded server has no ensemble to change, and a single command has no watches to remove. */
 const impossible = ['zk reconfig', 'zk removewatches']
+
+async function heldLock(): Promise<string[]> {
+  const args = ['/shop', 'a', '--owner', 'ann']
+  await run('locks acquire', [...args, '--ttl', '1h'])
+  return args
+}
 
 function checkOutput(name: string, output: string): void {
   const isOneValue = /^[[{]\n/.test(output)

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
-import { connectCluster } from 'conclave'
+import { connectCluster, RetryLaterError } from 'conclave'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { interruptSignal } from '../../packages/conclave/dist/cli/interrupt.js'
@@ -53,7 +53,10 @@ function file(name: string, text: string): string {
 describe('conclave queues', () => {
   test('add stores the options of a task, and result prints its value', async () => {
     const words = ['later', 'echo', '-i', '{"a":1}', '--delay', '1d', '--order-key', 'o', '--dedup-key', 'd']
-    const id = await add(...words)
+    const id = await add(...words, '--max-losses', '2')
+    expect(JSON.parse((await queues('task', id, '--json')).stdout)).toMatchObject({
+      options: { maxLosses: 2 },
+    })
     expect(await queues('add', ...words)).toEqual({
       code: 0,
       stdout: `${id}\n`,
@@ -130,7 +133,13 @@ describe('conclave queues', () => {
     const id = await add('ends', 'echo', '-i', large, '--delay', '1d')
     expect(await listed('delayed')).toContain('(300 KiB)\n')
     expect((await queues('task', id)).stdout).toMatch(/^input +\(300 KiB\)$/m)
+    expect((await queues('input', id)).stdout === `${large}\n`).toBe(true)
     await queues('cancel', id)
+    expect(await queues('input', id)).toEqual({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining('its input is no longer kept'),
+    })
     expect(await listed('cancelled')).toMatch(new RegExp(`^${id} +echo +0 +\\d{4}-`, 'm'))
     for (const input of ['"small"', large]) await add('ends', 'echo', '-i', input, '--wait')
     const succeeded = await listed('succeeded')
@@ -174,6 +183,32 @@ describe('conclave queues', () => {
       expect((stdout + stderr).replaceAll('\n', '')).not.toMatch(/[\p{Cc}\u202e]/u)
     await queues('cancel', id)
     expect((await local.cluster.queue(name).stats()).tasks[0]?.stalled).toBeUndefined()
+  })
+
+  test('each view says why a task waits and until when, and end-waits ends that', async () => {
+    await using cluster = await connectCluster({ connect: local.connect })
+    const queue = cluster.queue('throttled')
+    let calls = 0
+    await using _ = await queue.work(
+      {
+        sync() {
+          if (++calls === 1) throw new RetryLaterError({ delayMs: 20 * DAY, scope: 'queue' })
+        },
+      },
+      { lead: false },
+    )
+    await queues('configure', 'throttled', '--names-take-turns')
+    await queue.add('sync', 1)
+    await queue.drained()
+    const task = await queue.add('sync', 2)
+    for (const words of ['status', 'queues list', 'queues show throttled', `queues task ${task.id}`]) {
+      const { stdout, stderr } = await conclave(...words.split(' '))
+      expect(stdout + stderr).toMatch(/a RetryLaterError has stopped the queue \(until \S+Z\)/)
+    }
+    expect((await queues('tasks', 'throttled')).stdout).toMatch(/waiting .*Z +\S+Z +retryLater/)
+    expect((await queues('end-waits', 'throttled')).stderr).toContain('released 1 delayed task.')
+    await task.result()
+    expect((await queues('show', 'throttled')).stdout).toMatch(/names +take turns/)
   })
 
   test('an own id names a task, which change, run-now and retry act on', async () => {
@@ -231,6 +266,20 @@ describe('conclave queues', () => {
     expect(JSON.parse(stdout)).toHaveLength(3)
     expect(await says('tasks', 'bulk')).toContain("there is no queue 'bulk'")
     expect(await says('tasks', 'blk', '--state', 'cancelled')).toContain("there is no queue 'blk'")
+    expect(await says('remove-task', ...all, '--state', 'cancelled')).toBe('Removed 3 tasks of bulk.\n')
+    expect(await says('remove-task', ...all)).toContain("there is no queue 'bulk'")
+  })
+
+  test('remove-task frees an own id, and so do a retention of 0 and a limit', async () => {
+    const queue = local.cluster.queue('brief')
+    await add('brief', 'echo', '-i', '1', '--id', 'a', '--delay', '1h', '--dead-letter-time', '2s')
+    expect((await queue.task('a').info()).options).toMatchObject({ deadLetterMs: 2_000 })
+    expect((await queues('remove-task', 'brief/a')).stderr).toBe('Task brief/a is removed.\n')
+    const waited = await queues('add', 'brief', 'echo', '-i', '2', '--id', 'a', '--retention', '0', '--wait')
+    expect(waited.stdout).toBe('2\n')
+    expect((await queues('remove-task', 'brief/a')).stderr).toContain('task brief/a does not exist')
+    await queues('configure', 'brief', '--max-outcomes', '5', '--max-dead-letters', '7')
+    expect((await queues('show', 'brief')).stdout).toMatch(/max outcomes +5\n[^]*max dead letters +7\n/)
   })
 
   test('a stranger learns that the cluster needs its password', async () => {

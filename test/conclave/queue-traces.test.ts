@@ -1,5 +1,5 @@
 import { eventually } from '@conclave/testing'
-import { context, SpanStatusCode, trace } from '@opentelemetry/api'
+import { context, createTraceState, propagation, SpanStatusCode, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
 import { traceQueues } from 'conclave/opentelemetry'
@@ -106,4 +106,58 @@ test('traces - a bulk add has one span to which the attempts only link, and a re
   expect(new Set([send.spanContext(), ...inThread].map(({ traceId }) => traceId)).size).toBe(3)
   await expect(queue.add('child', 1, { attempts: 0 })).rejects.toThrow('attempts')
   expect(exporter.getFinishedSpans().at(-1)!.status).toEqual({ code: SpanStatusCode.ERROR, message: 'USAGE' })
+})
+
+test('traces - carry tracestate and baggage to handlers and their children', async () => {
+  const queue = scene.cluster.queue('baggage')
+  const look = () => [
+    trace.getActiveSpan()!.spanContext().traceState?.serialize() ?? null,
+    ...propagation
+      .getActiveBaggage()!
+      .getAllEntries()
+      .map(([key, { value }]) => `${key}:${value.slice(0, 9)}`),
+  ]
+  await using _ = await queue.work({ look, viaChild: (_input, { spawn }) => spawn('child', look) })
+  const request = {
+    traceId: 'a'.repeat(32),
+    spanId: 'b'.repeat(16),
+    traceFlags: 1,
+    traceState: createTraceState('a=1;batch,b=2'),
+  }
+  const within = (value: string, add) =>
+    context.with(
+      propagation.setBaggage(
+        trace.setSpanContext(context.active(), request),
+        propagation.createBaggage({ k: { value }, n: { value: '1' } }),
+      ),
+      add,
+    )
+  const resultOf = async (value: string, task = 'look') =>
+    (await within(value, () => queue.add(task))).result()
+  const state = 'a=1;batch,b=2'
+  expect(await resultOf('ü=;,%', 'viaChild')).toEqual([state, 'k:ü=;,%', 'n:1'])
+  expect(await resultOf('x'.repeat(8_190))).toEqual([state, 'k:xxxxxxxxx'])
+  expect(await resultOf('x'.repeat(8_191))).toEqual([state, 'n:1'])
+  const [batched] = await within('v', () => queue.addMany([{ task: 'look', input: null }]))
+  expect(await batched.result()).toEqual([null, 'k:v', 'n:1'])
+})
+
+test.each(
+  Object.entries({
+    'never ends': () => new Promise(() => {}),
+    'returns after the abort': (_, { signal }) => new Promise(resolve => (signal.onabort = () => resolve(1))),
+    blocks: () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 40),
+  }),
+)('traces - show the timeout of a handler that %s', { tags: ['slow'] }, async (name, handler) => {
+  const queue = scene.cluster.queue('late')
+  await using _ = await queue.work({ [name]: handler })
+  await expect((await queue.add(name, null, { timeoutMs: 20, attempts: 1 })).result()).rejects.toThrow(
+    'longer than 20 ms',
+  )
+  expect(exporter.getFinishedSpans().filter(span => span.name === 'process late')).toMatchObject([
+    {
+      status: { code: SpanStatusCode.ERROR },
+      attributes: { 'conclave.attempt.end': 'failed', 'error.type': 'TaskTimeoutError' },
+    },
+  ])
 })

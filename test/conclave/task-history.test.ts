@@ -38,7 +38,12 @@ beforeAll(async () => {
   }
   await queues('configure', 'detailed', '--keep-details')
   ids.dead = await run('payments', 'charge', { order: 17 }, { key: 'order-17' })
-  ids.paid = await run('payments', 'charge', { order: 18, failures: 0 }, { key: 'order-18' })
+  ids.paid = await run(
+    'payments',
+    'charge',
+    { order: 18, failures: 0, hasProgress: false },
+    { key: 'order-18' },
+  )
   ids.crashed = await run('payments', 'crashes', {}, { attempts: 1 })
   ids.kept = await run('detailed', 'charge', { order: 19, failures: 0 })
   await node.close()
@@ -167,4 +172,31 @@ test('HTTP - has the history, the filters, the groups, the keys and the events',
   expect(JSON.parse((await events.read()).value!)).toMatchObject({ type: 'added', id, task: 'charge' })
   await events.cancel()
   expect(await read('/queues/followed/keys')).toMatchObject([{ key: 'k', delayed: 1 }])
+})
+
+test('a list spans queues and states, and a task shows its start and its options', async () => {
+  const both = ['tasks', 'payments', 'detailed', '--state', 'dead,succeeded', '--task', 'charge']
+  expect(await listed(...both, '--since', '2020-01-31')).toEqual(expect.arrayContaining([ids.paid, ids.kept]))
+  expect(await listed(...both, '--since', '2999-01-31')).toEqual([])
+  expect(await queues(...both)).toMatch(/ID +QUEUE +TASK +STATE/)
+  expect(await queues('task', ids.paid)).toMatch(/started +\d.*options +.*attempts/s)
+  await cluster.queue('own').add('charge', {}, { id: '42', delayMs: 3_600_000 })
+  expect(await listed('tasks', 'own', '--key', '42')).toHaveLength(1)
+  expect(await listed('tasks', 'own', '--key', '42', '--skip-own-ids')).toEqual([])
+})
+
+test('a schedule with an exact backoff runs by hand, also over HTTP', async () => {
+  const flags = ['--backoff', '5ms', '--exact-backoff']
+  await conclave('schedules', 'set', 'yearly', '0 3 1 1 *', 'charge', '-i', '{"failures":0}', ...flags)
+  await using gateway = await startGateway(cluster)
+  const run = (name: string) => fetch(`${gateway.url}/api/v1/schedules/${name}/run-now`, { method: 'POST' })
+  const jobIds = [
+    (await conclave('schedules', 'run-now', 'yearly')).trim(),
+    (await (await run('yearly')).json()).jobId,
+  ]
+  for (const jobId of jobIds) {
+    expect((await (await cluster.job(jobId)).results().next()).value).toMatchObject({ value: 'paid' })
+    expect(await (await fetch(`${gateway.url}/api/v1/jobs/${jobId}`)).text()).toContain('"jitter":false')
+  }
+  expect((await run('none')).status).toBe(404)
 })

@@ -2,12 +2,13 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { EmbeddedServerProcess, eventually, findZooKeeper, killAtExit } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 
 const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
@@ -262,5 +263,31 @@ describe('single operations', () => {
     await zk.create('/test-copy/d')
     expect((await diff()).stdout).toBe('- /a/b\n! /c\n+ /d\n')
     await zk.deleteRecursive('/test-copy')
+  })
+})
+
+test('export - only a whole export replaces a file, and an empty file is not imported', async () => {
+  const folder = mkdtempSync(`${tmpdir()}/conclave-export-`)
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  writeFileSync(`${folder}/old`, 'earlier', { mode: 0o640 })
+  symlinkSync('old', `${folder}/link`)
+  const exportTo = (name: string, ...more: string[]) =>
+    conclaveZk(['export', '/test', '--output', `${folder}/${name}`, ...more])
+  await zk.create('/test')
+  await zk.create('/test/secret', null, { acl: [{ perms: 31, scheme: 'digest', id: 'a:b' }] })
+  for (const name of ['link', 'new']) expect((await exportTo(name)).code).toBe(1)
+  await zk.delete('/test/secret')
+  expect([readdirSync(folder), readFileSync(`${folder}/old`, 'utf8')]).toEqual([['link', 'old'], 'earlier'])
+  await exportTo('link')
+  expect(JSON.parse(readFileSync(`${folder}/old`, 'utf8'))).toMatchObject({ path: '/', counter: 1 })
+  expect(statSync(`${folder}/old`).mode & 0o777).toBe(0o640)
+  await exportTo('new', '--no-counters')
+  expect(readFileSync(`${folder}/new`, 'utf8')).not.toContain('counter')
+  expect(
+    (await conclaveZk(['import', `${folder}/old`, '/test/copy', '--max-counter-gap', '0'])).stderr,
+  ).toContain('below /test/copy will repeat numbers')
+  expect(await conclaveZk(['import', '-'])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('has no znodes'),
   })
 })

@@ -1,9 +1,9 @@
 /* oxlint-disable no-console -- the tests read what these tasks print */
 const ERRORS = ['500 after charging', 'the connection was reset', '409 duplicate']
 
-export function charge({ order, failures = 3 }, { attempt, log, progress }) {
+export function charge({ order, failures = 3, hasProgress = true }, { attempt, log, progress }) {
   log(`charging ${order}`)
-  progress({ attempt })
+  if (hasProgress) progress({ attempt })
   if (attempt <= failures) throw new Error(ERRORS[attempt - 1])
   return 'paid'
 }

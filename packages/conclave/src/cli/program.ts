@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { withoutSecret } from '@conclave/client'
 import { forOneLine } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { LOG_FORMAT_VARIABLE, logsJson, logStrayOutput } from '../library/json-log.ts'
@@ -12,6 +13,7 @@ import { downgradeCommand } from './commands/downgrade/command.ts'
 import { drainCommand } from './commands/drain/command.ts'
 import { electCommand } from './commands/elect/command.ts'
 import { ensembleCommand } from './commands/ensemble/command.ts'
+import { hubCommand } from './commands/hub/command.ts'
 import { jobsCommand } from './commands/jobs/command.ts'
 import { joinCommand } from './commands/join/command.ts'
 import { lockCommand } from './commands/lock/command.ts'
@@ -39,6 +41,7 @@ import { topCommand } from './commands/top/command.ts'
 import { upCommand } from './commands/up/command.ts'
 import { zkCommand } from './commands/zk/command.ts'
 import { addDeprecatedFlags } from './deprecated.ts'
+import { expandHomeInOptions } from './input/home-paths.ts'
 import { noticeRepeatedFlags } from './input/repeated-flags.ts'
 import { sayAt } from './terminal/output.ts'
 import { sentenceOf } from './terminal/report.ts'
@@ -47,6 +50,7 @@ const HELP_GROUP = 'This command line:'
 
 const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
   'Run work:': [
+    hubCommand,
     runCommand,
     callCommand,
     upCommand,
@@ -116,6 +120,7 @@ export function makeProgram(): Command {
   for (const command of [program, ...commandsBelow(program)]) {
     reportErrorsInOneLine(command)
     noticeRepeatedFlags(command)
+    expandHomeInOptions(command)
   }
   return program
 }
@@ -133,7 +138,9 @@ export function fullNameOf(command: Command): string {
 function reportErrorsInOneLine(command: Command): void {
   command.configureOutput({
     outputError(text, write) {
-      const sentence = forOneLine(sentenceOf(text.replace(/^error: /, '')))
+      const sentence = forOneLine(
+        sentenceOf(text.replace(/^error: /, '').replace(/conclave:\/\/[^\s']*/gi, withoutSecret)),
+      )
       const hint = /[.)]$/.test(sentence) ? '' : `: see '${fullNameOf(command)} --help'`
       if (logsJson()) sayAt('error', `${sentence}${hint}`, { code: 'USAGE' })
       else write(`conclave: ${sentence}${hint}\n`)

@@ -27,6 +27,7 @@ export {
   DataInconsistencyError,
   EphemeralOnLocalSessionError,
   type ErrorContext,
+  type ExportOptions,
   exportTree,
   type HostProvider,
   type ImportOptions,

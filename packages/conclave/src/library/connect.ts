@@ -1,7 +1,14 @@
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
-import { agentVariable, definedOf, adaptLogger, type LevelLogger, type Logger } from '@conclave/core'
+import {
+  adaptLogger,
+  agentVariable,
+  consoleLogger,
+  definedOf,
+  type LevelLogger,
+  type Logger,
+} from '@conclave/core'
 import { builtModule } from './built-module.ts'
 import { readClientConfig, type ClientConfig } from './client-config.ts'
 import { cron as parseCron } from './cron.ts'
@@ -16,15 +23,30 @@ const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtM
 
 /**
  * Resolves a connect string. `embedded:DIR` is the embedded server on that folder, relative to the working directory.
- * The default is the servers of this process's agent, or else the embedded server on the project's own folder
+ * The default is the hub in `CONCLAVE_CONNECT`, the servers of this process's agent, or else the embedded server on the project's own folder
  * (`defaultDataFolder`). The client handles every other target.
  */
 export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
-  connect ??= agentVariable('CONCLAVE_CONNECT')
+  // Programs of earlier releases ignore other values of this variable, unless an agent has set it.
+  const variable = process.env['CONCLAVE_CONNECT']
+  connect ??= client.isHubUrl(variable) ? variable : agentVariable('CONCLAVE_CONNECT')
+  if (connect === undefined && process.env['NODE_ENV'] === 'production') warnOfPrivateServer()
   if (connect === undefined) return new EmbeddedEngine(defaultDataFolder())
   if (typeof connect !== 'string' || !connect.startsWith(SCHEME)) return connect
   const folder = connect.slice(SCHEME.length)
   return new EmbeddedEngine(folder === '' ? defaultDataFolder() : folder)
+}
+
+let hasWarned = false
+
+/** Not a warning of the process, because production often silences those. */
+function warnOfPrivateServer(): void {
+  if (hasWarned) return
+  hasWarned = true
+  consoleLogger('warn').log(
+    'warn',
+    "NODE_ENV is production, but Conclave was given no servers, so it uses a private one: EACH MACHINE HAS ITS OWN LOCKS, LEADERS AND QUEUES. Set CONCLAVE_CONNECT to the URL of a hub, or pass your servers. To choose a private server on purpose, pass 'embedded:' or 'embedded:DIR'.",
+  )
 }
 
 /** A copy that names no servers also takes the credentials and the session timeout of its agent. */
@@ -123,7 +145,7 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
  * await cluster.queue('mails').add('welcome', 'ada@example.com')
  */
 export function connectCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithAnyLogger<WithDefaultConnect<cluster.ClusterOptions>> = {},
+  options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
 ): Promise<cluster.Cluster<Tasks>> {
   const connect = resolveTarget(options.connect)
   return cluster.connectCluster<Tasks>({

@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import type { HostProvider } from '@conclave/client'
 import {
   Backoff,
+  expandHome,
   isUnixSocket,
   nodeClock,
   nodePlatform,
@@ -59,7 +60,7 @@ export class EmbeddedEngine implements HostProvider {
 
   /** `folder` is created when the server is first needed. */
   constructor(folder: string) {
-    this.folder = resolve(folder)
+    this.folder = resolve(expandHome(folder))
   }
 
   /**

@@ -19,6 +19,7 @@ import {
   Semaphore,
   SharedValue,
   TreeCache,
+  TtlLocks,
 } from '@conclave/recipes'
 import { cron } from '../../src/library/cron.ts'
 import { lifecycleRows, rowsOf, started, type Row } from './row.ts'
@@ -33,6 +34,15 @@ const lock = rowsOf(zk => new Lock(zk, '/r'))
 const readWrite = rowsOf(zk => new ReadWriteLock(zk, '/r'))
 const semaphore = rowsOf(zk => new Semaphore(zk, '/r', { permits: 10 }))
 const value = rowsOf(zk => new SharedValue(zk, '/r'))
+
+const NAMES = ['a', 'b']
+const TERMS = { owner: 'ada', ttlMs: 60_000 }
+const ttlLocks = rowsOf(zk => new TtlLocks(zk, '/r'))
+const heldTtlLocks = rowsOf(async zk => {
+  const locks = new TtlLocks(zk, '/r')
+  await locks.acquire(NAMES, TERMS)
+  return locks
+})
 
 const release = (lease: { release(): Promise<void> }): void => void lease.release()
 
@@ -138,6 +148,20 @@ export const RECIPE_ROWS: Record<string, Row> = {
   }),
   'SharedValue.observe': value((it, limits) => first(it.observe(limits)), { limits: 'signal' }),
   ...lifecycleRows('TreeCache', zk => new TreeCache(zk, '/seeded')),
+  'TtlLocks.acquire': ttlLocks((it, limits) => it.acquire(NAMES, { ...TERMS, ...limits })),
+  'TtlLocks.tryAcquire': ttlLocks(
+    (it, limits) => it.tryAcquire(NAMES, { ...TERMS, reentrant: false, ...limits }),
+    { others: 'null' },
+  ),
+  'TtlLocks.withLock': ttlLocks((it, limits) => it.withLock(NAMES, () => {}, { ...TERMS, ...limits })),
+  'TtlLocks.extend': heldTtlLocks((it, limits) => it.extend(NAMES, { ...TERMS, ...limits })),
+  'TtlLocks.release': heldTtlLocks((it, limits) => it.release(NAMES, { owner: 'ada', ...limits }), {
+    others: 'false',
+  }),
+  'TtlLocks.releaseAll': heldTtlLocks(
+    async (it, limits) => (await it.releaseAll({ owner: 'ada', ...limits })) > 0,
+    { others: 'false' },
+  ),
   listConfigs: client((zk, limits) => listConfigs(zk, limits)),
   lockAll: client((zk, limits) =>
     lockAll([new Lock(zk, '/r/a'), new Lock(zk, '/r/b')], limits).then(release),

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { ConnectTarget, ZooKeeper } from '@conclave/client'
 import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
@@ -10,6 +12,10 @@ export async function checkServerRuns(connect: ConnectTarget): Promise<void> {
   if (!(connect instanceof EmbeddedEngine) || (await connect.find()) !== undefined) return
   const message = `no embedded server runs on ${connect.folder}: start a cluster with 'conclave up', or name the servers with --connect`
   throw new ConclaveError(message, { code: 'NO_SERVER' })
+}
+
+export function hasEmbeddedData(connect: ConnectTarget): boolean {
+  return connect instanceof EmbeddedEngine && existsSync(join(connect.folder, 'version-2'))
 }
 
 /** Throws a `NO_CLUSTER` error that lists the clusters on these servers, if this one is not among them. */

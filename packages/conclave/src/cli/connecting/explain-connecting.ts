@@ -41,7 +41,7 @@ async function findObstacle(asked: Asked): Promise<Obstacle> {
   try {
     return { server, reason: await obstacleOf(asked) }
   } catch (error) {
-    const code = codeOf(error)
+    const code = codeOf(asked.hub === undefined ? error : (error as Error).cause)
     return { server, reason: code === undefined || code === 'TIMEOUT' ? 'no answer' : code }
   }
 }

@@ -1,4 +1,10 @@
-import { SrvHostProvider, parseConnectString, type ConnectTarget } from '@conclave/client'
+import {
+  HubDialer,
+  isHubUrl,
+  parseConnectString,
+  SrvHostProvider,
+  type ConnectTarget,
+} from '@conclave/client'
 import { nodePlatform, type Endpoint } from '@conclave/core'
 import type { ClientConfig } from '../../library/client-config.ts'
 import type { Asked } from '../../servers/embedded/ask.ts'
@@ -11,6 +17,8 @@ export async function serversOf(
   tls: ClientConfig['tls'],
   signal: AbortSignal,
 ): Promise<readonly Asked[]> {
+  const hub = isHubUrl(target) ? new HubDialer(target) : undefined
+  if (hub !== undefined) return [{ ...hub.endpoint, hub }]
   const endpoints = await endpointsOf(target, signal)
   if (tls === undefined) return endpoints
   const options = typeof tls === 'function' ? tls() : tls
@@ -30,6 +38,6 @@ function endpointsOf(
 
 /** The path after the servers in a target, or an empty text. */
 export function chrootOf(target: ConnectTarget): string {
-  if (typeof target !== 'string') return ''
+  if (typeof target !== 'string' || isHubUrl(target)) return ''
   return /^(?:dns-srv:\/\/)?[^/]*(.*?)\/?$/.exec(target)?.[1] ?? ''
 }

@@ -14,7 +14,7 @@ const SESSION_TIMEOUT_MS = 4_000
 
 /**
  * Connects to a cluster that exists already, and calls `work`. Starts neither a server nor a cluster: without them, it
- * throws `NO_SERVER` or `NO_CLUSTER`.
+ * throws `NO_SERVER` or `NO_CLUSTER`. Only the commands of queues start the embedded server of a folder with data.
  */
 export async function withCluster(
   values: ClusterValues,
@@ -23,9 +23,10 @@ export async function withCluster(
 ): Promise<void> {
   const signal = interruptSignal()
   const { resolveTarget } = await import('../../library/connect.ts')
-  const { checkClusterExists, checkServerRuns } = await import('./existing-cluster.ts')
+  const { checkClusterExists, checkServerRuns, hasEmbeddedData } = await import('./existing-cluster.ts')
   const { checkClusterAccess } = await import('@conclave/cluster')
-  await checkServerRuns(resolveTarget(connectionOf(values).connect))
+  const target = resolveTarget(connectionOf(values).connect)
+  if (!(isAboutQueues(command) && hasEmbeddedData(target))) await checkServerRuns(target)
   await using cluster = await connectForCommand(values, command, signal)
   await checkClusterExists(cluster.zk, values.cluster)
   await checkClusterAccess(cluster.zk, values.cluster)
@@ -45,8 +46,14 @@ export async function connectForCommand(
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
     ...connection,
     cluster: values.cluster,
+    ...(!isAboutQueues(command) && { lead: false }),
     ...verboseLogger(command),
     signal,
   })
   return explainConnecting(connection, connecting)
+}
+
+/** These commands work while no worker runs. The others show the cluster as it is. */
+function isAboutQueues(command: Command): boolean {
+  return [command.name(), command.parent?.name()].includes('queues')
 }

@@ -1,4 +1,4 @@
-import { parseConnectString } from '@conclave/client'
+import { isHubUrl, parseConnectString, parseHubUrl } from '@conclave/client'
 import { Option, type Command } from 'commander'
 import { definedOf } from '@conclave/core'
 import { readClientConfig, type ClientConfig } from '../../library/client-config.ts'
@@ -34,7 +34,7 @@ export function addConnectionOptions(
       new Option(
         '-c, --connect <servers>',
         // Commander does not show a default of `undefined`.
-        `${servers}: 'zk1:2181,zk2:2181/chroot', or 'embedded:DIR' for the embedded server on a folder (default: ${otherwise})`,
+        `${servers}: 'zk1:2181,zk2:2181/chroot', the conclave:// URL of a hub, or 'embedded:DIR' for the embedded server on a folder (default: ${otherwise})`,
       )
         .env('CONCLAVE_CONNECT')
         .argParser(checkServers),
@@ -57,7 +57,8 @@ export function addConnectionOptions(
 
 /** Returns the connect string. Throws `UsageError` if it is invalid. */
 export function checkServers(connect: string): string {
-  if (!/^(?:embedded:|dns-srv:\/\/)/.test(connect)) parseConnectString(connect)
+  if (isHubUrl(connect)) parseHubUrl(connect)
+  else if (!/^(?:embedded:|dns-srv:\/\/)/.test(connect)) parseConnectString(connect)
   return connect
 }
 

@@ -12,6 +12,7 @@ export interface TaskValues {
   readonly attempts: number
   readonly backoff?: number
   readonly maxBackoff?: number
+  readonly exactBackoff?: true
   readonly timeout?: number
   readonly delay?: number
   readonly priority?: number
@@ -50,6 +51,7 @@ export function addAttemptOptions(command: Command): void {
     'the limit for the waits of --backoff (default: 1h, or --backoff if longer)',
     positiveDuration,
   )
+  command.option('--exact-backoff', 'wait exactly that long (default: 50 to 100 % of it)')
   add(
     '--timeout <duration>',
     'how long a task may run before it is ended and tried again (default: as long as it wants)',
@@ -106,9 +108,13 @@ export function taskOptionsOf(
   const { attempts, backoff, timeout, delay, needs } = values
   if (backoff === undefined && values.maxBackoff !== undefined)
     throw new UsageError('--max-backoff limits the waits of --backoff, so add --backoff')
+  if (backoff === undefined && values.exactBackoff) throw new UsageError('--exact-backoff needs --backoff')
   return {
     attempts,
-    backoff: backoff === undefined ? undefined : { delayMs: backoff, maxDelayMs: values.maxBackoff },
+    backoff:
+      backoff === undefined
+        ? undefined
+        : { delayMs: backoff, maxDelayMs: values.maxBackoff, jitter: values.exactBackoff && false },
     timeoutMs: timeout,
     delayMs: delay,
     priority: values.priority,

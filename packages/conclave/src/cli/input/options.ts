@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { agentVariable, consoleLogger, UsageError, type Logger } from '@conclave/core'
+import { agentVariable, consoleLogger, expandHome, UsageError, type Logger } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { jsonLogger, logsJson } from '../../library/json-log.ts'
 import { LOG_ENVIRONMENT_VARIABLE } from '../../library/local-cluster/node-log.ts'
@@ -152,7 +152,7 @@ function storeUrl(text: string): string {
   if (/^(s3:\/\/|file:\/\/\/)/.test(text)) return text
   if (text === '' || /^[a-z][a-z0-9+]+:\//i.test(text))
     throw new UsageError('--store must be a folder, or s3://bucket/prefix')
-  return folderPath(text)
+  return folderPath(expandHome(text))
 }
 
 /** Returns the absolute path of a folder, which need not exist. */

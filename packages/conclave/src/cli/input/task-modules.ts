@@ -50,8 +50,11 @@ export function parseTaskReference(text: string): { readonly module: URL; readon
 /** Returns the name of a task in a cluster, `tasks#countWords`. The text may also contain the path of the module. */
 export function taskNameOf(text: string): string {
   const hash = text.lastIndexOf('#')
-  if (hash === -1) return text
-  return `${moduleNameOf(text.slice(0, hash))}${text.slice(hash)}`
+  const path = text.slice(0, hash)
+  // `user/created #2` is the name of a handler.
+  const isPath = MODULE_ENDING.test(path) || /^\S*#[\p{L}_$]\S*$/u.test(text) || /^\.{0,2}\//.test(path)
+  if (hash === -1 || !isPath) return text
+  return `${moduleNameOf(path)}${text.slice(hash)}`
 }
 
 /** Returns the module of `./tasks.js#countWords` if that file exists, and `undefined` for a mere name. */

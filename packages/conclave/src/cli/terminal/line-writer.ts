@@ -1,8 +1,8 @@
 import { once } from 'node:events'
-import { lstat, open, rm, type FileHandle } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { codeOf, ConclaveError, forTerminal, UsageError } from '@conclave/core'
+import { OutputFile } from './output-file.ts'
 import { type Shown } from './shown.ts'
 
 /** Lines are buffered up to this size. A system call for each line would cost more. */
@@ -17,14 +17,13 @@ const MAX_GATHERED_CHARS = 65_536
 export class LineWriter {
   readonly #stream: Writable
   readonly #name: string
-  readonly #file: FileHandle | undefined
-  #isUnusedNewFile = false
+  readonly #file: OutputFile | undefined
   #gathered = ''
   #flush: NodeJS.Immediate | undefined
   #error: Error | undefined
   readonly #failed = new AbortController()
 
-  private constructor(stream: Writable, name: string, file?: FileHandle) {
+  private constructor(stream: Writable, name: string, file?: OutputFile) {
     this.#stream = stream
     this.#name = name
     this.#file = file
@@ -40,42 +39,27 @@ export class LineWriter {
   }
 
   /**
-   * Opens the file, or standard output if `path` is `undefined`. The file keeps its content until `begin`. Throws
-   * `UsageError` if the file is not writable.
+   * Opens the file, or standard output if `path` is `undefined`. The file keeps its content until `end`. Throws
+   * `UsageError` if the file is not writable. `mayGrow` is that of `OutputFile.open`.
    */
-  static async open(path: string | undefined): Promise<LineWriter> {
+  static async open(path: string | undefined, { mayGrow = false } = {}): Promise<LineWriter> {
     if (path === undefined) return new LineWriter(process.stdout, 'standard output')
-    const isNew = await lstat(path).then(
-      () => false,
-      () => true,
-    )
-    const file = await open(path, 'a').catch((error: unknown) => {
+    const file = await OutputFile.open(path, mayGrow).catch((error: unknown) => {
       throw new UsageError(
         `cannot write to '${path}' (${codeOf(error)}): name another file with --output`,
         error,
       )
     })
-    const writer = new LineWriter(file.createWriteStream(), path, file)
-    writer.#isUnusedNewFile = isNew
-    return writer
+    return new LineWriter(file.stream, path, file)
   }
 
-  /**
-   * Empties the file. Call this when there is something to write, so that a failure before that keeps the old content.
-   */
-  async begin(): Promise<void> {
-    this.#isUnusedNewFile = false
-    // Devices and pipes cannot be truncated.
-    if ((await this.#file?.stat())?.isFile() === true) await this.#file!.truncate()
-  }
-
-  /** Removes the file if `open` has created it and nothing has called `begin`, so that a refusal leaves nothing behind. */
-  async discardUnlessBegun(): Promise<void> {
-    if (!this.#isUnusedNewFile) return
-    // Another command may have written or replaced the file meanwhile.
-    const isEmpty = (await lstat(this.#name).catch(() => undefined))?.size === 0
-    this.#stream.destroy()
-    if (isEmpty) await rm(this.#name, { force: true })
+  /** Call this in a `finally` for a file. See `OutputFile.abandon`. */
+  async abandonUnlessEnded({ keepsLines = false } = {}): Promise<string | undefined> {
+    if (this.#file === undefined) return undefined
+    this.#send()
+    // The caller reports the failure that came first.
+    await this.#taken().catch(() => {})
+    return this.#file.abandon(keepsLines)
   }
 
   async write(line: Shown | string): Promise<void> {
@@ -100,6 +84,7 @@ export class LineWriter {
     this.#send()
     try {
       await this.#taken()
+      await this.#file?.commit()
     } catch (error) {
       // Report the first error: this one may only be its consequence.
       this.#error ??= this.#stream.errored ?? (error as Error)

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { workerData } from 'node:worker_threads'
+import { isHubUrl } from '@conclave/client'
 import { Agent, type AgentSettings, type CommandAgentOptions } from '@conclave/cluster'
 import { checkOptions, UsageError, WorkingFolder, type Logger, type OptionNames } from '@conclave/core'
 import { readClientConfig } from '../client-config.ts'
@@ -154,8 +155,9 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     throw new UsageError(
       'a task module starts a cluster with itself; move the tasks into a file of their own',
     )
-  const nodeArguments: NodeArguments = {
-    connect,
+  const nodeArguments: Omit<NodeArguments, 'connect'> = {
+    // Every user of the machine can read arguments, so a secret travels only in the environment.
+    ...(!isHubUrl(connect) && { connect }),
     cluster,
     tasks: tasks.map(url => locateModule(url, folder).href),
     slots: options.slots ?? Math.max(1, Math.floor(availableParallelism() / nodes)),

@@ -68,7 +68,10 @@ void channel?.agentGone.then(() => {
   setTimeout(() => process.exit(1), GRACE_MS).unref()
 })
 
-process.exitCode = await run(JSON.parse(process.argv[2] ?? '') as NodeArguments)
+process.exitCode = await run({
+  connect: process.env['CONCLAVE_CONNECT']!,
+  ...(JSON.parse(process.argv[2] ?? '') as Omit<NodeArguments, 'connect'>),
+})
 // Exit explicitly: the thread of a task can keep the event loop alive for as long as the task runs.
 process.exit()
 

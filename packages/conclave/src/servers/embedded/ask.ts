@@ -1,3 +1,4 @@
+import { askServer as askThrough, type HubDialer } from '@conclave/client'
 import { connect as connectTls } from 'node:tls'
 import { nodeClock, openSocket, TimeoutError, type Endpoint, type TlsOptions } from '@conclave/core'
 
@@ -5,6 +6,8 @@ import { nodeClock, openSocket, TimeoutError, type Endpoint, type TlsOptions } f
 export interface Asked extends Endpoint {
   /** Whether the port accepts only TLS. */
   readonly isSecure?: boolean
+  /** Set if the server is that of a hub. */
+  readonly hub?: HubDialer
   /** The client certificate, for servers that ask for one. */
   readonly tls?: Pick<TlsOptions, 'cert' | 'key' | 'passphrase'> | undefined
 }
@@ -14,6 +17,8 @@ export interface Asked extends Endpoint {
  * connection without one. Rejects if nothing listens there, or if no answer comes in time.
  */
 export function askServer(asked: Asked, word: string, timeoutMs: number): Promise<string> {
+  if (asked.hub !== undefined)
+    return askThrough({ network: asked.hub, clock: nodeClock }, asked, word, { timeoutMs })
   const { host, port, isSecure = false, tls } = asked
   return new Promise((resolve, reject) => {
     // The word and its answer contain no secret, so any certificate will do.

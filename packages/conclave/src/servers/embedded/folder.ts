@@ -4,6 +4,9 @@ import { codeOf, forShell, nodeDisk, UsageError, type ConclaveError } from '@con
 import { EmbeddedServerError } from '../embedded-server-error.ts'
 import { checkOwnership } from './ownership.ts'
 
+/** Has the Apache ZooKeeper of one of three hubs. Earlier releases take a folder with this name in it for another program's. */
+export const PEER_FOLDER = 'hub-server'
+
 /** The path of a file beside the data, with information about the folder's server. */
 export function serverFile(
   folder: string,
@@ -33,6 +36,10 @@ export async function checkServerFolder(folder: string): Promise<void> {
       `${folder} is the folder of an ensemble: 'conclave ensemble status --data ${forShell(folder)}' shows its servers`,
     )
   }
+  if (names.includes(PEER_FOLDER))
+    throw new UsageError(
+      `${folder} belongs to one of three hubs: start it with --peers, and connect with a conclave:// URL`,
+    )
   // Most folders are in use or new. For them, do not import the server, because that takes long.
   if (names.length === 0 || names.includes('version-2')) return
   const { foreignFileIn } = await import('@conclave/server')

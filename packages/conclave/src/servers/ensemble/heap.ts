@@ -1,3 +1,5 @@
+import { UsageError } from '@conclave/core'
+
 /**
  * The most that one cluster keeps on each server, in MiB. These are the rows of docs/guides/memory.md, which a test of the
  * package `cluster` derives from the limits of queues and jobs.
@@ -30,3 +32,30 @@ const HEADROOM = 1.1
 export const HEAP_GIB: number = Math.ceil(
   (HEADROOM * Object.values(CLUSTER_MIB).reduce((sum: number, mib) => sum + mib, CACHE_MIB)) / 1_024,
 )
+
+/** The pinned release keeps one copy fewer of each transaction. */
+const PINNED_CACHE_MIB = CACHE_MIB - CACHED_TRANSACTIONS
+const MIN_MEMORY_MIB = 2_048
+
+export interface HeapPlan {
+  readonly javaOptions: string
+  /** How much the server holds beside full caches. */
+  readonly znodesMib: number
+}
+
+/** Plans a server of the pinned release on a machine with this memory. Throws `UsageError`. */
+export function planHeap(memoryBytes: number): HeapPlan {
+  const memoryMib = memoryBytes / 2 ** 20
+  if (memoryMib < MIN_MEMORY_MIB) {
+    throw new UsageError(
+      "--memory must be at least 2GB, because Apache's cache of transactions can take half of that",
+    )
+  }
+  const heapMib = Math.floor((memoryMib * 2) / 3)
+  // In a small heap, G1 rounds each large znode up to whole regions, which can double its size.
+  const collector = heapMib < HEAP_GIB * 1_024 ? ' -Xmn32m -XX:+UseSerialGC' : ''
+  return {
+    javaOptions: `-Xmx${heapMib}m${collector}`,
+    znodesMib: Math.floor(heapMib / HEADROOM) - PINNED_CACHE_MIB,
+  }
+}

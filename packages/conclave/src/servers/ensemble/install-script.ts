@@ -1,25 +1,25 @@
-import { DEBIAN_CLASS_PATH } from '@conclave/server'
+import { CHOOSE_RELEASE } from './apache/choose-script.ts'
 import { NETTY_FACTORY, PRODUCTION_DATA } from './zoo-cfg.ts'
 
 /** Ubuntu 22.04 has ZooKeeper 3.4, which cannot read a client port in a `server` line. */
-const PACKAGES = `# A second run must not upgrade the server.
-if [ ! -e /usr/share/java/zookeeper.jar ] || [ ! -x /usr/bin/java ]; then
-  # A new machine has no lists of packages, or old ones.
-  apt-get update
-  DEBIAN_FRONTEND=noninteractive apt-get install -y libzookeeper-java default-jre-headless
-fi
-version=$(/usr/bin/java -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.Version --short 2>/dev/null) ||
-  fail "Java cannot run ZooKeeper: install libzookeeper-java and default-jre-headless again"
-case $version in
-  3.[0-4].*) fail "this system has ZooKeeper $version, and zoo.cfg needs 3.5 or newer: use Debian 12, Ubuntu 24.04, or newer" ;;
-  3.[56].* | 3.7.0*) echo "install.sh: warning: ZooKeeper $version ignores settings of zoo.cfg that protect locks and data: use 3.8 or newer" >&2 ;;
+const VERSION = `case $version in
+  3.[0-4].*) fail "this system has ZooKeeper $version, and zoo.cfg needs 3.5 or newer: run 'conclave ensemble upgrade'" ;;
+  3.[56].* | 3.7.0*) echo "install.sh: warning: ZooKeeper $version ignores settings of zoo.cfg that protect locks and data: run 'conclave ensemble upgrade'" >&2 ;;
+  3.7.* | 3.8.[0-3] | 3.9.[013]) echo "install.sh: warning: ZooKeeper $version can lose acknowledged writes: run 'conclave ensemble upgrade'" >&2 ;;
 esac`
 
+const SASL = `jaas=$(cat zookeeper.service /etc/systemd/system/zookeeper.service.d/*.conf 2>/dev/null |
+  sed -En 's/^[^#]*-Djava\\.security\\.auth\\.login\\.config==?([^ "]*).*/\\1/p' | tail -n 1)
+if grep -qs DigestLoginModule "$jaas" && ! grep -q '^[^#]*fips-mode' zoo.cfg zookeeper.service; then
+  printf '\\nfips-mode=false\\n' >>zoo.cfg
+  echo "ZooKeeper refuses SASL's DIGEST-MD5 in its FIPS mode, so zoo.cfg has got the setting fips-mode=false."
+fi`
+
 /** Java takes memory only as it needs it, so a small machine works until the cluster fills. */
-const MEMORY = `heap=$(sed -n 's/^ExecStart=.* -Xmx\\([0-9]*\\)g .*/\\1/p' zookeeper.service)
-memory=$(awk '/^MemTotal:/ { print int($2 / 1048576) }' /proc/meminfo 2>/dev/null) || :
-if [ -n "$heap" ] && [ -n "$memory" ] && [ "$memory" -le "$heap" ]; then
-  echo "install.sh: warning: this machine has too little memory for a heap of $heap GiB: add memory, or lower -Xmx in zookeeper.service and the maxBytes of queues" >&2
+const MEMORY = `heap=$(sed -En 's/^ExecStart=.* -Xmx([0-9]+)g .*/\\1 GiB/p; s/^ExecStart=.* -Xmx([0-9]+)m .*/\\1 MiB/p' zookeeper.service)
+memory=$(awk -v heap="$heap" '/^MemTotal:/ { print int($2 / (heap ~ /G/ ? 1048576 : 1024)) }' /proc/meminfo 2>/dev/null) || :
+if [ -n "$heap" ] && [ -n "$memory" ] && [ "$memory" -le "\${heap% *}" ]; then
+  echo "install.sh: warning: this machine has too little memory for a heap of $heap: add memory, or lower -Xmx in zookeeper.service and the maxBytes of queues" >&2
 fi`
 
 const DATA = `id zookeeper >/dev/null 2>&1 || useradd --system --user-group --home-dir ${PRODUCTION_DATA} --shell /usr/sbin/nologin zookeeper
@@ -75,7 +75,8 @@ else
 fi`
 
 const START = `install -m 644 run-server.sh /etc/zookeeper/run-server.sh
-install -m 644 zookeeper.service /etc/systemd/system/zookeeper.service
+printf '%s\\n' "$unit" >/etc/systemd/system/zookeeper.service
+printf '%s\\n' "$classes" >/etc/zookeeper/class-path
 systemctl daemon-reload
 systemctl enable zookeeper
 
@@ -148,7 +149,8 @@ fail() {
   exit 1
 }
 
-${PACKAGES}
+${CHOOSE_RELEASE}
+${VERSION}
 
 ${MEMORY}
 
@@ -156,6 +158,7 @@ ${ownAddress(canReconfigure)}
 
 ${DATA}
 
+${SASL}
 ${TLS}
 ${canReconfigure ? RECONFIGURABLE_SETTINGS : FIXED_SETTINGS}
 

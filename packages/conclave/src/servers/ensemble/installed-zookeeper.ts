@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ConclaveError, shippedFile } from '@conclave/core'
 import { findZooKeeper, type ZooKeeperInstallation } from '@conclave/server'
 import { userDataFolder } from '../default-data-folder.ts'
 import type { Caller } from '../caller.ts'
+import { installRelease } from './apache/install.ts'
+import { RELEASE_FOLDER, ZOOKEEPER_VERSION } from './apache/pinned.ts'
+import { isOnPath } from './apache/run-tool.ts'
 
 /** Downloads Debian's packages of Apache ZooKeeper and Java, and unpacks them into a folder. Needs no root. */
 function unpackScript(): string {
@@ -14,24 +17,36 @@ function unpackScript(): string {
 }
 
 /**
- * Finds Apache ZooKeeper and Java, including the copies that `provideZooKeeper` has unpacked. The error says how to
- * install them.
+ * Finds Java and Apache ZooKeeper: in `CONCLAVE_ZOOKEEPER_HOME`, or else the pinned release, the system's package, or
+ * Debian's unpacked package. The error says how to install them.
  */
 export function installedZooKeeper(env: NodeJS.ProcessEnv = process.env): ZooKeeperInstallation {
   const found = findInstalled(env)
   if (found !== undefined) return found
-  throw new ConclaveError(
-    "Apache ZooKeeper or Java is missing: on Debian and Ubuntu, run 'sudo apt-get install libzookeeper-java " +
-      "default-jre-headless'; on other systems, install Java 11 or newer, unpack a release from " +
-      'https://zookeeper.apache.org/releases.html, and name its folder in CONCLAVE_ZOOKEEPER_HOME',
-    { code: 'NO_ZOOKEEPER' },
-  )
+  const advice =
+    chosenHome(env) === undefined
+      ? "run 'sudo apt-get install default-jre-headless maven && conclave ensemble install'; on other systems, " +
+        "install Java 11 or newer, and run 'conclave ensemble install'"
+      : "run 'sudo apt-get install default-jre-headless'; on other systems, install Java 11 or newer"
+  throw new ConclaveError(`Apache ZooKeeper or Java is missing: on Debian and Ubuntu, ${advice}`, {
+    code: 'NO_ZOOKEEPER',
+  })
 }
 
-/** Makes sure that Apache ZooKeeper is there. On Debian and Ubuntu, unpacks it into a folder of this user if necessary. */
-export async function provideZooKeeper({ signal, tell }: Caller): Promise<void> {
+/**
+ * Makes sure that Apache ZooKeeper is there. If it is not, Maven fetches the pinned release into a folder of this user.
+ * Without Maven, Debian's packages take its place.
+ */
+export async function provideZooKeeper(caller: Caller): Promise<void> {
+  const { signal, tell } = caller
   const { env } = process
-  if (findInstalled(env) === undefined && canUnpack(env)) {
+  if (findInstalled(env) === undefined && isOnPath('mvn')) {
+    await installRelease(userDataFolder(env), undefined, caller).catch((error: Error) => {
+      signal.throwIfAborted()
+      tell(error.message)
+    })
+  }
+  if (findInstalled(env) === undefined && isOnPath('apt-get') && isOnPath('dpkg-deb')) {
     const folder = unpackedFolder(env)
     tell(`Apache ZooKeeper or Java is missing: unpacking Debian's packages into ${folder}.`)
     const exitCode = await unpack(folder)
@@ -39,22 +54,35 @@ export async function provideZooKeeper({ signal, tell }: Caller): Promise<void> 
     if (exitCode !== 0) tell("Debian's packages could not be downloaded.")
   }
   installedZooKeeper(env)
+  if (chosenHome(env) !== undefined) return
+  tell(
+    `Debian's ZooKeeper may be old enough to lose writes: 'conclave ensemble install' provides ${ZOOKEEPER_VERSION}.`,
+  )
+}
+
+function chosenHome(env: NodeJS.ProcessEnv): string | undefined {
+  return env.CONCLAVE_ZOOKEEPER_HOME || ifPresent(() => join(userDataFolder(env), RELEASE_FOLDER))
+}
+
+/** The user of a container may have no home. */
+function ifPresent(locate: () => string): string | undefined {
+  try {
+    return existsSync(locate()) ? locate() : undefined
+  } catch {
+    return undefined
+  }
 }
 
 function findInstalled(env: NodeJS.ProcessEnv): ZooKeeperInstallation | undefined {
-  const found = findZooKeeper(env)
-  const folder = unpackedFolder(env)
-  if (found !== undefined || !existsSync(folder)) return found
-  return findZooKeeper({ ...env, CONCLAVE_ZOOKEEPER_HOME: folder })
+  const home = chosenHome(env)
+  const found = findZooKeeper({ ...env, CONCLAVE_ZOOKEEPER_HOME: home })
+  const unpacked = ifPresent(() => unpackedFolder(env))
+  if (found !== undefined || unpacked === undefined) return found
+  return findZooKeeper({ ...env, CONCLAVE_ZOOKEEPER_HOME: home ?? unpacked, JAVA_HOME: unpacked })
 }
 
 function unpackedFolder(env: NodeJS.ProcessEnv): string {
   return join(userDataFolder(env), 'zookeeper')
-}
-
-function canUnpack({ PATH = '' }: NodeJS.ProcessEnv): boolean {
-  const folders = PATH.split(delimiter)
-  return ['apt-get', 'dpkg-deb'].every(name => folders.some(folder => existsSync(join(folder, name))))
 }
 
 /** Ctrl-C on the terminal also reaches the script, which then removes what it has downloaded. */

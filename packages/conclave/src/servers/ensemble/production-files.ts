@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { shippedFile } from '@conclave/core'
 import { DEBIAN_CLASS_PATH } from '@conclave/server'
-import { HEAP_GIB } from './heap.ts'
+import { HEAP_GIB, type HeapPlan } from './heap.ts'
 import { installScript } from './install-script.ts'
 import { PRODUCTION_DATA, productionZooCfg, type EnsembleServer, type ProductionOptions } from './zoo-cfg.ts'
 
@@ -10,26 +10,33 @@ export type ProductionFiles = Readonly<
   Record<'zoo.cfg' | 'myid' | 'zookeeper.service' | 'run-server.sh' | 'install.sh', string>
 >
 
+export interface FileOptions extends ProductionOptions {
+  /** Default: a heap for one cluster at all its limits. */
+  readonly heap?: HeapPlan | undefined
+}
+
 export function productionFiles(
   { id }: EnsembleServer,
   servers: readonly EnsembleServer[],
-  options: ProductionOptions = {},
+  options: FileOptions = {},
 ): ProductionFiles {
   return {
     'zoo.cfg': productionZooCfg(servers, options),
     myid: `${id}\n`,
-    'zookeeper.service': unit(id),
+    'zookeeper.service': unit(id, options.heap),
     'run-server.sh': runScript(),
     'install.sh': installScript(options.canReconfigure === true),
   }
 }
 
-function runScript(): string {
+export function runScript(): string {
   const locate = (): URL => new URL('../../../scripts/run-server.sh', import.meta.url)
   return readFileSync(shippedFile('the files of an ensemble', locate), 'utf8')
 }
 
-function unit(id: number): string {
+function unit(id: number, heap: HeapPlan | undefined): string {
+  const content =
+    heap === undefined ? 'one cluster of Conclave at all its limits' : `${heap.znodesMib} MiB of znodes`
   return `[Unit]
 Description=Apache ZooKeeper, server ${id}
 After=network-online.target
@@ -40,10 +47,11 @@ StartLimitIntervalSec=0
 [Service]
 User=zookeeper
 WorkingDirectory=${PRODUCTION_DATA}
-# -Xmx: all znodes and the last 500 transactions are in memory. This heap holds one cluster of Conclave at all its limits.
+# -Xmx: all znodes and the last 500 transactions are in memory. This heap holds ${content}.
 # Stay well below the memory of the machine, because a server that swaps loses sessions.
 # For znodes above 1 MB, add -Djute.maxbuffer=BYTES here on every server, and to every client.
-ExecStart=/bin/bash /etc/zookeeper/run-server.sh /usr/bin/java -Xmx${HEAP_GIB}g -XX:+ExitOnOutOfMemoryError -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg
+# -cp: install.sh replaces Debian's jars with those of the release that it installs. Any other class path stays.
+ExecStart=/bin/bash /etc/zookeeper/run-server.sh /usr/bin/java ${heap?.javaOptions ?? `-Xmx${HEAP_GIB}g`} -XX:+ExitOnOutOfMemoryError -cp ${DEBIAN_CLASS_PATH} org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg
 Restart=always
 RestartSec=1
 # Java's exit code after SIGTERM.

@@ -28,11 +28,9 @@ import { HEAP_GIB } from './heap.ts'
 import { localZooCfg, type EnsembleServer } from './zoo-cfg.ts'
 
 /** A heap that begins small, and only the fast compiler: this halves the time of the start. */
+const LOCAL_OPTIONS = ['-Xms128m', `-Xmx${HEAP_GIB}g`, '-XX:TieredStopAtLevel=1']
 const JAVA_OPTIONS = [
-  '-Xms128m',
-  `-Xmx${HEAP_GIB}g`,
   '-XX:+UseSerialGC',
-  '-XX:TieredStopAtLevel=1',
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
   '-Dorg.slf4j.simpleLogger.showDateTime=true',
   '-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd HH:mm:ss',
@@ -44,19 +42,30 @@ const POLL_MS = 10
 /** Releases up to 0.4.0 record no site. */
 type ProcessRecord = ServerAddress & { readonly site?: Site }
 
-/** Starts a server in its folder, as a process that outlives this one. Resolves before the server serves. */
-export async function startProcess(
+interface Launch {
+  readonly installation: ZooKeeperInstallation
+  readonly zooCfg: string
+  readonly javaOptions: readonly string[]
+}
+
+/** Launches a server of an ensemble on this machine. */
+export function startProcess(
   folder: string,
   server: EnsembleServer,
   { ensemble, installation }: { ensemble: readonly EnsembleServer[]; installation: ZooKeeperInstallation },
 ): Promise<void> {
+  return launch(folder, server, { installation, zooCfg: localZooCfg(ensemble), javaOptions: LOCAL_OPTIONS })
+}
+
+/** Starts a server in its folder, as a process that outlives this one. Resolves before the server serves. */
+export async function launch(folder: string, server: EnsembleServer, how: Launch): Promise<void> {
   mkdirSync(join(folder, 'data'), { recursive: true, mode: 0o700 })
   // Apache's server does not lock its folder, so it inherits this lock.
   const lock = await lockData(folder)
   try {
     writeFileSync(join(folder, 'data', 'myid'), `${server.id}\n`)
-    writeFileSync(join(folder, 'zoo.cfg'), localZooCfg(ensemble))
-    const pid = await spawnJava(folder, installation, lock)
+    writeFileSync(join(folder, 'zoo.cfg'), how.zooCfg)
+    const pid = await spawnJava(folder, how, lock)
     const record: ProcessRecord = {
       ...identityOf(pid),
       site: siteOf(folder),
@@ -71,13 +80,13 @@ export async function startProcess(
 
 async function spawnJava(
   folder: string,
-  { java, classPath }: ZooKeeperInstallation,
+  { installation: { java, classPath }, javaOptions }: Launch,
   lock: FolderLock,
 ): Promise<number> {
   const main = ['-cp', classPath, 'org.apache.zookeeper.server.quorum.QuorumPeerMain', './zoo.cfg']
   const log = openSync(serverFile(folder, 'log'), 'a', 0o600)
   // Detached, so that Ctrl-C on this terminal does not reach the server.
-  const child = spawn(java, [...JAVA_OPTIONS, ...main], {
+  const child = spawn(java, [...JAVA_OPTIONS, ...javaOptions, ...main], {
     cwd: folder,
     detached: true,
     env: environmentWithoutOwner(),

@@ -18,8 +18,7 @@ export function prepareVoters(
   starting: readonly EnsembleServer[],
 ): void {
   const all = servers.map(({ id }) => examine(folderOfServer(folder, id), id))
-  // A server writes `snapshot.0` at its first start, before any election.
-  const isNew = all.every(({ files }) => files.every(name => name === 'snapshot.0'))
+  const isNew = !all.some(({ files }) => hasWrites(files))
   for (const { data, marker, files, isRunning } of all) {
     if (files.length > 0 || isRunning) continue
     // A start without a vote leaves the epoch -1, with which Apache refuses `initialize`.
@@ -53,7 +52,17 @@ interface ServerFolder {
 
 function examine(folder: string, id: number): ServerFolder {
   const data = join(folder, 'data')
-  const version = join(data, 'version-2')
-  const files = existsSync(version) ? readdirSync(version).filter(name => /^(log|snapshot)\./.test(name)) : []
+  const files = dataFilesIn(data)
   return { id, data, marker: join(data, 'initialize'), files, isRunning: findProcess(folder) !== undefined }
+}
+
+/** Returns the names of the logs and snapshots in the data folder of a server. */
+export function dataFilesIn(data: string): readonly string[] {
+  const version = join(data, 'version-2')
+  return existsSync(version) ? readdirSync(version).filter(name => /^(log|snapshot)\./.test(name)) : []
+}
+
+/** A server writes `snapshot.0` at its first start, before any election. */
+export function hasWrites(files: readonly string[]): boolean {
+  return files.some(name => name !== 'snapshot.0')
 }

@@ -1,3 +1,4 @@
+import { isLoopback } from '@conclave/core'
 import { CACHED_REPLIES } from './heap.ts'
 
 /** A server of an ensemble: the line `server.ID` of `zoo.cfg`. */
@@ -12,15 +13,16 @@ export interface EnsembleServer {
   readonly electionPort: number
 }
 
-/** The settings that all ensembles have. */
-const COMMON = `# The unit of the other times, in milliseconds. Sessions can last 2 to 20 ticks.
+const USUAL_TIMES = `# The unit of the other times, in milliseconds. Sessions can last 2 to 20 ticks.
 tickTime=2000
 # A follower may need this many ticks to connect to the leader and load its data.
 initLimit=10
 # The leader drops a follower that is this many ticks behind.
 syncLimit=5
+`
 
-# Closing a TLS connection to a silent server can block for long. The leader would stop its pings, and healthy sessions would
+/** The settings that all ensembles have. */
+const COMMON = `# Closing a TLS connection to a silent server can block for long. The leader would stop its pings, and healthy sessions would
 # expire while their clients still hold locks.
 leader.closeSocketAsync=true
 learner.closeSocketAsync=true
@@ -46,6 +48,7 @@ maxResponseCacheSize=${CACHED_REPLIES}
  */
 export function localZooCfg(servers: readonly EnsembleServer[]): string {
   return `dataDir=./data
+${USUAL_TIMES}
 ${COMMON}
 4lw.commands.whitelist=*
 admin.enableServer=false
@@ -76,6 +79,7 @@ export function productionZooCfg(
 ): string {
   return `# A disk of its own makes writes faster: name a folder on it with dataLogDir.
 dataDir=${PRODUCTION_DATA}
+${USUAL_TIMES}
 ${COMMON}
 # The commands for monitoring. Add wchp to let 'conclave doctor' find herds of watches, and dump and wchc to let the dashboard
 # show the znodes and the watches of each session. They are slow on a large server, and reveal paths.
@@ -98,7 +102,48 @@ reconfigEnabled=${canReconfigure}
 
 # Znodes above 1 MB need the Java property jute.maxbuffer, on all servers and clients. See zookeeper.service.
 
-${isSecure ? securePorts(servers) : plainPorts(servers)}`
+${isSecure ? securePorts(servers, '/etc/zookeeper') : plainPorts(servers)}`
+}
+
+/** `zoo.cfg` for the server of one of three hubs. Its only client is that hub. */
+export function hubZooCfg(
+  servers: readonly EnsembleServer[],
+  self: EnsembleServer,
+  clientHost: string,
+): string {
+  return `# The hub writes this file at each start.
+dataDir=./data
+# Silence of 2.5 s causes an election. A follower has a minute to load the data.
+tickTime=250
+syncLimit=10
+initLimit=240
+fastleader.maxNotificationInterval=1000
+minSessionTimeout=4000
+maxSessionTimeout=86400000
+
+# A server reads its newest log again before each election, and all logs since the snapshot at a start.
+txnLogSizeLimitInKb=16384
+snapSizeLimitInKb=524288
+preAllocSize=4096
+
+${COMMON}
+4lw.commands.whitelist=conf,isro,mntr,ruok,srvr
+admin.enableServer=false
+maxClientCnxns=0
+reconfigEnabled=false
+quorumListenOnAllIPs=${!isLoopback(self.host.replace(/[[\]]/g, ''))}
+sslQuorumReloadCertFiles=true
+
+# Each session connects again after an election, and TLS would cost Java about 40 ms for each. So this port on loopback takes a password.
+clientPortAddress=${clientHost}
+clientPort=${self.clientPort}
+clientPortListenBacklog=4096
+authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider
+enforce.auth.enabled=true
+enforce.auth.schemes=sasl
+fips-mode=false
+
+${secureQuorum(servers, '.')}`
 }
 
 function plainPorts(servers: readonly EnsembleServer[]): string {
@@ -106,18 +151,22 @@ function plainPorts(servers: readonly EnsembleServer[]): string {
 ${serverLines(servers, '')}`
 }
 
-function securePorts(servers: readonly EnsembleServer[]): string {
+function securePorts(servers: readonly EnsembleServer[], folder: string): string {
   return `# The only port for clients. It requires TLS, and a certificate from an authority in ca.pem.
 secureClientPort=${servers[0]!.clientPort}
 ${NETTY_FACTORY}
-ssl.keyStore.location=/etc/zookeeper/server.pem
-ssl.trustStore.location=/etc/zookeeper/ca.pem
+ssl.keyStore.location=${folder}/server.pem
+ssl.trustStore.location=${folder}/ca.pem
 ssl.clientAuth=need
 
 # Servers have a second authority for each other, so no client's certificate can act as a server.
-sslQuorum=true
-ssl.quorum.keyStore.location=/etc/zookeeper/quorum.pem
-ssl.quorum.trustStore.location=/etc/zookeeper/quorum-ca.pem
+${secureQuorum(servers, folder)}`
+}
+
+function secureQuorum(servers: readonly EnsembleServer[], folder: string): string {
+  return `sslQuorum=true
+ssl.quorum.keyStore.location=${folder}/quorum.pem
+ssl.quorum.trustStore.location=${folder}/quorum-ca.pem
 ssl.quorum.clientAuth=need
 # That authority signs only the servers of this ensemble. A check of their names would depend on reverse DNS.
 ssl.quorum.hostnameVerification=false

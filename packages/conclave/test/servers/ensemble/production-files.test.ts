@@ -64,7 +64,7 @@ test.each([
 
 test('installation - without Java, the error names the packages', () => {
   expect(() => installedZooKeeper({ PATH: '/nonexistent', XDG_DATA_HOME: '/nonexistent' })).toThrow(
-    /run 'sudo apt-get install libzookeeper-java default-jre-headless'/,
+    /run 'sudo apt-get install default-jre-headless maven && conclave ensemble install'/,
   )
 })
 

@@ -24,7 +24,9 @@ export function wantedIn(program: Command, words: readonly string[]): Wanted {
   const current = words.at(-1) ?? ''
   if (pending !== undefined) return valueOf(pending, command)
   if (current.startsWith('-')) return { kind: 'words', words: flagsOf(command) }
-  if (command.commands.length > 0 && position === 0) {
+  // `locks` takes a subcommand or a path.
+  const isPath = command.registeredArguments[0]?.name() === 'path' && current.startsWith('/')
+  if (command.commands.length > 0 && position === 0 && !isPath) {
     return { kind: 'words', words: command.commands.map(each => each.name()) }
   }
   const argument = command.registeredArguments[position]

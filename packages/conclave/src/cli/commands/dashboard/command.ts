@@ -14,12 +14,14 @@ import { checkClusterExists } from '../../connecting/existing-cluster.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { clusterOption, verboseLogger } from '../../input/options.ts'
 import { wholeNumber } from '../../input/quantities.ts'
+import { watchedCertificates } from './certificates.ts'
 
 interface DashboardOptions extends ConnectionValues, AccessValues {
   readonly cluster: string
   readonly host: string
   readonly port: number
   readonly readOnly?: true
+  readonly certificates?: string
 }
 
 /** `conclave dashboard`: a web page and an HTTP API for a cluster. */
@@ -39,6 +41,12 @@ export function dashboardCommand(): Command {
         .argParser(wholeNumber(0, 65_535)),
     )
     .option('--read-only', 'change nothing, also for those who have the token')
+    .addOption(
+      new Option(
+        '--certificates <folder>',
+        'also report the expiry of its .crt and .pem files in the metrics',
+      ).env('CONCLAVE_CERTIFICATES'),
+    )
     .addHelpText(
       'after',
       `
@@ -64,8 +72,15 @@ async function dashboard(options: DashboardOptions, command: Command): Promise<v
   const { historyOf } = await import('../../connecting/folder-history.ts')
   const logger = verboseLogger(command)
   const connection = connectionOf(options)
+  const certificates = watchedCertificates(connection, options.certificates)
   const history = historyOf(connection.connect, signal)
-  const connecting = connectCluster({ ...connection, cluster: options.cluster, ...logger, signal })
+  const connecting = connectCluster({
+    ...connection,
+    cluster: options.cluster,
+    lead: false,
+    ...logger,
+    signal,
+  })
   await using cluster = await explainConnecting(connection, connecting)
   const isChosen = command.getOptionValueSource('cluster') !== 'default'
   // The servers may belong to other software, such as Kafka.
@@ -80,6 +95,7 @@ async function dashboard(options: DashboardOptions, command: Command): Promise<v
     tokens: { read, write },
     readOnly,
     history,
+    certificates,
     ...access,
     ...auditLogger(command),
   })

@@ -1,5 +1,5 @@
-import type { ConnectOptions, ConnectTarget, ZooKeeper } from '@conclave/client'
-import { formatEndpoint, isUnixSocket, messageOf, nodeClock, UsageError } from '@conclave/core'
+import { isHubUrl, type ConnectOptions, type ConnectTarget, type ZooKeeper } from '@conclave/client'
+import { codeOf, formatEndpoint, isUnixSocket, messageOf, nodeClock, UsageError } from '@conclave/core'
 import type { ClientConfig } from '../../../library/client-config.ts'
 import { resolveTarget, ZooKeeper as Client } from '../../../library/connect.ts'
 import { checkServerRuns } from '../../connecting/existing-cluster.ts'
@@ -10,6 +10,7 @@ import { examineClusters } from './clusters.ts'
 import { examineDisk } from './disk-space.ts'
 import { merge, type Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
+import { examineRegistries } from './registries.ts'
 import {
   hiddenSettings,
   refusedWords,
@@ -86,7 +87,10 @@ export async function examine(
       check: 'session',
       where: asked.map(formatEndpoint).join(','),
       problem: `No session is possible: ${messageOf(error)}.`,
-      advice: 'Solve the other problems first. Then check the credentials and TLS (--client-config).',
+      advice:
+        codeOf((error as Error).cause) === 'NO_SASL'
+          ? 'Change that on each server, and restart one after the other. The password has not been checked.'
+          : 'Solve the other problems first. Then check the credentials and TLS (--client-config).',
     }
     return merge(ofServers, { findings: [finding], notChecked: ['znodes and clocks: there is no session'] })
   }
@@ -118,13 +122,13 @@ async function examineTree(
   { asked, target }: { readonly asked: readonly Asked[]; readonly target: ConnectTarget },
   { maxZnodes, signal }: ExamineOptions,
 ): Promise<Partial<Examination>> {
-  // Only one user can connect to a socket, so open znodes are no problem there.
-  const withAcl = !asked.every(isUnixSocket)
+  // Only one user can connect to a socket, and a hub asks for a secret, so open znodes are no problem there.
+  const withAcl = !asked.every(isUnixSocket) && !isHubUrl(target)
   const { znodes, isComplete } = await observeTree(zk, { maxZnodes, withAcl, signal })
   const watches = mayHaveHerd(znodes) ? await observeWatchers(asked, chrootOf(target)) : undefined
   return {
     znodes: znodes.length,
-    findings: znodeFindings(znodes, watches?.watchers),
+    findings: [...znodeFindings(znodes, watches?.watchers), ...(await examineRegistries(zk, znodes, signal))],
     notChecked: [
       ...(isComplete ? [] : [`znodes after the first ${znodes.length}: --max-znodes sets this limit`]),
       ...(watches?.isComplete === false

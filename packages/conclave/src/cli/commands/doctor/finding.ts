@@ -19,6 +19,7 @@ export interface Finding {
     | 'acl'
     | 'damage'
     | 'store'
+    | 'registry'
   /** A server, or the path of a znode. */
   readonly where: string
   readonly problem: string

@@ -1,3 +1,4 @@
+import { ZOOKEEPER_VERSION } from '../../../servers/ensemble/apache/pinned.ts'
 import { formatNumber, seconds, type Finding } from './finding.ts'
 
 /** What a server has answered. */
@@ -40,9 +41,23 @@ const MANY_FILES = 0.8
 /** Synchronized clocks differ by much less. */
 const MAX_SKEW_MS = 1_000
 
+/** Releases that can lose writes while a follower catches up, with Apache's report of the fault. */
+const LOSING_RELEASES: readonly (readonly [versions: RegExp, report: string])[] = [
+  [/^3\.([5-7]\.\d+|8\.[0-3]|9\.[01])$/, 'ZOOKEEPER-4785'],
+  [/^3\.9\.3$/, 'ZOOKEEPER-4925'],
+]
+
 /** `standalone`, `leader`, `follower` or `observer`. `undefined` if the server does not report its role. */
 export function roleOf({ report = '' }: ObservedServer): string | undefined {
   return /^Mode: (.+)$/m.exec(report)?.[1]
+}
+
+function isInEnsemble(server: ObservedServer): boolean {
+  return ['leader', 'follower', 'observer'].includes(roleOf(server) ?? '')
+}
+
+function versionIn(report: string): string | undefined {
+  return /^Zookeeper version: ([\d.]+)/m.exec(report)?.[1]
 }
 
 /** The four-letter words that some server refuses. */
@@ -55,7 +70,7 @@ export function refusedWords(servers: readonly ObservedServer[]): readonly strin
 
 /** Apache's servers report these settings in no four-letter word, so an operator has to look. */
 export function hiddenSettings(servers: readonly ObservedServer[]): readonly string[] {
-  if (!servers.some(server => ['leader', 'follower', 'observer'].includes(roleOf(server) ?? ''))) return []
+  if (!servers.some(isInEnsemble)) return []
   return [
     'zoo.cfg, which servers do not reveal: with sslQuorum, locks need leader.closeSocketAsync=true, and db.autocreate=false keeps empty servers from voting',
   ]
@@ -107,6 +122,15 @@ function findingsOf(observed: ObservedServer, servers: readonly ObservedServer[]
       'Make the servers one ensemble (server.N in zoo.cfg), or name only one server.',
     )
   }
+  const version = versionIn(report) ?? ''
+  const fault = LOSING_RELEASES.find(([versions]) => versions.test(version))?.[1]
+  if (fault !== undefined && isInEnsemble(observed)) {
+    add(
+      'version',
+      `Its ZooKeeper ${version} can lose acknowledged writes when the leader changes (${fault}).`,
+      `Restart one server after the other with ${ZOOKEEPER_VERSION}: see 'conclave ensemble upgrade', or 'conclave ensemble install' for hubs and local ensembles.`,
+    )
+  }
   if (answerMs > SLOW_ANSWER_MS) {
     add(
       'latency',
@@ -149,7 +173,7 @@ function figureIn(report: string, name: string): number {
 function versionFindings(servers: readonly ObservedServer[]): readonly Finding[] {
   const versions = new Map<string, string[]>()
   for (const { server, report = '' } of servers) {
-    const version = /^Zookeeper version: ([\d.]+)/m.exec(report)?.[1]
+    const version = versionIn(report)
     if (version !== undefined) versions.set(version, [...(versions.get(version) ?? []), server])
   }
   if (versions.size < 2) return []

@@ -3,7 +3,7 @@ import { childPath } from '@conclave/protocol'
 import type { ObservedZnode } from './znode-findings.ts'
 
 /** The maximum number of znodes that are read at the same time. More would flood the servers. */
-const WINDOW = 64
+export const WINDOW = 64
 
 /** The servers' own znodes. */
 const SYSTEM = '/zookeeper'
@@ -59,7 +59,7 @@ async function observeZnode(
 }
 
 /** Resolves to `undefined` if the client may not read the znode, or if it has gone. */
-async function ifAllowed<T>(reading: Promise<T>): Promise<T | undefined> {
+export async function ifAllowed<T>(reading: Promise<T>): Promise<T | undefined> {
   try {
     return await reading
   } catch (error) {

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { adoptCommand } from './adopt.ts'
 import { initCommand } from './init.ts'
 import { downCommand, killCommand, startCommand, statusCommand, upCommand } from './local.ts'
+import { installReleaseCommand, upgradeCommand } from './release.ts'
 import { renewCommand } from './renew.ts'
 
 /** `conclave ensemble`: Apache ZooKeeper on several servers, here for development, or on the machines of production. */
@@ -16,10 +17,13 @@ export function ensembleCommand(): Command {
     .addCommand(adoptCommand())
     .addCommand(initCommand())
     .addCommand(renewCommand())
+    .addCommand(installReleaseCommand())
+    .addCommand(upgradeCommand())
     .addHelpText(
       'after',
       `
 Examples:
+  $ conclave ensemble install
   $ conclave ensemble up --size 3
   $ conclave ensemble kill 2
   $ conclave ensemble adopt ./data

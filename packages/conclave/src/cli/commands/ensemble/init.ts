@@ -1,12 +1,11 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { codeOf, forShell, UsageError } from '@conclave/core'
 import { Command } from 'commander'
-import {
-  connectStringOf,
-  type EnsembleServer,
-  type ProductionOptions,
-} from '../../../servers/ensemble/zoo-cfg.ts'
+import { connectStringOf, type EnsembleServer } from '../../../servers/ensemble/zoo-cfg.ts'
+import { planHeap, type HeapPlan } from '../../../servers/ensemble/heap.ts'
+import type { FileOptions } from '../../../servers/ensemble/production-files.ts'
+import { size } from '../../input/quantities.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { productionServers, SECURE_CLIENT_PORT } from '../../../servers/ensemble/production-servers.ts'
@@ -15,6 +14,7 @@ import { addCertificateOptions, issuingOf, type CertificateValues } from './cert
 interface InitOptions extends CertificateValues {
   readonly hosts: string
   readonly out: string
+  readonly memory?: HeapPlan
   readonly reconfig?: boolean
   readonly secure?: boolean
 }
@@ -27,6 +27,9 @@ export function initCommand(): Command {
     )
     .requiredOption('--hosts <names>', "the machines, as they reach each other: 'zk1,zk2,zk3'")
     .requiredOption('--out <folder>', 'where to write a folder for each host')
+    .option('--memory <size>', 'the memory of each machine, from 2GB (default: 6GB)', text =>
+      planHeap(size(text)),
+    )
     .option('--reconfig', 'let the super user change the list of servers at run time')
     .option('--secure', 'require TLS and a certificate on every port, and write the credentials for clients')
   return addCertificateOptions(command)
@@ -48,7 +51,7 @@ async function init(options: InitOptions): Promise<void> {
   if ((caCert ?? caKey ?? days) !== undefined) {
     throw new UsageError('--ca-cert, --ca-key and --days describe certificates: add --secure')
   }
-  await writeFolders(foldersFor(servers, out), servers, { canReconfigure: reconfig })
+  await writeFolders(foldersFor(servers, out), servers, { canReconfigure: reconfig, heap: options.memory })
   await tellInstallation(servers, out)
 }
 
@@ -59,7 +62,7 @@ async function initSecure(servers: readonly EnsembleServer[], options: InitOptio
   const folders = foldersFor(servers, out)
   const credentials = firstCredentials(resolve(out), servers, await issuingOf(options))
   writeCredentials(credentials)
-  await writeFolders(folders, servers, { canReconfigure: reconfig, isSecure: true })
+  await writeFolders(folders, servers, { canReconfigure: reconfig, isSecure: true, heap: options.memory })
   await tellInstallation(servers, out, `--client-config ${forShell(resolve(out, CLIENT_CONFIG))}`)
   say(
     `The certificates expire on ${credentials.lastDay}. Keep this folder private, for 'conclave ensemble renew'.`,
@@ -77,12 +80,16 @@ export function foldersFor(servers: readonly EnsembleServer[], out: string): rea
 export async function writeFolders(
   folders: readonly string[],
   servers: readonly EnsembleServer[],
-  options: ProductionOptions,
+  options: FileOptions,
 ): Promise<void> {
   const { productionFiles } = await import('../../../servers/ensemble/production-files.ts')
   for (const [i, server] of servers.entries()) {
     write(folders[i]!, productionFiles(server, servers, options))
   }
+  if (options.heap === undefined) return
+  say(
+    `Each server holds ${options.heap.znodesMib} MiB of znodes. Keep the maxBytes of all queues together below a third of that.`,
+  )
 }
 
 /** Prints the commands that install the servers. */
@@ -106,10 +113,17 @@ export function installCommand(host: string, out: string): string {
 }
 
 function write(folder: string, files: Readonly<Record<string, string>>): void {
+  const drafts = new Map<string, string>()
   try {
     mkdirSync(folder, { recursive: true })
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
+    for (const [name, text] of Object.entries(files)) {
+      const draft = join(folder, `${name}.unfinished`)
+      drafts.set(draft, join(folder, name))
+      writeFileSync(draft, text)
+    }
+    for (const [draft, path] of drafts) renameSync(draft, path)
   } catch (error) {
+    for (const draft of drafts.keys()) rmSync(draft, { force: true })
     throw new UsageError(
       `cannot write to ${folder} (${codeOf(error)}): name another folder with --out`,
       error,

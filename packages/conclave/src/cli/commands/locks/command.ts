@@ -1,11 +1,13 @@
 import type { LockContender, LockGraph, LockWait } from '@conclave/recipes'
 import { Argument, Command } from 'commander'
-import { addConnectionOptions, type ConnectionValues } from '../../input/connection-options.ts'
+import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { duration, say, toJson } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 import { withRunningServers } from '../../connecting/with-running-servers.ts'
 import { checkPath } from '../../input/znode-path.ts'
+import { acquireCommand, extendCommand, releaseAllCommand, releaseCommand } from './ttl-commands.ts'
+import { withLockServers } from './with-lock-servers.ts'
 
 interface LocksValues extends ConnectionValues {
   readonly json?: boolean
@@ -20,15 +22,34 @@ export function locksCommand(): Command {
         .argParser((path: string) => checkPath(path)),
     ),
   )
-    .description('show the locks in use, with their holders, waiters and deadlocks')
+    .description(
+      'show the locks in use, with their holders, waiters and deadlocks; take locks that outlive the command',
+    )
     .option('--json', 'as one JSON object, for programs')
-    .addHelpText('after', '\nExample:\n  $ conclave locks --connect zk1:2181,zk2:2181 /app')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ conclave locks --connect zk1:2181,zk2:2181 /app
+  $ conclave locks acquire /deploys staging --owner pipeline-81 --ttl 30m
+  $ conclave locks release /deploys staging --owner pipeline-81`,
+    )
+    .addCommand(acquireCommand())
+    .addCommand(extendCommand())
+    .addCommand(releaseCommand())
+    .addCommand(releaseAllCommand())
     .action(showLocks)
 }
 
 async function showLocks(path: string, options: LocksValues, command: Command): Promise<void> {
   const { lockGraph } = await import('@conclave/recipes')
-  await withRunningServers(options, command, async zk => {
+  const { resolveTarget } = await import('../../../library/connect.ts')
+  const { hasEmbeddedData } = await import('../../connecting/existing-cluster.ts')
+  // Locks with a time to live also outlive an embedded server.
+  const withServers = hasEmbeddedData(resolveTarget(connectionOf(options).connect))
+    ? withLockServers
+    : withRunningServers
+  await withServers(options, command, async zk => {
     const graph = await lockGraph(zk, path)
     const output = await LineWriter.open(undefined)
     const lines = options.json === true ? [toJson(graph)] : describe(graph)
@@ -45,13 +66,21 @@ function describe({ locks, cycles }: LockGraph): readonly Shown[] {
   return [
     ...locks.flatMap(({ path, holders, waiters }) => [
       shown`${path}`,
-      ...holders.map(
-        each => shown`  held by ${describeContender(each)}, which asked for it ${ageOf(each)} ago`,
-      ),
+      ...holders.map(each => shown`  ${describeHolder(each)}`),
       ...waiters.map(each => shown`  awaited by ${describeContender(each)}, for ${ageOf(each)}`),
     ]),
     ...cycles.map(cycle => shown`${paint('Deadlock', 'bad')}: ${cycle.map(describeWait).join(', ')}`),
   ]
+}
+
+function describeHolder(holder: LockContender): string {
+  const { owner, expiresAtMs } = holder
+  if (expiresAtMs === undefined)
+    return `held by ${describeContender(holder)}, which asked for it ${ageOf(holder)} ago`
+  if (expiresAtMs === null) return `held by ${owner} for ${ageOf(holder)}, until its release`
+  const leftMs = expiresAtMs - Date.now()
+  if (leftMs <= 0) return `expired ${duration(-leftMs)} ago, last held by ${owner}`
+  return `held by ${owner} for ${ageOf(holder)}, expires in ${duration(leftMs)}`
 }
 
 function describeContender({ owner, isReader }: LockContender): string {

@@ -1,5 +1,6 @@
 import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { isHubUrl } from '@conclave/client'
 import { forShell, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { connectForCommand, withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -34,6 +35,8 @@ Examples:
 }
 
 async function protect(values: ProtectValues, command: Command): Promise<void> {
+  if (isHubUrl(connectionOf(values).connect))
+    throw new UsageError("the secrets of a hub protect its cluster already: see 'conclave hub secrets'")
   checkCredentials(values)
   const { cluster: name, out } = values
   const { protectCluster } = await import('@conclave/cluster')

@@ -1,4 +1,4 @@
-import type { Cluster, QueuedTask } from '@conclave/cluster'
+import type { Cluster, QueuedTask, TaskQuery } from '@conclave/cluster'
 import { definedOf, UsageError } from '@conclave/core'
 import { Option, type Command } from 'commander'
 import { existingQueue, fromLeader } from '../../connecting/live-queues.ts'
@@ -8,7 +8,7 @@ import { parseInput } from '../../input/json-option.ts'
 import { longDuration, time } from '../../input/quantities.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { count, jsonLine, say } from '../../terminal/output.ts'
-import { addFilterOptions, filterOf, type FilterValues } from './filter.ts'
+import { addFilterOptions, filterOf, stateOption, type FilterValues } from './filter.ts'
 import { idArgument, part, queueArgument, queueName, taskOf, type PartValues } from './part.ts'
 import { reportChange } from './task.ts'
 
@@ -37,8 +37,17 @@ const ACTIONS = {
     one: { done: 'is removed', obstacle: 'is no dead letter' },
     many: { noun: 'dead letter', done: 'Removed', planned: 'Would remove' },
   },
+  'remove-task': {
+    description: 'remove a task in any state and free its own id, or all tasks and outcomes that match',
+    methods: ['remove', 'removeAll'],
+    one: { done: 'is removed', obstacle: 'does not exist' },
+    many: { noun: 'task', done: 'Removed', planned: 'Would remove' },
+  },
 } as const
 type Verb = keyof typeof ACTIONS
+
+const OPEN_STATES = ['waiting', 'delayed', 'running', 'parked'] as const
+const ENDED_STATES = ['succeeded', 'failed', 'cancelled'] as const
 
 const CLEARANCES = {
   empty: {
@@ -55,7 +64,7 @@ const CLEARANCES = {
 
 interface ActionValues extends PartValues, FilterValues {
   readonly all?: string
-  readonly state?: 'waiting' | 'delayed' | 'running' | 'parked'
+  readonly state?: TaskQuery['state']
   readonly dryRun?: true
   readonly spread?: number
   readonly input?: string
@@ -69,7 +78,7 @@ interface ChangeValues extends PartValues {
   readonly input?: string
 }
 
-/** `conclave queues cancel`, `run-now`, `retry` and `discard`: for one task, or for all that match a filter. */
+/** `conclave queues cancel`, `run-now`, `retry`, `discard` and `remove-task`: for one task, or for all that match a filter. */
 export function actionCommand(verb: Verb): Command {
   const command = part(verb, ACTIONS[verb].description).addArgument(idArgument().argOptional())
   if (verb === 'retry')
@@ -81,15 +90,9 @@ export function actionCommand(verb: Verb): Command {
   command.addOption(new Option('--all <queue>', 'all tasks of this queue that match').argParser(queueName))
   const common = command.options.length
   addFilterOptions(command).addOption(dryRunOption())
-  if (verb === 'cancel')
-    command.addOption(
-      new Option('--state <state>', 'only tasks in this state').choices([
-        'waiting',
-        'delayed',
-        'running',
-        'parked',
-      ]),
-    )
+  if (verb === 'cancel') command.addOption(stateOption('only tasks in this state', OPEN_STATES))
+  if (verb === 'remove-task')
+    command.addOption(stateOption('only tasks in this state', [...OPEN_STATES, 'dead', ...ENDED_STATES]))
   if (verb === 'retry' || verb === 'run-now')
     adderOf(command)('--spread <duration>', 'make the tasks due evenly over this time', text =>
       longDuration(text),
@@ -170,7 +173,9 @@ async function actOnAll(
   signal: AbortSignal,
 ): Promise<void> {
   const { methods, many } = ACTIONS[verb]
-  const { name } = await existingQueue(cluster, options.all!, signal)
+  const name = options.all!
+  if (verb !== 'remove-task' || !(await hasOutcomes(cluster, name, signal)))
+    await existingQueue(cluster, name, signal)
   const queue = cluster.queue(name)
   const filter = definedOf({ ...filterOf(options), state: options.state })
   const bulk = { dryRun: options.dryRun, spreadMs: options.spread }
@@ -181,6 +186,13 @@ async function actOnAll(
     : queue[methods[1]](filter, { ...bulk, signal }))
   if (options.json === true) return print(jsonLine({ count: tasks }))
   say(`${options.dryRun === true ? many.planned : many.done} ${count(tasks, many.noun)} of ${name}.`)
+}
+
+/** The outcomes of a queue outlast its removal. */
+async function hasOutcomes(cluster: Cluster, queue: string, signal: AbortSignal): Promise<boolean> {
+  if (!(await cluster.queues.exist({ signal }))) return false
+  const listing = cluster.queue(queue).list({ state: ENDED_STATES, limit: 1, signal })
+  return (await fromLeader(cluster, listing, signal)).tasks.length > 0
 }
 
 function dryRunOption(): Option {

@@ -2,9 +2,11 @@ import { Command } from 'commander'
 import { actionCommand, changeCommand, clearCommand } from './actions.ts'
 import { addCommand } from './add.ts'
 import { configureCommand, pauseCommand } from './configure.ts'
+import { endWaitsCommand } from './end-waits.ts'
 import { errorsCommand } from './errors.ts'
 import { eventsCommand } from './events.ts'
 import { failuresCommand } from './failures.ts'
+import { inputCommand } from './input.ts'
 import { listCommand, showCommand } from './list.ts'
 import { logsCommand } from './logs.ts'
 import { resultCommand } from './result.ts'
@@ -20,6 +22,7 @@ export function queuesCommand(): Command {
       configureCommand(),
       pauseCommand('pause'),
       pauseCommand('resume'),
+      endWaitsCommand(),
       clearCommand('empty'),
       clearCommand('remove'),
     ],
@@ -30,11 +33,13 @@ export function queuesCommand(): Command {
       eventsCommand(),
       taskCommand(),
       logsCommand(),
+      inputCommand(),
       resultCommand(),
       sendCommand(),
       changeCommand(),
       actionCommand('run-now'),
       actionCommand('cancel'),
+      actionCommand('remove-task'),
     ],
     'Failures:': [
       failuresCommand(),

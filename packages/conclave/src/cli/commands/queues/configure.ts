@@ -17,7 +17,10 @@ interface ConfigureValues extends PartValues {
   readonly maxSize?: number
   readonly retention?: number
   readonly deadLetterTime?: number
+  readonly maxOutcomes?: number
+  readonly maxDeadLetters?: number
   readonly keepDetails?: true
+  readonly namesTakeTurns?: true
   readonly reset?: readonly Flag[]
 }
 
@@ -29,7 +32,10 @@ const SETTINGS = {
   'max-size': 'maxBytes',
   retention: 'retentionMs',
   'dead-letter-time': 'deadLetterMs',
+  'max-outcomes': 'maxOutcomes',
+  'max-dead-letters': 'maxDeadLetters',
   'keep-details': 'keepDetails',
+  'names-take-turns': 'namesTakeTurns',
 } as const satisfies Record<string, keyof QueueChanges>
 
 type Flag = keyof typeof SETTINGS
@@ -48,12 +54,19 @@ export function configureCommand(): Command {
     'the queue is full at this size of its tasks and dead letters (at first: 256MB)',
     size,
   )
-  add('--retention <duration>', 'how long the outcome of a task can be read (at first: 1h)', retention)
+  add(
+    '--retention <duration>',
+    'how long the outcome of a task can be read; 0 keeps none (at first: 1h)',
+    retention,
+  )
   add('--dead-letter-time <duration>', 'how long a dead letter stays; 0 keeps none (at first: 14d)', text =>
     longDuration(text),
   )
+  add('--max-outcomes <count>', 'keep only this many outcomes, the newest', wholeNumber(1))
+  add('--max-dead-letters <count>', 'keep only this many dead letters, the newest', wholeNumber(1))
   return command
     .option('--keep-details', 'also keep the inputs, workers and logs of tasks that succeed')
+    .option('--names-take-turns', 'let task names take turns, instead of keeping the order of the adds')
     .addOption(
       new Option('--reset <settings>', 'restore the defaults of these settings; may be repeated')
         .choices(Object.keys(SETTINGS))
@@ -80,10 +93,10 @@ export function pauseCommand(verb: 'pause' | 'resume'): Command {
     )
 }
 
-function retention(text: string): number {
+export function retention(text: string): number {
   const valueMs = longDuration(text)
-  if (valueMs >= 1_000) return valueMs
-  throw new InvalidArgumentError('It must be at least 1s.')
+  if (valueMs === 0 || valueMs >= 1_000) return valueMs
+  throw new InvalidArgumentError('It must be at least 1s, or 0.')
 }
 
 function flags(text: string, earlier?: readonly string[]): readonly string[] {
@@ -101,7 +114,10 @@ function changesOf(values: ConfigureValues): QueueChanges {
     maxBytes: values.maxSize,
     retentionMs: values.retention,
     deadLetterMs: values.deadLetterTime,
+    maxOutcomes: values.maxOutcomes,
+    maxDeadLetters: values.maxDeadLetters,
     keepDetails: values.keepDetails,
+    namesTakeTurns: values.namesTakeTurns,
   }
   const { reset = [] } = values
   const twice = reset.find(flag => given[SETTINGS[flag]] !== undefined)

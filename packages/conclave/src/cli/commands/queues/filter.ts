@@ -1,9 +1,9 @@
 import type { TaskFilter } from '@conclave/cluster'
-import { parseDuration, parseTime } from '@conclave/core'
+import { parseDay, parseDuration, parseList, parseTime, UsageError } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 
 /** The values of `addFilterOptions`. */
-export type FilterValues = Omit<TaskFilter, 'state'>
+export type FilterValues = Omit<TaskFilter, 'state' | 'matchOwnIds'> & { readonly skipOwnIds?: true }
 
 /** Adds the flags that choose tasks of a queue. */
 export function addFilterOptions(command: Command): Command {
@@ -12,7 +12,7 @@ export function addFilterOptions(command: Command): Command {
     ['--key <key>', 'only the tasks with this key, order key or own id', text],
     [
       '--since <time>',
-      'only tasks that ended, or else were added, from this time on: 2030-01-31T09:00, or 2h for ago',
+      'only tasks that ended, or else were added, from this time on: 2030-01-31, 2030-01-31T09:00, or 2h for ago',
       pastTime,
     ],
     ['--until <time>', 'only tasks that ended, or else were added, before this time', pastTime],
@@ -21,11 +21,32 @@ export function addFilterOptions(command: Command): Command {
   ] as const
   for (const [flags, description, parse] of options)
     command.addOption(new Option(flags, description).argParser<string | number>(parse))
-  return command
+  return command.option('--skip-own-ids', 'with --key: match only keys and order keys')
 }
 
-export function filterOf({ task, key, since, until, error, errorPattern }: FilterValues): FilterValues {
-  return { task, key, since, until, error, errorPattern }
+/** Takes one state, or several with commas between them. */
+export function stateOption(description: string, states: readonly string[]): Option {
+  return new Option('--state <state>', `${description}; separate several with commas`)
+    .choices(states)
+    .argParser(text => {
+      const given = parseList(text)
+      if (given.length > 0 && given.every(state => states.includes(state)))
+        return given.length === 1 ? given[0] : given
+      throw new InvalidArgumentError(`Allowed choices are ${states.join(', ')}.`)
+    })
+}
+
+export function filterOf({
+  task,
+  key,
+  skipOwnIds,
+  since,
+  until,
+  error,
+  errorPattern,
+}: FilterValues): TaskFilter {
+  if (skipOwnIds && key === undefined) throw new UsageError('--skip-own-ids needs --key')
+  return { task, key, matchOwnIds: skipOwnIds && false, since, until, error, errorPattern }
 }
 
 export function hasFilter(values: FilterValues): boolean {
@@ -40,9 +61,12 @@ function text(value: string): string {
 /** A bare number could be a year, seconds ago, or a time since 1970. */
 function pastTime(value: string): number {
   const agoMs = /[a-z]/i.test(value) ? parseDuration(value, 's') : undefined
-  const atMs = agoMs === undefined ? parseTime(value, 'local') : Math.max(0, Math.floor(Date.now() - agoMs))
+  const atMs =
+    agoMs === undefined
+      ? (parseDay(value, 'local') ?? parseTime(value, 'local'))
+      : Math.max(0, Math.floor(Date.now() - agoMs))
   if (atMs !== undefined) return atMs
   throw new InvalidArgumentError(
-    'It must be a time such as 2030-01-31T09:00, or a duration ago such as 30m or 2h.',
+    'It must be a time such as 2030-01-31 or 2030-01-31T09:00, or a duration ago such as 30m or 2h.',
   )
 }

@@ -9,7 +9,7 @@ import type {
 import type { Command } from 'commander'
 import { existingQueue, fromLeader } from '../../connecting/live-queues.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
-import { describeLoad, stallsOf } from '../../terminal/describe-queue.ts'
+import { describeLoad, stallsOf, waitsOf } from '../../terminal/describe-queue.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { count, duration, say, toJson } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
@@ -57,7 +57,7 @@ export function listCommand(): Command {
         await printRows(QUEUE_COLUMNS, queues, { ...options, whenEmpty })
         if (options.json === true) return
         for (const queue of queues)
-          for (const reason of stallsOf(queue)) say(`Queue ${queue.name} waits: ${reason}`)
+          for (const reason of waitsOf(queue, 'brief')) say(`Queue ${queue.name} waits: ${reason}`)
       }),
   )
 }
@@ -78,16 +78,19 @@ function describe(queue: QueueStats): Shown {
   const totals = (['added', 'succeeded', 'failed', 'cancelled', 'retried'] as const).map(
     total => `${queue[total].toLocaleString('en')} ${total}`,
   )
+  const isPostponed = queue.waits?.some(({ reason }) => reason === 'retryLater') === true
   const fields = formatFields([
     ['queue', name],
     ['tasks', describeLoad(queue)],
-    ...stallsOf(queue).map((reason): Field => ['it waits', paint(reason, 'warning')]),
+    ...waitsOf(queue, 'full').map((reason): Field => ['it waits', paint(reason, 'warning')]),
+    ['', isPostponed ? "'conclave queues end-waits' ends the waits after a RetryLaterError" : undefined],
     ['totals', totals.join(', ')],
     ['size', `${sizeOf(bytes)} of ${sizeOf(settings.maxBytes)}`],
     ['in the store', stored && `${count(stored.tasks, 'task')}, ${sizeOf(stored.bytes)}`],
     ['dedup keys', rememberedKeys ? `${rememberedKeys.toLocaleString('en')} of ended tasks` : undefined],
     ['waiting for room', waitingForRoom ? waitingForRoom.toLocaleString('en') : undefined],
     ...settingsOf(settings),
+    ['names', settings.namesTakeTurns === true ? 'take turns' : undefined],
     ['details', settings.keepDetails === true ? 'kept with each outcome' : undefined],
   ])
   return joinShown(tasks.length === 0 ? [fields] : [fields, formatTable(NAME_COLUMNS, tasks)], '\n\n')
@@ -101,13 +104,16 @@ function settingsOf(settings: QueueSettings): readonly Field[] {
     ['rate', rateLimit && rateOf(rateLimit)],
     ['key concurrency', keyConcurrency?.toString()],
     ['key rate', keyRateLimit && rateOf(keyRateLimit)],
-    ['retention', duration(retentionMs)],
+    ['retention', retentionMs === 0 ? 'none' : duration(retentionMs)],
+    ['max outcomes', settings.maxOutcomes?.toString()],
     ['dead letter time', deadLetterMs === 0 ? 'none' : exactDuration(deadLetterMs)],
+    ['max dead letters', settings.maxDeadLetters?.toString()],
   ]
 }
 
 function stateOf(queue: QueueStats): string {
   if (queue.settings.isPaused) return 'paused'
+  if (queue.waits?.some(({ reason, key }) => reason === 'retryLater' && key === undefined)) return 'postponed'
   if (stallsOf(queue).length > 0) return 'stalled'
   return queue.bytes >= queue.settings.maxBytes ? 'full' : 'active'
 }

@@ -12,7 +12,8 @@ import {
 } from '../../input/job-values.ts'
 import { parseInput } from '../../input/json-option.ts'
 import { repeatable } from '../../input/options.ts'
-import { longDuration, time } from '../../input/quantities.ts'
+import { longDuration, time, wholeNumber } from '../../input/quantities.ts'
+import { retention } from './configure.ts'
 
 const KEYS = {
   id: ['--id', 'your own id; add nothing while a task with this id, or its outcome, is kept'],
@@ -31,6 +32,9 @@ export interface NewTaskValues
   extends TaskValues, InputValues, Readonly<Partial<Record<KeyName | `${KeyName}Field`, string>>> {
   readonly at?: number
   readonly dedupTime?: number
+  readonly maxLosses?: number
+  readonly retention?: number
+  readonly deadLetterTime?: number
 }
 
 export function addNewTaskOptions(command: Command): Command {
@@ -39,6 +43,7 @@ export function addNewTaskOptions(command: Command): Command {
     command.addOption(repeatable('-i, --input <json>', 'the input of a task').default([], 'none')),
   )
   addAttemptOptions(command)
+  add('--max-losses <count>', 'how many deaths of its worker use no attempt (default: 0)', wholeNumber(0))
   add('--delay <duration>', 'how long the task waits before its first attempt (default: 0)', text =>
     longDuration(text),
   )
@@ -60,6 +65,16 @@ export function addNewTaskOptions(command: Command): Command {
   add('--dedup-time <duration>', 'the dedup key lasts at least this long after the add (default: 0)', text =>
     longDuration(text),
   )
+  add(
+    '--retention <duration>',
+    "how long its outcome and its id stay; may be 0 (default: the queue's)",
+    retention,
+  )
+  add(
+    '--dead-letter-time <duration>',
+    "how long it stays as a dead letter; may be 0 (default: the queue's)",
+    text => longDuration(text),
+  )
   return command
 }
 
@@ -78,6 +93,9 @@ export async function readNewTasks(
     ...taskOptionsOf(values),
     at: values.at && new Date(values.at),
     dedupMs: values.dedupTime,
+    maxLosses: values.maxLosses,
+    retentionMs: values.retention,
+    deadLetterMs: values.deadLetterTime,
   }
   const inputs = await inputsOf(values, signal)
   const merging = (['id', 'dedupKey', 'debounceKey'] as const).find(name => values[name] !== undefined)

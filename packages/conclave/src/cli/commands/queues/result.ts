@@ -8,7 +8,7 @@ import { withCluster } from '../../connecting/with-cluster.ts'
 import { Exit, ExitCode } from '../../exit.ts'
 import { positiveDuration } from '../../input/quantities.ts'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'
-import { stallsOf } from '../../terminal/describe-queue.ts'
+import { describeWait, stallsOf } from '../../terminal/describe-queue.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { jsonLine, sayAt } from '../../terminal/output.ts'
 import { idArgument, part, taskOf, type PartValues } from './part.ts'
@@ -82,8 +82,14 @@ async function whyWaiting(task: QueuedTask, { cluster, signal }: ResultsOptions)
   const queues = await queuesIfServed(cluster, signal)
   if (queues === null)
     return (await whyNoAnswer(cluster, signal)) ?? `the cluster has no leader that could run task ${task.id}`
-  const { queue: name, state } = await task.info({ signal })
+  const { queue: name, state, waits } = await task.info({ signal })
   const queue = queues.find(each => each.name === name)
-  const obstacle = queue?.settings.isPaused === true ? 'its queue is paused' : queue && stallsOf(queue)[0]
+  const wait = waits?.find(({ reason }) => reason !== 'turn')
+  const obstacle =
+    queue?.settings.isPaused === true
+      ? 'its queue is paused'
+      : wait
+        ? describeWait(wait)
+        : queue && stallsOf(queue)[0]
   return `task ${task.id} is ${state}${state === 'waiting' && obstacle !== undefined ? `, and ${obstacle}` : ''}`
 }

@@ -1,4 +1,4 @@
-import type { QueuedTaskState } from '@conclave/cluster'
+import type { Cluster, QueuedTaskState, QueueStats, TaskQuery } from '@conclave/cluster'
 import { codeOf } from '@conclave/core'
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import { Option, type Command } from 'commander'
@@ -9,8 +9,8 @@ import { headlineOf } from '../../terminal/describe-error.ts'
 import { count, say } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
-import { addFilterOptions, filterOf, hasFilter, type FilterValues } from './filter.ts'
-import { part, queueArgument, type PartValues } from './part.ts'
+import { addFilterOptions, filterOf, hasFilter, stateOption, type FilterValues } from './filter.ts'
+import { part, queueArgument, queueName, type PartValues } from './part.ts'
 import { briefValue, cut, timeOf, toneOf } from './text.ts'
 
 const MAX_PAGE = 1_000
@@ -19,13 +19,15 @@ const OUTCOMES = new Set<QueuedTaskState | undefined>(['succeeded', 'failed', 'c
 
 interface TasksValues extends PartValues, FilterValues {
   readonly newest?: true
-  readonly state?: QueuedTaskState
+  readonly state?: TaskQuery['state']
   readonly limit: number
+  readonly offset?: number
 }
 
 type TaskColumn = Column<QueuedTaskDetails>
 
 const ID: TaskColumn = { title: 'ID', text: ({ id }) => id }
+const QUEUE: TaskColumn = { title: 'QUEUE', text: ({ queue }) => queue }
 const TASK: TaskColumn = { title: 'TASK', text: ({ task }) => task }
 const ATTEMPTS: TaskColumn = { title: 'ATTEMPTS', isNumber: true, text: ({ attempts }) => String(attempts) }
 const STATE: TaskColumn = { title: 'STATE', text: ({ state }) => state, tone: ({ state }) => toneOf(state) }
@@ -41,10 +43,20 @@ const LIVE_COLUMNS: readonly TaskColumn[] = [
   STATE,
   ATTEMPTS,
   ADDED,
-  { title: 'DUE', text: ({ state, dueAtMs }) => (state === 'delayed' && dueAtMs ? timeOf(dueAtMs) : '') },
-  { title: 'KEY', text: ({ key, orderKey }) => cut(key ?? orderKey ?? '', MAX_INPUT_CHARS) },
+  { title: 'DUE', text: dueOf },
+  { title: 'WAITS', text: ({ waits = [] }) => [...new Set(waits.map(({ reason }) => reason))].join(', ') },
+  {
+    title: 'KEY',
+    text: ({ key, orderKey, debounceKey }) => cut(key ?? orderKey ?? debounceKey ?? '', MAX_INPUT_CHARS),
+  },
   INPUT,
 ]
+
+/** The latest known end of the task's waits. */
+function dueOf({ state, dueAtMs = 0, waits = [] }: QueuedTaskDetails): string {
+  const atMs = Math.max(state === 'delayed' ? dueAtMs : 0, ...waits.map(({ untilMs = 0 }) => untilMs))
+  return atMs === 0 ? '' : timeOf(atMs)
+}
 
 const ended = (title: string): TaskColumn => ({
   title,
@@ -70,25 +82,22 @@ const COLUMNS: Readonly<Record<QueuedTaskState, readonly TaskColumn[]>> = {
   cancelled: [ID, TASK, ATTEMPTS, ended('CANCELLED')],
 }
 
+const MIXED_COLUMNS = [ID, TASK, STATE, ATTEMPTS, ADDED, ended('ENDED'), RESULT, ERROR]
+
 export function tasksCommand(): Command {
   return listing('tasks', 'list the tasks of a queue that have no outcome, and its dead letters')
-    .addOption(
-      new Option('--state <state>', 'only these tasks; the last three are retained outcomes').choices(
-        Object.keys(COLUMNS),
-      ),
-    )
+    .addOption(stateOption('only these tasks; the last three are retained outcomes', Object.keys(COLUMNS)))
     .action(list)
 }
 
 export function deadCommand(): Command {
   return listing('dead', 'list the dead letters of a queue, with their inputs and errors').action(
-    (name: string, options: TasksValues, command: Command) =>
-      list(name, { ...options, state: 'dead' }, command),
+    (name: string, others: string[], options: TasksValues, command: Command) =>
+      list(name, others, { ...options, state: 'dead' }, command),
   )
 }
 
 export function findCommand(): Command {
-  const queue: TaskColumn = { title: 'QUEUE', text: ({ queue }) => queue }
   return part('find', 'find the tasks of all queues and states by their key, the newest first')
     .argument('<key>', 'a key, an order key, or the own id of a task')
     .addOption(
@@ -102,7 +111,7 @@ export function findCommand(): Command {
           cluster.queues.findByKey(key, { limit: options.limit, signal }),
           signal,
         )
-        await printRows([ID, queue, TASK, STATE, ADDED, ended('ENDED'), ERROR], tasks.map(taskDetailsOf), {
+        await printRows([ID, QUEUE, TASK, STATE, ADDED, ended('ENDED'), ERROR], tasks.map(taskDetailsOf), {
           ...options,
           whenEmpty: `No task has the key '${key}', or its outcome is no longer kept.`,
         })
@@ -113,43 +122,69 @@ export function findCommand(): Command {
 function listing(name: string, description: string): Command {
   return addFilterOptions(part(name, description))
     .addArgument(queueArgument())
+    .argument('[others...]', 'further queues', (text, earlier?: string[]) => [
+      ...(earlier ?? []),
+      queueName(text),
+    ])
     .option('--newest', 'start with the newest, instead of the oldest')
     .addOption(new Option('--limit <count>', 'how many to list').default(100).argParser(wholeNumber(1)))
+    .addOption(new Option('--offset <count>', 'how many to skip').argParser(wholeNumber(0)))
 }
 
-async function list(name: string, options: TasksValues, command: Command): Promise<void> {
+async function list(name: string, others: string[], options: TasksValues, command: Command): Promise<void> {
   const { state, limit } = options
   await withCluster(options, command, async (cluster, signal) => {
     const { taskDetailsOf } = await import('@conclave/gateway')
-    const queue = cluster.queue(name)
-    const stats = await existingQueue(cluster, name, signal).catch(async (error: unknown) => {
-      // The outcomes of a removed queue stay until they expire.
-      const mayRemain =
-        codeOf(error) === 'NO_QUEUE' && OUTCOMES.has(state) && (await cluster.queues.exist({ signal }))
-      if (mayRemain && (await queue.list({ state, limit: 1, signal })).tasks.length > 0) return undefined
-      throw error
-    })
+    const queues = [name, ...others]
+    const [stats] = await Promise.all(queues.map(each => statsOf(cluster, each, { state, signal })))
     const tasks: QueuedTaskDetails[] = []
     let after: string | undefined
     do {
-      const page = await queue.list({
+      const query = {
         ...filterOf(options),
         order: options.newest && 'newest',
         state,
         after,
+        offset: after === undefined ? options.offset : undefined,
         limit: Math.min(MAX_PAGE, limit - tasks.length),
         signal,
-      })
+      } as const
+      const page = await (others.length === 0
+        ? cluster.queue(name).list(query)
+        : cluster.queues.tasks({ ...query, queues }))
       tasks.push(...page.tasks.map(taskDetailsOf))
       after = page.next
     } while (after !== undefined && tasks.length < limit)
-    const noun = state === 'dead' ? 'dead letter' : `${state ?? 'open'} task`
+    const noun = state === 'dead' ? 'dead letter' : `${[state ?? 'open'].flat().join(' or ')} task`
     const hint =
       state === 'failed' && stats !== undefined && stats.settings.deadLetterMs > 0
         ? " Its failures become dead letters: 'conclave queues dead' lists them."
         : ''
-    const whenEmpty = `Queue ${name} has no ${noun}s${hasFilter(options) ? ' that match' : ''}.${hint}`
-    await printRows(state === undefined ? LIVE_COLUMNS : COLUMNS[state], tasks, { ...options, whenEmpty })
+    const subject = others.length === 0 ? `Queue ${name} has` : `The queues ${queues.join(', ')} have`
+    const whenEmpty = `${subject} no ${noun}s${hasFilter(options) ? ' that match' : ''}${options.offset ? ' beyond the offset' : ''}.${hint}`
+    const columns = typeof state === 'object' ? MIXED_COLUMNS : COLUMNS[state ?? 'waiting']
+    await printRows(others.length === 0 ? columns : columns.toSpliced(1, 0, QUEUE), tasks, {
+      ...options,
+      whenEmpty,
+    })
     if (after !== undefined) say(`The queue has more than ${count(limit, noun)}: raise --limit to list them.`)
   })
+}
+
+/** Resolves to `undefined` for a removed queue whose outcomes are wanted. They stay until they expire. */
+async function statsOf(
+  cluster: Cluster,
+  name: string,
+  { state, signal }: Pick<TaskQuery, 'state'> & { readonly signal: AbortSignal },
+): Promise<QueueStats | undefined> {
+  try {
+    return await existingQueue(cluster, name, signal)
+  } catch (error) {
+    const wantsOutcomes = [state].flat().some(each => OUTCOMES.has(each))
+    const mayRemain =
+      codeOf(error) === 'NO_QUEUE' && wantsOutcomes && (await cluster.queues.exist({ signal }))
+    if (mayRemain && (await cluster.queue(name).list({ state, limit: 1, signal })).tasks.length > 0)
+      return undefined
+    throw error
+  }
 }

@@ -3,6 +3,8 @@ import { duration, jsonLine } from '../../terminal/output.ts'
 import { joinShown, shown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { sizeOf } from '../../terminal/size.ts'
 
+export { timeOf } from '../../terminal/describe-queue.ts'
+
 /** `--json` has the whole value. */
 const MAX_CELL_CHARS = 100
 
@@ -42,8 +44,4 @@ export function briefValue(value: unknown, maxChars?: number, bytes?: number): s
 /** Like `duration`, but it shows milliseconds below a second. */
 export function exactDuration(ms: number): string {
   return ms < 1_000 ? `${Math.max(0, Math.round(ms))} ms` : duration(ms)
-}
-
-export function timeOf(atMs: number): string {
-  return new Date(atMs).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? 'never'
 }

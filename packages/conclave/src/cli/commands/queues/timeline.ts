@@ -1,6 +1,7 @@
 import type { MappedJob } from '@conclave/cluster'
 import type { QueuedTaskDetails, StepDetails } from '@conclave/gateway'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'
+import { describeWait } from '../../terminal/describe-queue.ts'
 import { count } from '../../terminal/output.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
@@ -38,13 +39,16 @@ function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
     ['queue', task.queue],
     ['task', task.task],
     ['state', paint(state === 'dead' ? 'dead letter' : state, toneOf(state))],
+    ...(task.waits ?? []).map((wait): Field => ['it waits', describeWait(wait)]),
     ['attempts', String(task.attempts)],
     ['restarts', task.restarts?.toString()],
     ['priority', task.priority?.toString()],
     ['parent', task.parentId],
     ['order key', task.orderKey],
+    ['debounce key', task.debounceKey],
     ['key', task.key],
     ['added', timeOf(task.addedAtMs)],
+    ['started', task.startedAtMs === undefined ? undefined : timeOf(task.startedAtMs)],
     [
       'ended',
       endedAtMs === undefined
@@ -52,6 +56,8 @@ function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
         : `${timeOf(endedAtMs)}, after ${exactDuration(endedAtMs - task.addedAtMs)}`,
     ],
     [state === 'dead' ? 'kept until' : 'due', dueAtMs === undefined ? undefined : timeOf(dueAtMs)],
+    ['options', valueOf(task.options)],
+    ['progress', valueOf(task.progress)],
     ['input', valueOf(task.input, task.inputBytes)],
     ['result', valueOf(task.result, task.resultBytes)],
     ['', task.resultBytes === undefined ? undefined : `'conclave queues result ${task.id}' prints it`],

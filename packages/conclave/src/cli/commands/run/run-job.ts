@@ -1,4 +1,11 @@
-import { isTaskNamed, type Cluster, type ClusterStatus, type SubmitOptions } from '@conclave/cluster'
+import {
+  fullNameOf,
+  handlerNameOf,
+  isTaskNamed,
+  type Cluster,
+  type ClusterStatus,
+  type SubmitOptions,
+} from '@conclave/cluster'
 import {
   abortAfter,
   deferred,
@@ -60,12 +67,13 @@ export async function runJob(options: RunJobOptions): Promise<void> {
     const option = jobId === undefined ? '--retention' : '--job-id'
     throw new UsageError(`${option} needs --detach: without it, the job is removed at its end`)
   }
-  const output = await LineWriter.open(options.output)
+  const output = await LineWriter.open(options.output, { mayGrow: true })
   try {
     if (options.connection.connect === undefined) await runOnOwnCluster(options, output)
     else await runOnSharedCluster(options, output)
   } finally {
-    await output.discardUnlessBegun()
+    const draft = await output.abandonUnlessEnded({ keepsLines: true })
+    if (draft !== undefined) say(`The results so far are in ${draft}.`)
     // Nobody needs the rest of the input. Its writer must not keep this process alive.
     if (readsStdin) process.stdin.destroy()
   }
@@ -133,8 +141,16 @@ async function runOnSharedCluster(options: RunJobOptions, output: LineWriter): P
   if (!wait) checkHasNodes(status)
   await warnOfOtherCode(cluster, options.task, signal)
   const { workers, leader } = status
-  const known = [...new Set(workers.flatMap(({ tasks }) => tasks))].sort()
-  if (workers.length > 0 && !known.some(full => isTaskNamed(full, task))) {
+  const ofModules = workers.flatMap(({ tasks }) => tasks)
+  const pools = workers.flatMap(({ queues = [] }) =>
+    queues.map(({ queue, handlers = [] }) => ({ queue, handlers })),
+  )
+  const isKnown =
+    ofModules.some(full => isTaskNamed(full, task)) ||
+    pools.some(pool => handlerNameOf(pool, { task }) !== undefined)
+  if (workers.length > 0 && !isKnown) {
+    const ofHandlers = pools.flatMap(({ queue, handlers }) => handlers.map(name => fullNameOf(queue, name)))
+    const known = [...new Set([...ofModules, ...ofHandlers])].sort()
     const they = known.length === 0 ? 'they know none' : `they know ${known.join(', ')}`
     throw new UsageError(`no worker of cluster '${name}' knows the task '${task}': ${they}`)
   }
@@ -146,7 +162,6 @@ async function runOnSharedCluster(options: RunJobOptions, output: LineWriter): P
 }
 
 async function writeNothing(output: LineWriter): Promise<void> {
-  await output.begin()
   await output.end()
   say('The input is empty: there was nothing to do.')
 }
@@ -167,7 +182,6 @@ async function submitAndWrite(
   reportOutages(cluster.zk, signal)
   const startedMs = performance.now()
   const job = await cluster.submit(task, inputs, { ...options.job, signal })
-  await output.begin()
   if (options.detach === true) {
     await output.write(job.id)
     return output.end()

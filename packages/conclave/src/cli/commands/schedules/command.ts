@@ -5,11 +5,12 @@ import { parseInput } from '../../input/json-option.ts'
 import { addJobOptions, jobOptionsOf, type JobValues } from '../../input/job-values.ts'
 import { clusterOption } from '../../input/options.ts'
 import { queueName, taskKey } from '../../input/queue-names.ts'
+import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { wholeNumber } from '../../input/quantities.ts'
+import { longDuration, wholeNumber } from '../../input/quantities.ts'
 
 interface ListValues extends ClusterValues {
   readonly json?: true
@@ -23,6 +24,8 @@ interface SetValues extends ClusterValues, JobValues {
   readonly key?: string
   readonly orderKey?: string
   readonly dedupKey?: string
+  readonly maxLosses?: number
+  readonly deadLetterTime?: number
 }
 
 const COLUMNS: readonly Column<ScheduleInfo>[] = [
@@ -78,7 +81,22 @@ export function schedulesCommand(): Command {
           'with --queue: add nothing while a task with this key has not ended',
           taskKey,
         )
+        .option(
+          '--max-losses <count>',
+          'with --queue: how many deaths of its worker use no attempt (default: 0)',
+          wholeNumber(0),
+        )
+        .option(
+          '--dead-letter-time <duration>',
+          "with --queue: how long the task stays as a dead letter (default: the queue's)",
+          text => longDuration(text),
+        )
         .action(set),
+    )
+    .addCommand(
+      part('run-now', 'start a further run at once, and print the id of its task or job')
+        .argument('<schedule>')
+        .action(runNow),
     )
     .addCommand(change('pause', 'pause a schedule', 'paused'))
     .addCommand(change('resume', 'continue with the next time', 'active'))
@@ -103,6 +121,13 @@ async function list(options: ListValues, command: Command): Promise<void> {
     const rows = (await schedules.list()).map(each => ({ ...each, input: toPlainData(each.input) }))
     const hasQueues = rows.some(({ queue }) => queue !== undefined)
     await printRows(hasQueues ? [...COLUMNS, ...QUEUE_COLUMNS] : COLUMNS, rows, { ...options, whenEmpty })
+  })
+}
+
+async function runNow(name: string, options: ClusterValues, command: Command): Promise<void> {
+  await withSchedules(options, command, async schedules => {
+    const { taskId, jobId } = await schedules.runNow(name)
+    await print(taskId ?? jobId!)
   })
 }
 
@@ -131,6 +156,8 @@ async function set(
       key,
       orderKey,
       dedupKey,
+      maxLosses: options.maxLosses,
+      deadLetterMs: options.deadLetterTime,
     })
     const { next } = (await schedules.list()).find(each => each.name === name) ?? {}
     say(`Schedule ${name} runs next at ${next}.`)

@@ -73,6 +73,7 @@ export const Reports = z.array(
     fencingToken: z.string().nullable().describe('The term of a leader, in decimal.'),
     modules: z.array(z.string()).optional().describe('The names of the task modules.'),
     isLeaving: z.boolean(),
+    nextReportMs: Count.optional().describe('How old the figures can be, if more than a second.'),
     endedTasks: Count.describe('Attempts that ended since the start of the process.'),
     failedTasks: Count,
     recentTasks: z.array(
@@ -218,6 +219,12 @@ export const LocksInUse = z.object({
   hidden: z.array(z.string()).describe('The paths of znodes that this client may not read.'),
   isComplete: z.boolean(),
 })
+
+/** `conclave locks acquire` and `extend` */
+export const LockGrant = contract.TtlLockGrant
+
+/** `conclave locks release` and `release-all` */
+export const LockRelease = contract.ReleasedLocks
 
 /** `conclave services list` */
 export const ServiceInstance = Instance.extend({

@@ -46,7 +46,7 @@ export const operationSchemas: Readonly<Record<string, z.ZodType>> = {
   getEphemerals: Paths,
   getAllChildrenNumber: Count,
   export: z.looseObject({}).describe('A line for each znode, for `import`.'),
-  import: z.object({ created: Count, existing: Count }).loose(),
+  import: z.object({ created: Count, existing: Count, lowCounters: z.array(z.string()).optional() }).loose(),
   'raise-tokens': z.object({ above: z.string().describe('Each later token is greater. In decimal.') }),
   diff: z.array(OnlyPath.extend({ change: z.enum(['added', 'removed', 'changed']) })),
   addWatch: z.union([OnlyPath.extend({ mode: z.string() }), Event]),

@@ -1,4 +1,5 @@
 import { codeOf, formatEndpoint, messageOf, nodeClock, sleep } from '@conclave/core'
+import type { InstanceFormat } from '@conclave/discovery'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { Exit } from '../../exit.ts'
 import { cannotStart } from '../../guard/run-program.ts'
@@ -9,7 +10,7 @@ import { say } from '../../terminal/output.ts'
 import { checkName } from '../../input/znode-path.ts'
 import { checkOption, repeatable } from '../../input/options.ts'
 import { parseCheck } from '../../../library/parse-check.ts'
-import { addRegistryOptions, type RegistryValues } from './registry.ts'
+import { addRegistryOptions, formatOption, type RegistryValues } from './registry.ts'
 import { positiveDuration, wholeNumber } from '../../input/quantities.ts'
 
 interface RegisterOptions extends RegistryValues {
@@ -19,6 +20,7 @@ interface RegisterOptions extends RegistryValues {
   readonly tag: readonly string[]
   readonly zone?: string
   readonly weight?: number
+  readonly format: InstanceFormat
   readonly check: readonly string[]
   readonly interval?: number
 }
@@ -51,6 +53,7 @@ export function registerCommand(): Command {
         parseWeight,
       ),
     )
+    .addOption(formatOption())
     .addOption(checkOption().default([], 'whether the port accepts connections'))
     .addOption(
       new Option('--interval <duration>', 'the pause between two checks (default: 5s)').argParser(
@@ -101,7 +104,7 @@ async function register(
     })
     const over = new AbortController()
     const exitCode = started.exitCode.finally(() => over.abort())
-    const registering = new ServiceRegistry(zk, options.path).register(
+    const registering = new ServiceRegistry(zk, options.path, { format: options.format }).register(
       { serviceName, id, address, port, tags, zone, weight, health },
       { signal: over.signal },
     )

@@ -21,6 +21,16 @@ export function addRegistryOptions(command: Command): Command {
   )
 }
 
+/** For the commands that write instances. */
+export function formatOption(): Option {
+  return new Option(
+    '--format <readers>',
+    'write instances for plain Apache Curator, or for Spring Cloud ZooKeeper',
+  )
+    .choices(['curator', 'spring'])
+    .default('curator')
+}
+
 /** Connects to the registry for `use`. */
 export async function withRegistry(
   values: RegistryValues,

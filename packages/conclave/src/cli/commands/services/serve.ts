@@ -1,4 +1,5 @@
 import { formatEndpoint, isLoopback, UsageError, type Endpoint } from '@conclave/core'
+import type { InstanceFormat } from '@conclave/discovery'
 import type { RegistryOptions, RegistryProtocol, RegistryServer } from '@conclave/registry'
 import { Command, Option } from 'commander'
 import { reportOutages } from '../../connecting/report-outages.ts'
@@ -9,13 +10,14 @@ import { list, size, wholeNumber } from '../../input/quantities.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { jsonLine, say } from '../../terminal/output.ts'
 import { parseAcl } from '../../input/access-list.ts'
-import { addRegistryOptions, type RegistryValues } from './registry.ts'
+import { addRegistryOptions, formatOption, type RegistryValues } from './registry.ts'
 
 const TOKEN_VARIABLE = 'CONCLAVE_REGISTRY_TOKEN'
 const READ_TOKEN_VARIABLE = 'CONCLAVE_REGISTRY_READ_TOKEN'
 
 interface ServeOptions extends RegistryValues, AccessValues, Partial<Record<RegistryProtocol, number>> {
   readonly host: string
+  readonly format: InstanceFormat
   readonly datacenter: string
   readonly allowChecks?: readonly string[]
   readonly maxInstances?: number
@@ -50,10 +52,11 @@ export function serveCommand(): Command {
       `the address to listen on; if others can reach it, set ${TOKEN_VARIABLE} or --tokens`,
       '127.0.0.1',
     )
+    .addOption(formatOption())
     .option('--datacenter <name>', "the name of the data centre in Consul's answers and in DNS", 'dc1')
     .option(
       '--allow-checks <addresses>',
-      'what HTTP and TCP checks may call: addresses, networks such as 10.1.0.0/16, private, loopback, or none ' +
+      'what checks may call: addresses, networks such as 10.1.0.0/16, private, loopback, or none ' +
         '(default: private, and loopback if --host is a loopback address)',
       list,
     )
@@ -142,6 +145,7 @@ function optionsOf(values: ServeOptions): RegistryOptions {
     prometheus,
     host,
     basePath: values.path,
+    format: values.format,
     datacenter,
     tokens,
     ...accessOf(values, tokens),

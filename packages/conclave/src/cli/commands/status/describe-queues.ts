@@ -1,8 +1,8 @@
 import type { QueueStats } from '@conclave/cluster'
-import { describeLoad, stallsOf } from '../../terminal/describe-queue.ts'
+import { describeLoad, waitsOf } from '../../terminal/describe-queue.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
-/** Names the queues that are paused, or have waiting tasks or dead letters. */
+/** Names the queues that are stopped, or have waiting tasks or dead letters. */
 export function describeQueues(queues: readonly QueueStats[] | null): readonly (Shown | string)[] {
   if (queues === null)
     return [shown`queues   ${paint('unknown, because no leader answers for them', 'warning')}`]
@@ -10,10 +10,13 @@ export function describeQueues(queues: readonly QueueStats[] | null): readonly (
   return [
     `queues   ${queues.length}`,
     ...queues
-      .filter(({ waiting, dead, settings }) => waiting + dead > 0 || settings.isPaused)
+      .filter(
+        ({ waiting, dead, settings, waits }) =>
+          waiting + dead > 0 || settings.isPaused || waits !== undefined,
+      )
       .flatMap(queue => [
         shown`  ${queue.name}  ${describeLoad(queue)}`,
-        ...stallsOf(queue).map(reason => shown`    ${paint(`it waits: ${reason}`, 'warning')}`),
+        ...waitsOf(queue, 'brief').map(reason => shown`    ${paint(`it waits: ${reason}`, 'warning')}`),
       ]),
   ]
 }

@@ -1,3 +1,4 @@
+import { isHubUrl, withoutSecret } from '@conclave/client'
 import type { Agent, AgentNode, Cluster } from '@conclave/cluster'
 import { forShell, definedOf, messageOf, UsageError, WorkingFolder } from '@conclave/core'
 import { Command, Option } from 'commander'
@@ -115,25 +116,29 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   await using cluster = await connectCluster({
     ...connectionOf(options),
     connect: local.connect,
+    lead: false,
     cluster: options.cluster,
     signal,
   })
   probes = probesOf(local.agent, cluster.zk, options.startTimeout)
   reportOutages(cluster.zk, signal)
   void tellOfLeaders(cluster, signal)
-  say(`Cluster ${options.cluster} runs on ${local.connect}. Ctrl-C ends it. Look at it with`)
+  say(`Cluster ${options.cluster} runs on ${withoutSecret(local.connect)}. Ctrl-C ends it. Look at it with`)
   const config =
     options.clientConfig === undefined ? '' : ` --client-config ${forShell(options.clientConfig)}`
-  say(
-    `  conclave status --connect ${forShell(local.connect)}${config} --cluster ${forShell(options.cluster)}`,
-  )
+  // A URL without its secret would not work.
+  const target = isHubUrl(local.connect) ? '"$CONCLAVE_CONNECT"' : forShell(withoutSecret(local.connect))
+  say(`  conclave status --connect ${target}${config} --cluster ${forShell(options.cluster)}`)
   const { startGateway } = await import('../../../library/gateway.ts')
   const { historyOf } = await import('../../connecting/folder-history.ts')
   const { nodeControls } = await import('../../../library/node-controls.ts')
   const { lessons } = await import('../../../library/lessons/lessons.ts')
   await using experiments = lessons()
   await using gateway = await startGateway(cluster, {
-    controls: { ...nodeControls(local.agent), ...(hasProgram && { isolate: refuseToIsolate }) },
+    controls: {
+      ...nodeControls(local.agent),
+      ...((hasProgram || isHubUrl(local.connect)) && { isolate: refuseToIsolate }),
+    },
     history: historyOf(local.connect, signal),
     lessons: experiments,
     tokens: tokensOfEnvironment(),
@@ -162,7 +167,7 @@ function checkProgramUse([file = '']: readonly string[], command: Command): void
 }
 
 function refuseToIsolate(): never {
-  throw new UsageError('only nodes that run --tasks can be isolated')
+  throw new UsageError('only nodes that run --tasks can be isolated, and not with a hub')
 }
 
 /** Returns `--connect` if it applies. Throws `UsageError` if the user gave `--data-dir` as well. */

@@ -6,6 +6,7 @@ import { TOKEN_OFFSET_PATH } from '@conclave/protocol'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { count, say, warn } from '../../terminal/output.ts'
 import { TOKENS_RAISED, TOKENS_REFUSED } from '../../terminal/describe-backup.ts'
+import { wholeNumber } from '../../input/quantities.ts'
 import { checkPath } from '../../input/znode-path.ts'
 import { holdStores } from './hold-stores.ts'
 import { operation, type Operation } from './operation.ts'
@@ -26,42 +27,66 @@ const SIGNS = { added: '+', removed: '-', changed: '!' } as const
 
 /** Operations that copy and compare whole trees. */
 export const transferOperations: readonly Operation[] = [
-  operation<{ readonly output?: string }>({
+  operation<{ readonly output?: string; readonly counters?: boolean }>({
     name: 'export',
     description: 'write a znode and its descendants as lines of JSON, without ephemeral znodes',
     args: '[path]',
-    options: [['-o, --output <file>', 'write to a file', checkOutput]],
-    async run(session, [path = '/'], { output }) {
+    options: [
+      ['-o, --output <file>', 'write to a file', checkOutput],
+      [
+        '--no-counters',
+        'leave out the counters of sequential znodes, for an import by a release before 0.5.0',
+      ],
+    ],
+    async run(session, [path = '/'], { output, counters }) {
       const { zk, signal } = session
       if ((await zk.exists(checkPath(path), { signal })) === null) {
         throw new NoNodeError({ operation: 'export', path })
       }
       const out = await LineWriter.open(output)
-      await holdStores(session, path)
-      await out.begin()
       let written = 0
-      for await (const line of exportTree(zk, path, { signal })) {
-        await out.write(line.trimEnd())
-        written++
+      try {
+        await holdStores(session, path)
+        for await (const line of exportTree(zk, path, { counters, signal })) {
+          await out.write(line.trimEnd())
+          written++
+        }
+        await out.end()
+      } finally {
+        await out.abandonUnlessEnded()
       }
-      await out.end()
       return { value: undefined, text: output === undefined ? '' : `${count(written, 'znode')} in ${output}` }
     },
   }),
-  operation<Pick<ImportOptions, 'existing'>>({
+  operation<Pick<ImportOptions, 'existing' | 'maxCounterGap'>>({
     name: 'import',
     description: "create the znodes of a file that 'export' has written; - is standard input",
     args: '<file> [path]',
-    options: [['--existing <what>', "'fail' (default), 'keep' or 'replace' existing znodes", parseExisting]],
+    options: [
+      ['--existing <what>', "'fail' (default), 'keep' or 'replace' existing znodes", parseExisting],
+      [
+        '--max-counter-gap <number>',
+        'raise the counter of a parent of sequential znodes by at most this (default: 10000000)',
+        wholeNumber(0),
+      ],
+    ],
     writes: true,
     writesMany: true,
     subject: ([, path = '/']) => path,
-    async run({ zk, signal }, [file = '', path = '/'], { existing }) {
-      const options = { existing, createParents: true, signal }
+    async run({ zk, signal }, [file = '', path = '/'], { existing, maxCounterGap }) {
+      const options = { existing, maxCounterGap, createParents: true, signal }
       const { hasZnodesFrom } = await import('@conclave/recipes')
       const exportedAtMs = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false })?.mtimeMs
       const areNew = !(await hasZnodesFrom(zk, exportedAtMs ?? Infinity))
       const summary = await importTree(zk, checkPath(path), chunksOf(file), options)
+      if (summary.created + summary.existing === 0)
+        throw new UsageError(
+          `${file === '-' ? 'standard input' : `'${file}'`} has no znodes: its export may have failed`,
+        )
+      for (const parent of summary.lowCounters ?? [])
+        warn(
+          `sequential znodes below ${parent} will repeat numbers: check its access list and its quota, and import again with --existing keep and a higher --max-counter-gap`,
+        )
       if (areNew) await raiseOrWarn(zk, signal)
       const others = summary.existing === 0 ? '' : `, ${summary.existing} existed`
       return { value: summary, text: `${count(summary.created, 'znode')} created${others}` }

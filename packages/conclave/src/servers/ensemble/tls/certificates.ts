@@ -2,6 +2,7 @@
 
 import {
   createHash,
+  createPublicKey,
   generateKeyPairSync,
   randomBytes,
   sign,
@@ -36,20 +37,45 @@ export interface Period {
   readonly endMs: number
 }
 
-/** Makes a root that signs only servers and clients. */
-export function createAuthority(name: string, nowMs: number): Authority {
-  const { publicKey, privateKey } = newKeys()
-  const extensions = [
+/** Makes a root. It signs only servers and clients, unless `depth` allows so many authorities below it. */
+export function createAuthority(
+  name: string,
+  nowMs: number,
+  { key = newKeys().privateKey, depth = 0 }: { readonly key?: KeyObject; readonly depth?: number } = {},
+): Authority {
+  const subject = nameOf(name)
+  const fields = {
+    subject,
+    issuer: subject,
+    publicKey: createPublicKey(key),
+    extensions: authorityExtensions(depth),
+  }
+  return { key, chain: [signed(fields, key, { nowMs, endMs: nowMs + AUTHORITY_MS })] }
+}
+
+/** Returns the root as an authority below another root. Whoever trusts either root accepts its certificates. */
+export function crossSign({ key, chain: [own] }: Authority, other: Authority, period: Period): Authority {
+  const [subject, issuer] = [own, other.chain[0]].map(
+    ({ raw }) => AsnConvert.parse(raw, x509.Certificate).tbsCertificate.subject,
+  )
+  const fields = {
+    subject: subject!,
+    issuer: issuer!,
+    publicKey: own.publicKey,
+    extensions: authorityExtensions(0),
+  }
+  return { key, chain: [signed(fields, other.key, period), ...other.chain] }
+}
+
+function authorityExtensions(depth: number): readonly x509.Extension[] {
+  return [
     extension(
       x509.id_ce_basicConstraints,
-      new x509.BasicConstraints({ cA: true, pathLenConstraint: 0 }),
+      new x509.BasicConstraints({ cA: true, pathLenConstraint: depth }),
       true,
     ),
     extension(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.keyCertSign), true),
   ]
-  const subject = nameOf(name)
-  const fields = { subject, issuer: subject, publicKey, extensions }
-  return { key: privateKey, chain: [signed(fields, privateKey, { nowMs, endMs: nowMs + AUTHORITY_MS })] }
 }
 
 /** Makes a key and its certificate. Returns them with the intermediate authorities as one PEM file. */

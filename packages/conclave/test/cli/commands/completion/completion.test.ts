@@ -11,6 +11,7 @@ test.each([
   ['status --json --cluster ', { kind: 'clusters' }],
   ['jobs cancel --cluster words ', { kind: 'jobs' }],
   ['zk --connect zk1 get /a', { kind: 'znodes' }],
+  ['locks /a', { kind: 'znodes' }],
   ['log ./', { kind: 'files' }],
   ['lock /deploy -- sta', { kind: 'files' }],
 ])("completion - 'conclave %s' continues with the right words", (line, wanted) => {

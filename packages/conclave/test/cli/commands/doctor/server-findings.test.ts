@@ -87,6 +87,29 @@ describe('doctor - servers', () => {
   })
 })
 
+test('doctor - names the releases that lose writes, but only in an ensemble', () => {
+  const versions = [
+    '3.6.4',
+    '3.8.0',
+    '3.8.3',
+    '3.8.4',
+    '3.8.10',
+    '3.9.1',
+    '3.9.2',
+    '3.9.3',
+    '3.9.4',
+    '3.10.0',
+  ]
+  const losingAs = (mode: string): string[] =>
+    versions.filter(version =>
+      serverFindings([{ ...leader, report: `Zookeeper version: ${version}-8f3a\nMode: ${mode}\n` }]).some(
+        ({ problem }) => problem.includes(`${version} can lose`),
+      ),
+    )
+  expect(losingAs('follower')).toEqual(['3.6.4', '3.8.0', '3.8.3', '3.9.1', '3.9.3'])
+  expect(losingAs('standalone')).toEqual([])
+})
+
 test('doctor - names the four-letter words that servers refuse', () => {
   const refusal = (word: string): string => `${word} is not executed because it is not in the whitelist.\n`
   const report = `Mode: follower\n${refusal('mntr')}${refusal('isro')}`

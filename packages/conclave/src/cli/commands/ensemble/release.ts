@@ -1,0 +1,77 @@
+import { join, resolve } from 'node:path'
+import { forShell, UsageError } from '@conclave/core'
+import { Command } from 'commander'
+import { userDataFolder } from '../../../servers/default-data-folder.ts'
+import { RELEASE_ARCHIVE, ZOOKEEPER_VERSION } from '../../../servers/ensemble/apache/pinned.ts'
+import { interruptSignal } from '../../interrupt.ts'
+import { print } from '../../terminal/line-writer.ts'
+import { say } from '../../terminal/output.ts'
+import { installCommand } from './init.ts'
+
+// The commands that provide the pinned release of Apache ZooKeeper.
+
+interface ReleaseOptions {
+  readonly from?: string
+  readonly sha512?: string
+  readonly out?: string
+}
+
+function releaseCommand(name: string): Command {
+  return new Command(name)
+    .option('--from <archive>', `the file or URL of ${RELEASE_ARCHIVE} (default: Maven fetches the jars)`)
+    .option(
+      '--sha512 <checksum>',
+      "the checksum of that archive (default: from the '.sha512' file beside it)",
+    )
+}
+
+/** `conclave ensemble install`: prints the folder of the release. */
+export function installReleaseCommand(): Command {
+  return releaseCommand('install')
+    .description(`install Apache ZooKeeper ${ZOOKEEPER_VERSION} for this user, and verify its checksums`)
+    .option('--out <folder>', "where to put the release's folder (default: your own data folder)")
+    .addHelpText(
+      'after',
+      `\nExamples:\n  $ conclave ensemble install\n  $ conclave ensemble install --from ${RELEASE_ARCHIVE}`,
+    )
+    .action(install)
+}
+
+async function install(options: ReleaseOptions): Promise<void> {
+  const folder = await provide(options)
+  const use =
+    options.out === undefined && !process.env.CONCLAVE_ZOOKEEPER_HOME
+      ? "This user's hubs and local ensembles use it from their next start."
+      : `To use it, set CONCLAVE_ZOOKEEPER_HOME=${forShell(folder)}`
+  say(`Apache ZooKeeper ${ZOOKEEPER_VERSION} is installed, and its checksums match. ${use}`)
+  await print(folder)
+}
+
+/** `conclave ensemble upgrade`: the release for each host, and the commands that install it. */
+export function upgradeCommand(): Command {
+  return releaseCommand('upgrade')
+    .description(`give each host Apache ZooKeeper ${ZOOKEEPER_VERSION}, and print the commands to install it`)
+    .argument('<folder>', "the folder of 'conclave ensemble init'")
+    .addHelpText('after', '\nExample:\n  $ conclave ensemble upgrade ensemble')
+    .action(upgrade)
+}
+
+async function upgrade(folder: string, options: ReleaseOptions): Promise<void> {
+  const { addRelease, hostsIn } = await import('../../../servers/ensemble/apache/upgrade.ts')
+  const hosts = hostsIn(resolve(folder))
+  const release = await provide(options)
+  for (const host of hosts) addRelease(join(resolve(folder), host), release)
+  say(`Added Apache ZooKeeper ${ZOOKEEPER_VERSION} and its install.sh. Restart one server after the other:`)
+  // After a server has failed to return, the next restart would end the quorum.
+  await print(hosts.map(host => installCommand(host, folder)).join(' &&\n'))
+}
+
+async function provide({ from, sha512, out = userDataFolder() }: ReleaseOptions): Promise<string> {
+  if (sha512 !== undefined) {
+    if (from === undefined) throw new UsageError('--sha512 needs --from, because it describes an archive')
+    if (!/^[\da-f]{128}$/i.test(sha512)) throw new UsageError('--sha512 must have 128 hexadecimal digits')
+  }
+  const { installRelease } = await import('../../../servers/ensemble/apache/install.ts')
+  const archive = from === undefined ? undefined : { from, sha512 }
+  return installRelease(out, archive, { signal: interruptSignal(), tell: say })
+}

@@ -1,0 +1,65 @@
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { isHubUrl, parseConnectString } from '@conclave/client'
+import { adaptLogger, nodeDisk, UsageError, type TlsSource } from '@conclave/core'
+import type { HubOptions } from '@conclave/hub'
+import { openS3 } from '../../../library/s3/open-s3.ts'
+import { installedZooKeeper } from '../../../servers/ensemble/installed-zookeeper.ts'
+import { availableMemory, planMemory } from '../../../servers/peers/memory-plan.ts'
+import { PeerFolder } from '../../../servers/peers/peer-folder.ts'
+import { findSelf, listenHostOf, parsePeers } from '../../../servers/peers/peer-list.ts'
+import { parseSecrets, SECRET_VARIABLE } from '../../../servers/peers/peer-secret.ts'
+import { settleSingleData } from '../../../servers/peers/single-data.ts'
+import { superviseServer } from '../../../servers/peers/supervisor.ts'
+import type { HubValues } from './options.ts'
+
+type Placed = HubOptions & { readonly port: number }
+
+/** Returns the options of one of three hubs. Throws `UsageError`. */
+export async function withPeers(values: HubValues, options: Placed): Promise<Placed> {
+  const { dataDir, store, cluster = 'default', restore, sasl } = options
+  const peers = parsePeers(values.peers!, options.port)
+  const secrets = parseSecrets(process.env[SECRET_VARIABLE])
+  if (!store)
+    throw new UsageError('--peers needs --store: s3://bucket/prefix, or a folder that all three hubs share')
+  if (sasl !== undefined)
+    throw new UsageError('hubs with --peers have no SASL: move this cluster with a backup and --restore')
+  const self = await findSelf(peers, values.self || undefined)
+  const memoryBytes = values.memory ?? availableMemory()
+  const { znodeBytes } = planMemory(memoryBytes)
+  const installation = installedZooKeeper()
+  if (!store.includes('://')) await nodeDisk.makeFolder(store)
+  if (new PeerFolder(dataDir).data === 'single') await settleSingleData(dataDir, znodeBytes)
+  const [first, ...others] = peers.map(({ host, port }) => ({ host, port }))
+  return {
+    ...options,
+    host: values.host || listenHostOf(self),
+    port: self.port,
+    // Only a former single hub has objects of its own. Another data folder would look like a copy of the cluster.
+    storeFolder: existsSync(options.storeFolder!) ? options.storeFolder : undefined,
+    ...(options.address === undefined && { address: first, also: others }),
+    ensemble: () =>
+      superviseServer({
+        ...{ dataDir, peers, self, secrets, installation, store, cluster, openS3, memoryBytes },
+        hasBackup: restore !== undefined,
+        logger: adaptLogger(options.logger),
+      }),
+  }
+}
+
+/** Returns the options of a hub on servers that somebody else runs. Throws `UsageError`. */
+export function withServers(connect: string, tls: TlsSource | undefined, options: Placed): Placed {
+  if (isHubUrl(connect) || connect.startsWith('embedded:') || connect.replace(/\/$/, '').includes('/'))
+    throw new UsageError(
+      '--connect of a hub needs ZooKeeper servers without a chroot, as in zk1:2181,zk2:2181,zk3:2181',
+    )
+  parseConnectString(connect)
+  if (new PeerFolder(options.dataDir).data !== 'none')
+    throw new UsageError(
+      `--connect would ignore the cluster in ${options.dataDir}: name another folder, and move the cluster with a backup`,
+    )
+  const node = { nodeId: `hub@${hostname()}-${randomBytes(3).toString('hex')}` }
+  // Other hubs could not read a store in this hub's folder.
+  return { ...options, storeFolder: undefined, ensemble: () => Promise.resolve({ connect, tls, node }) }
+}

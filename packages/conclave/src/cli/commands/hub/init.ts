@@ -1,0 +1,43 @@
+import { Command } from 'commander'
+import { DEFAULT_HUB_PORT, formatHubUrl } from '@conclave/client'
+import { hashOfToken, UsageError } from '@conclave/core'
+import { parsePeers } from '../../../servers/peers/peer-list.ts'
+import { print } from '../../terminal/line-writer.ts'
+import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
+
+export function hubInitCommand(): Command {
+  return new Command('init')
+    .description('print the variables of a new hub, and the URLs for its applications and its operators')
+    .addHelpText(
+      'after',
+      '\nIt needs --address or --peers, and stores nothing.\n\nExample:\n  $ conclave hub init --address queue.internal:7000',
+    )
+    .action(init)
+}
+
+async function init(_values: object, command: Command): Promise<void> {
+  const { address, peers, port = DEFAULT_HUB_PORT } = command.optsWithGlobals<HubValues>()
+  const hubs = peers ? parsePeers(peers, port) : []
+  const endpoints = address === undefined ? hubs : [address]
+  if (endpoints.length === 0)
+    throw new UsageError(
+      'name the address at which applications will reach the hub, as in --address queue.internal:7000',
+    )
+  const hub = await import('@conclave/hub')
+  const privateKey = hub.newPrivateKey()
+  const app = { name: 'app', scope: 'work', secret: hub.newSecret() } as const
+  const operator = { name: 'operator', scope: 'operate', secret: hub.newSecret() } as const
+  const place = { endpoints, pins: [hub.pinOfKey(privateKey)] }
+  const presets = [app, operator].map(({ secret, ...grant }) => ({ ...grant, sha256: hashOfToken(secret) }))
+  const lines = [
+    '# Only for the hub',
+    `${KEY_VARIABLE}=${privateKey}`,
+    `${ACCESS_VARIABLE}=${hub.formatPresets(presets)}`,
+    ...(peers ? [`CONCLAVE_HUB_SECRET=${hub.newSecret()}`] : []),
+    '# For applications',
+    `CONCLAVE_CONNECT=${formatHubUrl({ ...place, ...app })}`,
+    '# Only for operators, after --connect',
+    `CONCLAVE_OPERATOR=${formatHubUrl({ ...place, ...operator })}`,
+  ]
+  for (const line of lines) await print(line)
+}

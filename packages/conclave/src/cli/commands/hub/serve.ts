@@ -1,0 +1,118 @@
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import type { Command } from 'commander'
+import { DEFAULT_HUB_PORT } from '@conclave/client'
+import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
+import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
+import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
+import { cron } from '../../../library/cron.ts'
+import { logsJson } from '../../../library/json-log.ts'
+import { openS3 } from '../../../library/s3/open-s3.ts'
+import { defaultStoreOf } from '../../../servers/default-store.ts'
+import {
+  checkServerFolder,
+  closeServerFolder,
+  PEER_FOLDER,
+  unusableFolder,
+} from '../../../servers/embedded/folder.ts'
+import { lockData } from '../../../servers/embedded/lock.ts'
+import { accessOf, auditLogger } from '../../input/access-options.ts'
+import { aborted } from '../../interrupt.ts'
+import { print } from '../../terminal/line-writer.ts'
+import { say, warn } from '../../terminal/output.ts'
+import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
+import { dataFolderOf } from './with-access.ts'
+
+export async function serveHub(values: HubValues, command: Command, signal: AbortSignal): Promise<void> {
+  // The folder's socket admits everybody who can open it, and backups contain the hub's key.
+  process.umask(0o077)
+  const options = await optionsOf(values, auditLogger(command))
+  await using _lock = options.ensemble && (await lockFolder(options.dataDir))
+  closeServerFolder(options.dataDir)
+  await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
+    if (signal.aborted) return undefined
+    const full = [error, error.cause].find(each => codeOf(each) === 'ENOSPC' || codeOf(each) === 'EDQUOT')
+    throw full === undefined ? error : unusableFolder(options.dataDir, full)
+  })
+  if (hub === undefined) return
+  await introduce(hub, options)
+  await Promise.race([aborted(signal), hub.failure])
+}
+
+/** A single hub leaves this to its embedded server. */
+async function lockFolder(dataDir: string): Promise<AsyncDisposable> {
+  await nodeDisk.makeFolder(dataDir).catch((error: unknown) => Promise.reject(unusableFolder(dataDir, error)))
+  return lockData(dataDir)
+}
+
+async function optionsOf(values: HubValues, logging: Pick<HubOptions, 'logger'>): Promise<HubOptions> {
+  const { peers, connect, self, memory, clientConfig } = values
+  const { auth, sasl, tls }: ClientConfig = clientConfig ? readClientConfig(clientConfig) : {}
+  let options: HubOptions & { readonly port: number } = { ...commonOptionsOf(values), ...logging, auth, sasl }
+  if (peers && connect) throw new UsageError('hubs with --peers run their own servers: leave out --connect')
+  if (!peers && (self || memory)) throw new UsageError('--self and --memory need --peers')
+  if (!peers || !existsSync(join(options.dataDir, PEER_FOLDER))) await checkServerFolder(options.dataDir)
+  if (peers) options = await (await import('./ensemble-options.ts')).withPeers(values, options)
+  if (connect) options = (await import('./ensemble-options.ts')).withServers(connect, tls, options)
+  const { port } = options
+  const dashboard = {
+    host: values.dashboardHost || '127.0.0.1',
+    port: values.dashboardPort ?? (port === 0 || port === 65_535 ? 0 : port + 1),
+    tls: accessOf(values, {}).tls,
+  }
+  return { ...options, dashboard }
+}
+
+function commonOptionsOf(values: HubValues): HubOptions & { readonly port: number } {
+  const { host, address, cluster, store, restore, backups, backupEvery, backupsKept } = values
+  const dataDir = dataFolderOf(values)
+  const port = values.port ?? platformPort() ?? DEFAULT_HUB_PORT
+  if (/^(?!s3:)\w+:\/\//.test(backups ?? ''))
+    throw new UsageError('--backups needs a folder, or s3://bucket/prefix')
+  if (!backups && (backupEvery ?? backupsKept) !== undefined)
+    throw new UsageError('--backup-every and --backups-kept need --backups')
+  return {
+    ...{ dataDir, host, port, address, cluster, cron, store, openS3 },
+    storeFolder: defaultStoreOf(dataDir),
+    restore: restore || undefined,
+    workerTimeoutMs: values.workerTimeout,
+    presets: {
+      privateKey: process.env[KEY_VARIABLE] || undefined,
+      secrets: parsePresets(process.env[ACCESS_VARIABLE] ?? '', ACCESS_VARIABLE),
+    },
+    backups: backups
+      ? {
+          folder: backups.includes('://') ? backups : resolve(backups),
+          everyMs: backupEvery ?? 3_600_000,
+          kept: backupsKept ?? 24,
+        }
+      : undefined,
+  }
+}
+
+function platformPort(): number | undefined {
+  const text = process.env['PORT']
+  try {
+    return text ? portNumber(text) : undefined
+  } catch {
+    throw new UsageError('PORT must be a whole number from 0 to 65535')
+  }
+}
+
+async function introduce(hub: Hub, { dataDir, backups }: HubOptions): Promise<void> {
+  // Any other output is a log. So is that of a container's first process, even with a terminal.
+  const isWatched = process.stdin.isTTY && process.stdout.isTTY && process.pid !== 1 && !logsJson()
+  if (hub.access.secrets.length === 0 && hub.isNew && isWatched) {
+    const url = await hub.addSecret({ name: 'app', scope: 'work' })
+    say('Give applications this URL. The hub keeps only a hash of its secret, so store it now:')
+    await print(`CONCLAVE_CONNECT='${url}'`)
+  } else if (hub.access.secrets.length === 0)
+    warn(
+      `no application can connect yet: 'conclave hub secrets add app --data ${forShell(dataDir)}' prints a URL`,
+    )
+  say(`The dashboard and the metrics are at ${hub.dashboard!.url}.`)
+  say(backups === undefined ? 'The hub takes no backups: see --backups.' : `Backups go to ${backups.folder}.`)
+  say(
+    `The hub serves cluster '${hub.service.layout.cluster}' on ${formatEndpoint(hub.endpoint)}, with its data in ${dataDir}. Ctrl-C ends it.`,
+  )
+}

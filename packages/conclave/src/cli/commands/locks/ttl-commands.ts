@@ -1,0 +1,145 @@
+import { TimeoutError } from '@conclave/core'
+import type { TtlLockGrant, TtlLockOwnerOptions, TtlLocks } from '@conclave/recipes'
+import { Command, InvalidArgumentError } from 'commander'
+import { Exit, ExitCode } from '../../exit.ts'
+import type { ConnectionValues } from '../../input/connection-options.ts'
+import { duration, longDuration, positive } from '../../input/quantities.ts'
+import { checkPath } from '../../input/znode-path.ts'
+import { interruptSignal } from '../../interrupt.ts'
+import { print } from '../../terminal/line-writer.ts'
+import { say, sayAt, toJson } from '../../terminal/output.ts'
+import { withLockServers } from './with-lock-servers.ts'
+
+interface TtlValues extends ConnectionValues {
+  readonly owner: string
+  readonly ttl: number
+  readonly timeout?: number
+  readonly reentrant?: boolean
+  readonly json?: boolean
+}
+
+interface Use {
+  readonly locks: TtlLocks
+  readonly names: readonly string[]
+  readonly values: TtlValues
+  readonly options: TtlLockOwnerOptions
+}
+
+/** The recipe would wait for unreachable servers without a limit. */
+const SERVER_TIMEOUT_MS = 30_000
+
+/** `conclave locks acquire` */
+export function acquireCommand(): Command {
+  return addTtl(addNames(subcommand('acquire', acquire)))
+    .description('take locks that outlive this command, all or none, and print the fencing token')
+    .option(
+      '--timeout <duration>',
+      `how long to wait for other owners, before exit code ${ExitCode.notInTime} (default: no limit)`,
+      duration,
+    )
+    .option('--no-reentrant', 'also wait for a lock that this owner holds already')
+}
+
+/** `conclave locks extend` */
+export function extendCommand(): Command {
+  return addTtl(addNames(subcommand('extend', extend))).description(
+    'give the locks of an owner a new time to live, all or none',
+  )
+}
+
+/** `conclave locks release` */
+export function releaseCommand(): Command {
+  return addNames(subcommand('release', release)).description(
+    'release locks of an owner, and fail unless it still held them all',
+  )
+}
+
+/** `conclave locks release-all` */
+export function releaseAllCommand(): Command {
+  return subcommand('release-all', releaseAll).description('release all locks of an owner')
+}
+
+function subcommand(name: string, act: (use: Use) => Promise<void>): Command {
+  const command = new Command(name)
+  return command
+    .argument('<path>', 'the znode whose children are the locks, such as /deploys', (path: string) =>
+      checkPath(path),
+    )
+    .requiredOption('--owner <text>', 'every command with this text acts as the holder', parseOwner)
+    .option('--json', 'as one JSON object, for programs')
+    .action(async () => {
+      const { TtlLocks } = await import('@conclave/recipes')
+      const [path, names = []] = command.processedArgs as [string, string[]?]
+      // `locks` parses `--json` and the options of the connection, wherever they stand.
+      const values = command.optsWithGlobals<TtlValues>()
+      const options = { owner: values.owner, signal: interruptSignal(), timeoutMs: SERVER_TIMEOUT_MS }
+      await withLockServers(values, command, zk =>
+        act({ locks: new TtlLocks(zk, path), names, values, options }),
+      )
+    })
+}
+
+function addNames(command: Command): Command {
+  return command.argument('<name...>', 'the names of the locks')
+}
+
+function addTtl(command: Command): Command {
+  return command.requiredOption(
+    '--ttl <duration>',
+    "how long the locks last from now on, or 'forever'",
+    (text: string) => (text === 'forever' ? Infinity : positive(longDuration(text))),
+  )
+}
+
+function parseOwner(text: string): string {
+  if (text === '') throw new InvalidArgumentError('It must not be empty.')
+  return text
+}
+
+async function acquire({ locks, names, values, options }: Use): Promise<void> {
+  const { ttl: ttlMs, reentrant, timeout: timeoutMs } = values
+  const busy = `${names.join(' or ')} is in use: 'conclave locks ${locks.path}' shows its owner`
+  const grant = await locks.tryAcquire(names, { ...options, ttlMs, reentrant })
+  if (grant !== null) return printGrant(grant, values)
+  if (timeoutMs === 0) fail(busy, ExitCode.notInTime)
+  say(`Waiting, because ${busy}.`)
+  try {
+    await printGrant(await locks.acquire(names, { ...options, ttlMs, reentrant, timeoutMs }), values)
+  } catch (error) {
+    if (error instanceof TimeoutError) fail(error.message, ExitCode.notInTime)
+    throw error
+  }
+}
+
+async function extend({ locks, names, values, options }: Use): Promise<void> {
+  const grant = await locks.extend(names, { ...options, ttlMs: values.ttl })
+  if (grant === null) fail(`'${values.owner}' does not hold all of these locks, so none was extended`)
+  await printGrant(grant, values)
+}
+
+async function release({ locks, names, values, options }: Use): Promise<void> {
+  if (!(await locks.release(names, options)))
+    fail(`'${values.owner}' did not hold all of these locks, and now holds none of them`)
+  await printReleased(new Set(names).size, values)
+}
+
+async function releaseAll({ locks, values, options }: Use): Promise<void> {
+  await printReleased(await locks.releaseAll(options), values)
+}
+
+function printGrant(grant: TtlLockGrant, { json }: TtlValues): Promise<void> {
+  const fencingToken = String(grant.fencingToken)
+  const expiresAtMs = grant.expiresAtMs === Infinity ? null : grant.expiresAtMs
+  return print(json === true ? toJson({ fencingToken, expiresAtMs }) : fencingToken)
+}
+
+function printReleased(released: number, { json }: TtlValues): Promise<void> {
+  return print(
+    json === true ? toJson({ released }) : `Released ${released} ${released === 1 ? 'lock' : 'locks'}.`,
+  )
+}
+
+function fail(message: string, exitCode: number = ExitCode.failure): never {
+  sayAt('error', `conclave: ${message}`)
+  throw new Exit(exitCode)
+}

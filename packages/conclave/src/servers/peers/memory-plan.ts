@@ -1,0 +1,32 @@
+import { totalmem } from 'node:os'
+import { UsageError } from '@conclave/core'
+import type { HubLimits } from '@conclave/hub'
+
+const MIB = 1024 * 1024
+/** A machine that is sold with 2 GB shows about 1,800 MiB. */
+const MIN_MIB = 1_536
+/** A cluster at all its limits has no use for more. */
+const MAX_MIB = 10_240
+
+export interface MemoryPlan extends HubLimits {
+  readonly heapMib: number
+}
+
+/** The memory of the machine, or the limit of the container. */
+export function availableMemory(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Infinity)
+}
+
+/** Divides the memory between a hub and its server. docs/guides/memory.md has the shares. Throws `UsageError`. */
+export function planMemory(memoryBytes: number): MemoryPlan {
+  const mib = Math.min(MAX_MIB, Math.floor(memoryBytes / MIB))
+  if (mib < MIN_MIB)
+    throw new UsageError(`a hub with peers needs ${MIN_MIB} MiB of memory, and this one has ${mib}`)
+  const share = (part: number): number => Math.floor(part * mib)
+  return {
+    heapMib: share(0.4),
+    znodeBytes: share(1 / 8) * MIB,
+    queueBytes: share(1 / 16) * MIB,
+    valueBytes: share(1 / 64) * MIB,
+  }
+}

@@ -1,0 +1,92 @@
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { nodeDisk, UsageError } from '@conclave/core'
+import { PEER_FOLDER } from '../embedded/folder.ts'
+import { dataFilesIn, hasWrites } from '../ensemble/voters.ts'
+import type { PeerState } from './founding.ts'
+
+const VERSION = 'version-2'
+
+/** The files of a hub's Apache ZooKeeper, in the hub's data folder. */
+export class PeerFolder {
+  readonly path: string
+  readonly #dataDir: string
+  readonly #data: string
+  readonly #seed: string
+
+  constructor(dataDir: string) {
+    this.#dataDir = dataDir
+    this.path = join(dataDir, PEER_FOLDER)
+    this.#data = join(this.path, 'data')
+    this.#seed = join(this.path, 'seed')
+  }
+
+  get data(): PeerState['data'] {
+    if (hasWrites(dataFilesIn(this.#data))) return 'shared'
+    return hasWrites(dataFilesIn(this.#dataDir)) ? 'single' : 'none'
+  }
+
+  get isSeed(): boolean {
+    return existsSync(this.#seed)
+  }
+
+  async setSeed(isSeed: boolean): Promise<void> {
+    if (isSeed) writeFileSync(this.#seed, '')
+    else rmSync(this.#seed, { force: true })
+    await nodeDisk.syncFolder(this.path)
+  }
+
+  /** Throws `UsageError` if the data belong to another hub, or to other peers. */
+  checkMember(member: string): void {
+    const file = join(this.path, 'member')
+    const recorded = this.data === 'shared' && existsSync(file) ? readFileSync(file, 'utf8') : member
+    if (recorded !== member)
+      throw new UsageError(
+        `${this.#dataDir} has the data of ${recorded}, and this is ${member}; to change the peers, restore a backup`,
+      )
+  }
+
+  /** From now on, no single hub opens the folder. */
+  create(member: string): void {
+    mkdirSync(this.#data, { recursive: true, mode: 0o700 })
+    this.write('member', member)
+  }
+
+  /** The server never reads half a file. */
+  write(name: string, text: string): void {
+    writeFileSync(join(this.path, `${name}.new`), text, { mode: 0o600, flush: true })
+    renameSync(join(this.path, `${name}.new`), join(this.path, name))
+  }
+
+  /** Makes the data of the single hub those of the server. Both have the same format. */
+  async adopt(): Promise<void> {
+    this.prepareEmpty(false)
+    rmSync(join(this.#data, VERSION), { recursive: true, force: true })
+    renameSync(join(this.#dataDir, VERSION), join(this.#data, VERSION))
+    await nodeDisk.syncFolder(this.#data)
+  }
+
+  /** Removes the epochs and the empty snapshot of an earlier start, which would decide about the vote. */
+  prepareEmpty(mayVote: boolean): void {
+    for (const name of ['currentEpoch', 'acceptedEpoch', 'snapshot.0'])
+      rmSync(join(this.#data, VERSION, name), { force: true })
+    if (mayVote) writeFileSync(join(this.#data, 'initialize'), '')
+    else rmSync(join(this.#data, 'initialize'), { force: true })
+  }
+
+  /** Apache's server does not start with the empty files that it leaves on a full disk, or at a kill. */
+  removeEmptyFiles(): void {
+    const folder = join(this.#data, VERSION)
+    for (const name of existsSync(folder) ? readdirSync(folder) : [])
+      if (statSync(join(folder, name)).size === 0) rmSync(join(folder, name))
+  }
+}

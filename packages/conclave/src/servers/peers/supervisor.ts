@@ -1,0 +1,202 @@
+// One of three hubs runs its Apache ZooKeeper. Before each start of that server (`peer-server.ts`), it asks its peers (`peer-talk.ts`), and
+// `founding.ts` decides whether the server may start, and whether it may vote.
+
+import type { OpenS3 } from '@conclave/cluster'
+import {
+  ConclaveError,
+  messageOf,
+  nodeClock,
+  sleep,
+  UsageError,
+  type Listener,
+  type Logger,
+} from '@conclave/core'
+import type { HubEnsemble, HubLimits, ServerSupervisor } from '@conclave/hub'
+import { nextStep, type Seen, type Step } from './founding.ts'
+import { planMemory } from './memory-plan.ts'
+import { PeerFolder } from './peer-folder.ts'
+import { listenHostOf, loopbackOf, namesOf, portOf } from './peer-list.ts'
+import { PeerServer, type PeerServerOptions } from './peer-server.ts'
+import { PeerTalk, type PeerReport } from './peer-talk.ts'
+import { StoreMark } from './store-mark.ts'
+
+const TICK_MS = 250
+/** How often a hub asks its peers while its server runs with data. */
+const ASK_EVERY_MS = 5_000
+/** Long enough for the hub to notice the end, and to send its applications away. */
+const RESTART_MS = 600
+/** A server that ends so often without having served will not start. */
+const MAX_FAILED_STARTS = 3
+
+export interface SupervisorOptions extends PeerServerOptions {
+  /** The caller has the lock of this folder. */
+  readonly dataDir: string
+  readonly store: string
+  readonly cluster: string
+  readonly openS3: OpenS3
+  readonly memoryBytes: number
+  readonly hasBackup: boolean
+  readonly logger: Logger
+}
+
+/** Resolves before the server serves. */
+export async function superviseServer(options: SupervisorOptions): Promise<HubEnsemble> {
+  const { self } = options
+  const supervisor = new Supervisor(options)
+  await supervisor.start()
+  return {
+    connect: `${loopbackOf(self)}:${portOf(self, 'client')}`,
+    node: {
+      nodeId: `hub@${self.name}`,
+      host: listenHostOf(self),
+      advertisedHost: self.host,
+      port: portOf(self, 'node'),
+    },
+    supervisor,
+    certificates: { quorum: supervisor.server.certificate },
+  }
+}
+
+class Supervisor implements ServerSupervisor {
+  readonly server: PeerServer
+  limits: HubLimits
+  isDown = true
+  closed!: Promise<void>
+  readonly #options: SupervisorOptions
+  readonly #member: string
+  readonly #folder: PeerFolder
+  readonly #talk: PeerTalk
+  readonly #mark: StoreMark
+  readonly #closing = new AbortController()
+  #listener: Listener | undefined
+  #failedStarts = 0
+  #said: string | undefined
+
+  constructor(options: SupervisorOptions) {
+    const { dataDir, peers, self, secrets, store, cluster, openS3, memoryBytes } = options
+    this.#options = options
+    this.#member = `${self.name} of ${namesOf(peers)}`
+    this.#folder = new PeerFolder(dataDir)
+    this.#talk = new PeerTalk(peers, self, secrets)
+    this.#mark = new StoreMark(store, cluster, openS3)
+    this.server = new PeerServer(this.#folder, options)
+    this.limits = planMemory(memoryBytes)
+  }
+
+  get login(): ServerSupervisor['login'] {
+    return this.server.login
+  }
+
+  get isSeed(): boolean {
+    return this.#folder.isSeed
+  }
+
+  async start(): Promise<void> {
+    this.#folder.checkMember(this.#member)
+    this.#listener = await this.#talk.listen(() => this.#report())
+    this.closed = this.#run().catch((error: unknown) => {
+      if (!this.#closing.signal.aborted) throw error
+    })
+  }
+
+  onQuorum(): void {
+    this.#failedStarts = 0
+    // The next quorum tries again.
+    if (this.isSeed) this.#folder.setSeed(false).catch(() => {})
+    void this.#mark.write(namesOf(this.#options.peers), this.#closing.signal)
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#mark.close()
+    await this.closed.catch(() => {})
+    await Promise.all([this.server.kill(), this.#listener?.close()])
+  }
+
+  #report(): PeerReport {
+    const { hasBackup, memoryBytes } = this.#options
+    return { data: this.#folder.data, isSeed: this.isSeed, hasBackup, memoryBytes }
+  }
+
+  async #run(): Promise<never> {
+    const { logger, memoryBytes } = this.#options
+    const { server } = this
+    for (;;) {
+      await server.kill()
+      this.#folder.removeEmptyFiles()
+      const step = await this.#awaitStep()
+      this.#folder.create(this.#member)
+      if (step === 'found' || step === 'adopt') await this.#folder.setSeed(true)
+      if (step === 'adopt') await this.#folder.adopt()
+      else if (step !== 'start') this.#folder.prepareEmpty(step !== 'join')
+      await server.start(planMemory(memoryBytes).heapMib)
+      this.isDown = false
+      await this.#watch(step === 'join')
+      this.isDown = true
+      if (server.isRunning) continue
+      const reason = server.lastError ?? 'its log names no error'
+      if (++this.#failedStarts > MAX_FAILED_STARTS)
+        throw new ConclaveError(`the hub's ZooKeeper does not start: ${reason}; see ${server.log}`, {
+          code: 'ENSEMBLE_START',
+        })
+      logger.log('error', "the hub's ZooKeeper has ended, and starts again", {
+        lastError: reason,
+        log: server.log,
+      })
+      await sleep(nodeClock, RESTART_MS, this.#closing.signal)
+    }
+  }
+
+  async #awaitStep(): Promise<Step['type']> {
+    const { signal } = this.#closing
+    for (; ; await sleep(nodeClock, TICK_MS, signal)) {
+      const step = this.#decide(await this.#ask())
+      if (step.type === 'refuse') throw new UsageError(`this hub is refused: ${step.reason}`)
+      const isNew = step.type === 'adopt' || (step.type === 'found' && !this.#options.hasBackup)
+      const reason =
+        step.type === 'wait' ? step.reason : isNew ? await this.#mark.obstacle(signal) : undefined
+      signal.throwIfAborted()
+      this.#say(reason && `this hub waits, because ${reason}`)
+      if (reason === undefined) return step.type
+    }
+  }
+
+  /** Resolves when the server has ended, or when an empty server can no longer join. */
+  async #watch(isJoining: boolean): Promise<void> {
+    let [isStuck, askedAtMs] = [false, nodeClock.nowMs()]
+    const look = async (): Promise<void> => {
+      const others = await this.#ask()
+      isStuck = isJoining && !['join', 'start'].includes(this.#decide(others).type)
+      this.server.maintain(nodeClock.wallMs())
+      this.#say(
+        others
+          .flatMap(({ name, problem }) => (problem === undefined ? [] : `the hub ${name} ${problem}`))
+          .join('; '),
+      )
+    }
+    while (this.server.isRunning && !isStuck) {
+      await sleep(nodeClock, TICK_MS, this.#closing.signal)
+      if (nodeClock.nowMs() < askedAtMs + ASK_EVERY_MS) continue
+      askedAtMs = nodeClock.nowMs()
+      look().catch((error: unknown) =>
+        this.#say(`the files of the hub's ZooKeeper cannot be renewed: ${messageOf(error)}`),
+      )
+    }
+  }
+
+  /** Each server holds all znodes, so the smallest hub sets the limits. */
+  async #ask(): Promise<readonly Seen[]> {
+    const others = await this.#talk.askOthers()
+    this.limits = planMemory(Math.min(this.#options.memoryBytes, ...this.#talk.memoryBytes.values()))
+    return others
+  }
+
+  #decide(others: readonly Seen[]): Step {
+    return nextStep({ ...this.#options.self, ...this.#report() }, others)
+  }
+
+  #say(warning: string | undefined): void {
+    if (warning && warning !== this.#said) this.#options.logger.log('warn', warning)
+    this.#said = warning
+  }
+}

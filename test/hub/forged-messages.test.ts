@@ -1,0 +1,120 @@
+// @module-tag slow
+import { deferred, nodeClock } from '@conclave/core'
+import { expect, test } from 'vitest'
+import { resolveConnection } from '../../packages/cluster/dist/connect/options.js'
+import { HubConnection } from '../../packages/cluster/dist/hub/application/hub-connection.js'
+import { Link } from '../../packages/cluster/dist/link/link.js'
+import { hubScene } from './support/scene.ts'
+
+const KIND = { queue: 'mails', task: 'send', attempts: 1 }
+
+/** A client that checks nothing itself. */
+async function rawClient(scene, scope: string, queues?: string[]) {
+  const connect = await scene.hub.addSecret({ name: scope, scope, queues })
+  const hub = await HubConnection.open(resolveConnection({ connect }))
+  return {
+    register: async (ids: number) => (await hub.requests.ask('queues.register', [ids])).producer,
+    /** Resolves to the type of the answer, or to `closed`. */
+    send(message: object, lines?: string[]) {
+      const answer = deferred<string>()
+      const link = new Link(hub.dialer.open('link'), nodeClock, {
+        onConnect: () => link.send({ type: 'use', service: 'queues' }),
+        onMessage: header => {
+          const { type } = header as { type: string }
+          if (type === 'ready') link.send(message, lines)
+          else answer.resolve(type)
+        },
+        onClose: () => answer.resolve('closed'),
+      })
+      link.start()
+      return answer.promise.finally(() => link.destroy())
+    },
+    [Symbol.asyncDispose]: () => hub.close(),
+  }
+}
+
+test('hub - the scope add uses only its own producer and its own ids, and adds only valid tasks', async () => {
+  await using scene = await hubScene()
+  const queue = (await scene.connect()).queue('mails')
+  await queue.add('send')
+  await using shop = await rawClient(scene, 'add', ['mails'])
+  await using other = await rawClient(scene, 'work')
+  const [own, foreign] = [await shop.register(2), await other.register(2)]
+  const add = ({ line = '1', ...changes }) => {
+    const frame = { producer: own, number: 1, firstId: own, kinds: [KIND], items: [0], ...changes }
+    return shop.send(
+      { type: 'frame', frame },
+      frame.items.map(() => line),
+    )
+  }
+  const referring = (owner, more = {}) => ({
+    items: [[0, { inputOwner: owner }]],
+    line: ` ${JSON.stringify({ owner, hash: 'a'.repeat(64), bytes: 1, places: [], ...more })}`,
+  })
+  const cases = [
+    ['forgotten', { producer: foreign, firstId: foreign, number: 1_000 }],
+    ['forgotten', { firstId: own - 1 }],
+    ['forgotten', { firstId: own + 2 }],
+    ['forgotten', referring('queues/input-unknown')],
+    ['closed', referring('queues/input-unknown', { bytes: -1 })],
+    ['closed', referring(String(own))],
+    ['closed', { line: ' {' }],
+    ['closed', { line: '{' }],
+    ['closed', { line: `"${'x'.repeat(200_000)}"`, items: [0, 0] }],
+    ['closed', { firstId: own + 0.5 }],
+    ['closed', { items: [1] }],
+    ['closed', { items: [{ type: 'cancel', id: foreign }] }],
+    ['closed', { items: [[0, { orderKey: {} }]] }],
+    ['closed', { items: [[0, { atMs: 1e300 }]] }],
+    ['closed', { kinds: [{ ...KIND, isMixed: true }] }],
+    ['closed', { kinds: [{ ...KIND, task: 7 }] }],
+    ['added', {}],
+    ['added', {}],
+    ['forgotten', { number: 2 }],
+    ['added', { number: 2, firstId: own + 1 }],
+  ] as const
+  for (const [at, [answer, changes]] of cases.entries()) expect(await add(changes), `case ${at}`).toBe(answer)
+  expect(await queue.count()).toBe(3)
+})
+
+test('hub - the scope add has all options and sizes, also after a restart', async () => {
+  await using scene = await hubScene()
+  const queue = (await scene.connectAs('add', ['mails'])).queue('mails')
+  const run = {
+    priority: -1,
+    timeoutMs: 1,
+    needs: ['gpu'],
+    backoff: { delayMs: 1, jitter: false },
+    maxLosses: 1,
+  }
+  await queue.add('send', new Map(), { ...run, encoding: 'rich', id: 'own', at: new Date(0), key: 'k' })
+  await queue.add('send', undefined, { delayMs: 1, dedupKey: 'd', dedupMs: 1, orderKey: 'o' })
+  await scene.hub.close()
+  await scene.start()
+  for (const bytes of [2 ** 18, 2 ** 18 + 1])
+    await queue.add('send', 'x'.repeat(bytes - 2), { debounceKey: `${bytes}` })
+  await queue.addMany(Array.from({ length: 5_000 }, (_, input) => ({ task: 'send', input })))
+  expect(await (await scene.connect()).queue('mails').count()).toBe(5_004)
+})
+
+test('hub - no malformed request of the scope read hangs, or ends the term of the leader', async () => {
+  await using scene = await hubScene()
+  const queue = (await scene.connect()).queue('mails')
+  await (await queue.add('send')).cancel()
+  await queue.add('send')
+  await using reader = await rawClient(scene, 'read')
+  const types =
+    'stats inspect resolve list listEnded search count failureGroups backlogByKey findByKey select'
+  for (const type of types.split(' '))
+    for (const field of ['queue', 'id', 'address', 'limit', 'after', 'filter'])
+      for (const odd of [undefined, null, -1, '(', { toString: 1, error: 1, state: 1 }]) {
+        const request = { type, queue: 'mails', limit: 1, filter: {}, [field]: odd }
+        expect(await reader.send({ type: 'request', number: 1, request }), JSON.stringify(request)).not.toBe(
+          'deposed',
+        )
+      }
+  for (const type of ['watch', 'unwatch', 'follow'])
+    expect(await reader.send({ type, afterInbox: true, ids: 1, queues: 1 })).toBe('closed')
+  expect(await queue.count()).toBe(1)
+  expect(scene.log.filter(({ level }) => level === 'error')).toEqual([])
+})
