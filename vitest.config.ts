@@ -38,6 +38,7 @@ export default defineConfig({
       { name: 'browser', description: 'Opens the dashboard in Chromium.' },
       { name: 'compiler', description: 'Starts a further TypeScript compiler.' },
       { name: 'curator-and-kazoo', description: 'Runs programs in Java and Python.' },
+      { name: 'current-zookeeper', description: 'Needs the pinned release of Apache ZooKeeper.' },
       { name: 'root', description: 'Creates network namespaces or mounts a disk.' },
       { name: 'shells', description: 'Types into bash, zsh and fish on a terminal.' },
       { name: 'slow', description: 'Runs in `test:long`, to keep `npm test` short.' },

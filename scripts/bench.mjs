@@ -9,6 +9,7 @@ const PROGRAMS = {
   client: 'client/main',
   cluster: 'cluster/main',
   failover: 'failover',
+  hub: 'hub/main',
   inputs: 'inputs',
   'large-job': 'cluster/large-job',
   nodes: 'cluster/many-nodes',

@@ -3,7 +3,7 @@
 //
 // - `packages/server/dist/program/bin.cjs` is the server. It is CommonJS, which Node.js starts 15 ms faster. The thread of
 //   the log has its own file.
-// - `packages/conclave/dist/program` contains the command line and the programs that it starts.
+// - `packages/conclave/dist/program` contains the command line and the programs that it starts. They import the other packages.
 // - `dist/bundle.js` of each package is what `import` loads. Its source map leads to the sources. `conclave` also
 //   has `dist/bundle-<topic>.js` for each of its entry points. They share chunks, so that each class exists once.
 // - `packages/gateway/dist/page` is the dashboard.
@@ -26,13 +26,13 @@ const packages = fileURLToPath(new URL('../packages', import.meta.url))
 const server = join(packages, 'server', 'dist')
 const conclave = join(packages, 'conclave', 'dist')
 
-/** The bundles of these packages have chunks. `cluster` loads the code of a node on demand. */
-const SPLIT_LIBRARIES = ['conclave', 'cluster']
+/** The bundles of these packages have chunks. `cluster` loads the code of a node on demand, and `server` its pages. */
+const SPLIT_LIBRARIES = ['conclave', 'cluster', 'server']
 
 const shared = { write: false, bundle: true, platform: 'node', target: 'node20.19', logLevel: 'warning' }
 
-/** A program contains the modules of our packages, not their bundles, so that it can load rare ones on demand. */
-const modules = Object.fromEntries(
+/** A program in one file contains the modules of our packages, not their bundles, so that it can run rare ones on demand. */
+export const modules = Object.fromEntries(
   WORKSPACES.map(name => [`@conclave/${name}`, join(packages, name, 'dist', 'index.js')]),
 )
 
@@ -45,6 +45,7 @@ const PROGRAMS = new Map([
         entryPoints: [join(server, 'bin.js')],
         outfile: join(server, 'program', 'bin.cjs'),
         format: 'cjs',
+        alias: modules,
         // Defines `import.meta.url`, which CommonJS lacks, for finding files beside the program.
         define: { 'import.meta.url': 'moduleUrl' },
         banner: { js: "const moduleUrl = require('node:url').pathToFileURL(__filename).href" },
@@ -53,6 +54,7 @@ const PROGRAMS = new Map([
         entryPoints: [join(server, 'storage', 'log-thread', 'log-worker.js')],
         outfile: join(server, 'program', 'log-worker.js'),
         format: 'esm',
+        alias: modules,
       },
     ],
   ],
@@ -71,7 +73,7 @@ const PROGRAMS = new Map([
         outdir: join(conclave, 'program'),
         format: 'esm',
         splitting: true,
-        external: foreignPackages(),
+        packages: 'external',
         plugins: [originalUrls(join(conclave, 'program'))],
       },
     ],
@@ -92,20 +94,11 @@ const PAGE = {
   logLevel: 'warning',
 }
 
-/** Returns the names of other people's packages that ours depend on. */
-function foreignPackages() {
-  const names = readdirSync(packages).flatMap(name => {
-    const manifest = JSON.parse(readFileSync(join(packages, name, 'package.json'), 'utf8'))
-    return Object.keys(manifest.dependencies ?? {})
-  })
-  return names.filter(name => !name.startsWith('@conclave/'))
-}
-
 /** Builds `dist/bundle.js` of a package, which imports the other packages. */
 function libraryBuild(name) {
   const dist = join(packages, name, 'dist')
   return {
-    entryPoints: { bundle: join(dist, 'index.js'), ...(name === 'conclave' ? topicEntries() : {}) },
+    entryPoints: { bundle: join(dist, 'index.js'), ...furtherEntries(name) },
     outdir: dist,
     chunkNames: 'bundle.[hash]',
     splitting: SPLIT_LIBRARIES.includes(name),
@@ -117,16 +110,19 @@ function libraryBuild(name) {
   }
 }
 
-/** Builds the thread that `queue.work` starts, and the threads of tasks. */
+/** These threads need little of `cluster`, and start faster without its chunks. */
 function threadsBuild() {
   const entryPoints = {
-    'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'handlers', 'node-thread.js'),
+    'bundle-watchdog-thread': join(packages, 'cluster', 'dist', 'node', 'watchdog', 'watchdog-thread.js'),
     'bundle-task-thread': join(packages, 'cluster', 'dist', 'run', 'task-thread.js'),
   }
   return { ...libraryBuild('cluster'), entryPoints }
 }
 
-function topicEntries() {
+function furtherEntries(name) {
+  if (name === 'cluster')
+    return { 'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'handlers', 'node-thread.js') }
+  if (name !== 'conclave') return {}
   const topics = readdirSync(join(conclave, '..', 'src', 'entries')).map(file => basename(file, '.ts'))
   return Object.fromEntries(
     topics.map(topic => [`bundle-${topic}`, join(conclave, 'entries', `${topic}.js`)]),
@@ -138,18 +134,12 @@ function topicEntries() {
  * that of the bundle.
  */
 function originalUrls(folder) {
-  const packageOf = path => relative(packages, path).split(sep)[0]
   const setup = ({ onLoad }) =>
     onLoad({ filter: /[\\/]dist[\\/].*\.js$/ }, ({ path }) => {
-      const name = packageOf(path)
       const code = readFileSync(path, 'utf8')
-      if (name === '..' || !code.includes('import.meta.url')) return undefined
-      // The other packages can be installed anywhere.
-      const [from, base] =
-        name === packageOf(folder)
-          ? [folder, 'import.meta.url']
-          : [join(packages, name, 'dist'), `import.meta.resolve('@conclave/${name}')`]
-      const url = `new URL('${relative(from, path).replaceAll(sep, '/')}', ${base}).href`
+      if (!code.includes('import.meta.url')) return undefined
+      // Without `String`, webpack would take the original module for an asset, which the installed package lacks.
+      const url = `new URL('${relative(folder, path).replaceAll(sep, '/')}', String(import.meta.url)).href`
       // A package is resolved from the bundle itself, because `assemble.mjs` makes its name relative to the bundle.
       return { contents: code.replaceAll(/import\.meta\.url(?!\)\.resolve\()/g, url), loader: 'js' }
     })
@@ -166,7 +156,7 @@ export default async function bundle() {
   const outputs = await buildAll(libraries)
   for (const name of SPLIT_LIBRARIES) removeOthers(join(packages, name, 'dist'), outputs, 'bundle')
   for (const [folder, builds] of PROGRAMS) {
-    removeOthers(folder, await buildAll(builds.map(options => ({ alias: modules, ...options }))))
+    removeOthers(folder, await buildAll(builds))
   }
   await build(PAGE)
   copyFileSync(join(packages, 'dashboard', 'page.html'), join(PAGE.outdir, 'page.html'))

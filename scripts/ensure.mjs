@@ -1,12 +1,21 @@
 // Prepares a clone for `npm start`, `npm run conclave` and `npm test`. Installs the dependencies and compiles
-// the packages. With --test, also unpacks Apache ZooKeeper if necessary, and with --long the programs of
-// `programs.mjs`. Takes less than 0.3 s if everything is ready.
+// the packages. With --test, also unpacks Debian's ZooKeeper if necessary. --current adds the pinned release, and --long
+// the programs of `programs.mjs`. Takes less than 0.3 s if everything is ready.
 // Uses only modules of Node.js, because nothing may be installed yet.
 
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -20,6 +29,7 @@ try {
     await ensureZooKeeper()
     await ensurePeers()
   }
+  if (process.argv.includes('--current')) await ensureCurrentZooKeeper()
   if (process.argv.includes('--long')) {
     const { provide, TEST_PROGRAMS } = await import('./programs.mjs')
     for (const name of TEST_PROGRAMS) provide(name)
@@ -109,15 +119,46 @@ function fingerprintOf(paths) {
 
 /** The tests also need Apache ZooKeeper. Without it, `test.mjs` leaves some out and says so. */
 async function ensureZooKeeper() {
-  const { unpackedZooKeeper } = await import('./zookeeper.mjs')
+  const { debianHome, unpackedZooKeeper } = await import('./zookeeper.mjs')
   const { findZooKeeper } = await import('../packages/testing/dist/index.js')
-  if (findZooKeeper() !== undefined || run('apt-get', ['--version']).status !== 0) return
+  const found = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome })
+  if (found !== undefined || run('apt-get', ['--version']).status !== 0) return
   console.error('Unpacking Apache ZooKeeper and Java for the tests (apt-get download) ...')
   const { status, output } = run(join(root, 'packages', 'conclave', 'scripts', 'unpack-zookeeper.sh'), [
     unpackedZooKeeper,
   ])
   if (status !== 0) return console.error(output)
   await archiveClasses(unpackedZooKeeper)
+}
+
+/** Needs Maven. Without it, the tests run on Debian's ZooKeeper. */
+async function ensureCurrentZooKeeper() {
+  const { currentZooKeeper: folder } = await import('./zookeeper.mjs')
+  const starter = join(folder, 'bin', 'java')
+  if (existsSync(starter)) return
+  console.error('Fetching the current Apache ZooKeeper for the tests (mvn) ...')
+  const conclave = join(root, 'packages', 'conclave', 'bin', 'conclave.js')
+  const { status, output } = run(process.execPath, [
+    conclave,
+    'ensemble',
+    'install',
+    '--out',
+    dirname(folder),
+  ])
+  if (status !== 0) return console.error(output)
+  const { findZooKeeper } = await import('../packages/testing/dist/index.js')
+  // The containers of the tests see /usr, but no other place of Java.
+  const java = existsSync('/usr/bin/java')
+    ? '/usr/bin/java'
+    : findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: folder }).java
+  const script = `#!/bin/sh
+archive=\${0%/*}/../classes.jsa
+[ ! -f "$archive" ] || set -- -XX:SharedArchiveFile="$archive" "$@"
+exec '${realpathSync(java)}' "$@"
+`
+  mkdirSync(dirname(starter), { recursive: true })
+  writeFileSync(starter, script, { mode: 0o755 })
+  await archiveClasses(folder)
 }
 
 /** With an archive of the loaded classes, each start of the server costs a third less processor time. */

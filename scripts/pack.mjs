@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { assemble } from './assemble.mjs'
+import { copyManual } from './manual.mjs'
 import { manifestOf, releasedFiles, root, WORKSPACES } from './workspaces.mjs'
 
 /** These fields of the manifest serve only a clone. */
@@ -22,7 +23,7 @@ const release = resolve(positionals[0] ?? join(root, 'release'))
 const staging = mkdtempSync(join(tmpdir(), 'conclave-pack-'))
 
 try {
-  pack([stageWhole()], release)
+  pack([await stageWhole()], release)
   if (values['no-parts'] !== true) {
     pack(WORKSPACES.filter(name => name !== 'conclave').map(stageWorkspace), release)
     pack([stageWorkspace('conclave')], join(release, 'on-parts'))
@@ -35,11 +36,11 @@ try {
   rmSync(staging, { recursive: true, force: true })
 }
 
-function stageWhole() {
+async function stageWhole() {
   const folder = join(staging, 'whole')
-  assemble(folder)
-  for (const file of ['bin', 'README.md', 'LICENSE'])
-    cpSync(join(root, file), join(folder, file), { recursive: true })
+  await assemble(folder)
+  copyManual(folder)
+  for (const file of ['bin', 'LICENSE']) cpSync(join(root, file), join(folder, file), { recursive: true })
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   for (const field of DEVELOPMENT_FIELDS) delete manifest[field]
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)

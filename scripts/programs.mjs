@@ -16,10 +16,11 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * `debian` and `conda` name packages of Debian and of conda-forge. `npm run test:long` provides the programs with
+ * `debian`, `conda` and `npm` name packages of Debian, conda-forge and npm. `npm run test:long` provides the programs with
  * `isForTests`, and their names are tags for tests.
  */
 export const PROGRAMS = {
+  bullmq: { npm: ['bullmq@6.7.12', 'ioredis@6.2.0'], isForTests: true },
   compose: { conda: ['docker-compose'], isForTests: true },
   consul: { conda: ['consul'], isForTests: true },
   deno: { conda: ['deno'], isForTests: true },
@@ -36,6 +37,7 @@ export const PROGRAMS = {
   // conda-forge's Prometheus lacks promtool, and Debian's cannot discover targets with Consul.
   promtool: { debian: ['prometheus'], isForTests: true },
   rabbitmq: { conda: ['rabbitmq-server'] },
+  redis: { debian: ['redis-server'], isForTests: true },
   seaweedfs: { conda: ['seaweedfs'], isForTests: true },
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },
@@ -54,13 +56,13 @@ export function isProvided(name) {
 
 /** The tool that fetches a program. */
 export function toolOf(name) {
+  if (PROGRAMS[name].npm !== undefined) return 'npm'
   return PROGRAMS[name].conda === undefined ? 'apt-get' : 'micromamba'
 }
 
 /** Returns whether the program is there. Says why if it is not. */
 export function provide(name) {
   if (isProvided(name)) return true
-  const { debian, conda } = PROGRAMS[name]
   const [folder, tool] = [folderOf(name), toolOf(name)]
   if (spawnSync(tool, ['--version']).status !== 0) {
     console.error(`${name} is left out, because this machine has no ${tool}.`)
@@ -69,14 +71,29 @@ export function provide(name) {
   console.error(`Unpacking ${name} (${tool}) ...`)
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(dirname(folder), { recursive: true })
-  const [command, ...args] =
-    conda === undefined
-      ? [fileURLToPath(new URL('unpack-debian.sh', import.meta.url)), folder, ...debian]
-      : [tool, 'create', '--yes', '--prefix', folder, '--override-channels', '-c', 'conda-forge', ...conda]
+  const [command, ...args] = fetchCommand(PROGRAMS[name], folder)
   const { status, stdout, stderr } = spawnSync(command, args, { encoding: 'utf8', maxBuffer: 64 << 20 })
-  if (status === 0) writeStarters(folder, conda === undefined ? debianEnvironment(folder) : '')
+  if (status === 0) writeStarters(folder, tool === 'apt-get' ? debianEnvironment(folder) : '')
   else console.error(`${stdout}${stderr}${name} is left out, because ${tool} has failed: see above.`)
   return status === 0
+}
+
+function fetchCommand({ debian, conda, npm }, folder) {
+  if (debian !== undefined)
+    return [fileURLToPath(new URL('unpack-debian.sh', import.meta.url)), folder, ...debian]
+  if (npm !== undefined)
+    return ['npm', 'install', '--prefix', folder, '--ignore-scripts', '--no-audit', ...npm]
+  return [
+    'micromamba',
+    'create',
+    '--yes',
+    '--prefix',
+    folder,
+    '--override-channels',
+    '-c',
+    'conda-forge',
+    ...conda,
+  ]
 }
 
 /** The starters use relative paths, so the folder can move. `run` appears last, and so marks a complete folder. */

@@ -9,7 +9,7 @@ import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { findZooKeeper } from '../packages/testing/dist/index.js'
 import { isProvided, TEST_PROGRAMS, toolOf } from './programs.mjs'
-import { unpackedBrowser, unpackedPeers, unpackedShells } from './zookeeper.mjs'
+import { currentZooKeeper, debianHome, unpackedBrowser, unpackedPeers, unpackedShells } from './zookeeper.mjs'
 
 /** What some tests need, by the tag of those tests. `npm test` usually unpacks the programs. */
 const NEEDS = {
@@ -18,6 +18,11 @@ const NEEDS = {
     name: 'Apache ZooKeeper',
     advice:
       'install Java 11 or newer, unpack a release of Apache ZooKeeper, and set CONCLAVE_ZOOKEEPER_HOME to its folder',
+  },
+  'current-zookeeper': {
+    isAvailable: existsSync(currentZooKeeper),
+    name: 'the pinned release of Apache ZooKeeper',
+    advice: 'install Maven, and run `node scripts/ensure.mjs --current`',
   },
   'curator-and-kazoo': {
     isAvailable: findZooKeeper() !== undefined && existsSync(unpackedPeers),
@@ -58,6 +63,10 @@ const missing = Object.entries(NEEDS).filter(([, { isAvailable }]) => !isAvailab
 
 /** A test with one of these tags belongs to `test:long` whatever its file, unless it also has the tag `smoke`. */
 const HEAVY_TAGS = ['apache-zookeeper', 'curator-and-kazoo', 'browser', 'compiler', 'slow']
+/** These tests run a second time on Debian's ZooKeeper, which existing ensembles have. */
+const ON_DEBIAN = ['znodes', 'multi', 'watches', 'access-control'].map(
+  name => `test/conformance/${name}.test.ts`,
+)
 const SLOWEST_FILES = 10
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -142,7 +151,11 @@ function plannedRuns() {
     const paths = testFiles().filter(
       path => path.startsWith('test/') || /@module-tag slow|'slow'/.test(sourceOf(path)),
     )
-    return [long, { words: [...fast, `--tagsFilter=${heavy}`, ...paths], includes: isHeavy }]
+    return [
+      long,
+      { words: [...fast, `--tagsFilter=${heavy}`, ...paths], includes: isHeavy },
+      ...runsOnDebian(),
+    ]
   }
   if (args.length === 0) {
     const paths = testFiles().filter(path => mayHaveFastTests(sourceOf(path)))
@@ -153,6 +166,13 @@ function plannedRuns() {
   // A filter finds its files in any project.
   const namesProject = args.some(argument => argument.startsWith('--project'))
   return [{ words: namesProject || !args[0].startsWith('-') ? args : [...fast, ...args] }]
+}
+
+function runsOnDebian() {
+  const env = { ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome }
+  if (process.env.CONCLAVE_ZOOKEEPER_HOME === debianHome || findZooKeeper(env) === undefined) return []
+  const includes = ({ tags }) => tags.includes('apache-zookeeper')
+  return [{ words: ['--project=system', '--tagsFilter=apache-zookeeper', ...ON_DEBIAN], includes, env }]
 }
 
 function mayHaveFastTests(source) {
@@ -177,17 +197,15 @@ function testFiles() {
  * Runs vitest. Returns its files, and the failures that no single test reports: files that do not load, errors outside of
  * tests, and skipped tests.
  */
-function runTests({ words, includes = () => true }) {
+function runTests({ words, includes = () => true, env }) {
   rmSync(report, { force: true })
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
   const tags = missing.map(([tag]) => `--tagsFilter=!${tag}`)
-  const exitCode = runBinary('vitest/vitest.mjs', [
-    'run',
-    '--allowOnly=false',
-    ...reporters,
-    ...tags,
-    ...words,
-  ])
+  const exitCode = runBinary(
+    'vitest/vitest.mjs',
+    ['run', '--allowOnly=false', ...reporters, ...tags, ...words],
+    env,
+  )
   const { testResults = [], numFailedTests = 0 } = readReport()
   const files = testResults.map(({ name, assertionResults, startTime, endTime }) => ({
     path: relative(root, name),
@@ -251,8 +269,9 @@ function reportLeftOut() {
   }
 }
 
-function runBinary(path, options) {
-  return spawnSync(process.execPath, [binaryOf(path), ...options], { cwd: root, stdio: 'inherit' }).status
+function runBinary(path, options, env) {
+  return spawnSync(process.execPath, [binaryOf(path), ...options], { cwd: root, env, stdio: 'inherit' })
+    .status
 }
 
 function binaryOf(path) {

@@ -17,6 +17,7 @@ const ran = /my program runs/
 /** A use of each command, in a project where `up` runs `tasks.ts` on the embedded server in `dataFolder`. */
 export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>> {
   return {
+    hub: { args: ['--data', 'hub-data', '--port', '0'], says: /The hub serves/, isEndless: true },
     run: { args: ['./tasks.ts#countWords', '--input', 'a.txt', '--nodes', '1'], says: /"words":1/ },
     call: { args: ['countWords', '--input', '"b.txt"'], says: /"words":2/ },
     up: { args: ['--nodes', '1', '--cluster', 'second'], says: /is the leader/, isEndless: true },

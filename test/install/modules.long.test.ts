@@ -4,8 +4,8 @@ import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
 import { TOPICS } from '../architecture/entry-points.ts'
+import { packages } from '../architecture/repository.ts'
 import { root } from '../docs/examples.ts'
-import { program } from '../support/programs.ts'
 import { Project, tsc } from './project.ts'
 
 const project = new Project()
@@ -16,7 +16,7 @@ beforeAll(async () => {
   tarball = await project.pack('--no-parts')
   // TypeScript 5 is the last version in which `module: commonjs` ignores the field `exports`.
   await project.install(tarball, 'typescript@5.9.3', '@types/node@20.19.43', '@opentelemetry/api@1.9.0')
-  await project.install('--ignore-scripts', 'jest@30.5.2', 'bun@1.5.0')
+  await project.install('--ignore-scripts', 'jest@30.5.2')
 }, 900_000)
 afterAll(() => project[Symbol.asyncDispose]())
 
@@ -36,17 +36,42 @@ test('install - attw finds correct types for every entry point and module resolu
   expect(output.join('\n')).toContain('No problems found')
 })
 
-test('install - the package has its license, and its source maps lead to its sources', () => {
+test('install - the package has its license, and those of the packages that it contains', () => {
   expect(readFileSync(join(installed, 'LICENSE'), 'utf8')).toBe(readFileSync(join(root, 'LICENSE'), 'utf8'))
-  const maps = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter(name =>
-    name.endsWith('.map'),
+  const licenses = readFileSync(join(installed, 'lib/vendor/LICENSES.txt'), 'utf8')
+  const contained = packages
+    .flatMap(({ dependencies }) => dependencies)
+    .filter(name => !/^(@conclave\/|tsx$)/.test(name))
+  expect([...contained, 'preact'].filter(name => !licenses.includes(`\n${name} `))).toEqual([])
+})
+
+test('install - the package has each module that it starts by name', () => {
+  const names = packages
+    .flatMap(({ sources }) => sources)
+    .flatMap(({ text }) => text.match(/(?<=builtModule\(')[^']+/g) ?? [])
+  expect(names.length).toBeGreaterThan(0)
+  expect(
+    names.filter(name => !existsSync(join(installed, `lib/conclave/dist/${name}.js`))),
+    'List them in scripts/assemble/code.mjs',
+  ).toEqual([])
+})
+
+test('install - the package names all its code for tools that copy files without following their imports', () => {
+  const hints = readFileSync(join(installed, 'lib/shipped-files.js'), 'utf8')
+  const code = readdirSync(join(installed, 'lib'), { recursive: true, encoding: 'utf8' }).filter(path =>
+    /^(?!entries|types).*\/.*\.(c?js|json)$/.test(path),
   )
-  const lost = maps.filter(name => {
-    const { sources } = JSON.parse(readFileSync(join(installed, name), 'utf8')) as { sources: string[] }
-    return !sources.every(source => existsSync(join(installed, dirname(name), source)))
+  expect(code.filter(path => !hints.includes(`'${path}'`))).toEqual([])
+})
+
+test('install - a stack names the functions, and leads to readable lines', async () => {
+  project.write({
+    'stack.js': `import { parseConnectString } from 'conclave/client'
+      try { parseConnectString('') } catch (error) { console.log(error.stack) }`,
   })
-  expect(maps.length).toBeGreaterThan(0)
-  expect(lost).toEqual([])
+  const stack = (await project.run([process.execPath, 'stack.js'])).join('\n')
+  const [, url, line] = /at parseConnectString \((.*lib\/client.*):(\d+):\d+\)/.exec(stack)!
+  expect(readFileSync(new URL(url!), 'utf8').split('\n')[Number(line) - 1]).toMatch(/^ +\S.{0,200}$/)
 })
 
 test('install - a name has one value, whatever the entry point and the kind of import', async () => {
@@ -172,55 +197,20 @@ test('install - Jest loads the package with its default settings, and its mocks 
   expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 })
 })
 
-/** Prints what a lock, a node, a worker and a producer give. */
-const RUNTIME_FILES = {
-  'square.js': 'export const square = n => n * n',
-  'runtime.js': `
-    import { connectCluster, joinCluster, Lock } from 'conclave'
-
-    const options = { connect: process.argv[2], cluster: 'of-' + process.pid }
-    const print = work => work().then(console.log, error => console.log(error.message))
-    const cluster = await connectCluster(options)
-    const queue = cluster.queue('numbers')
-    await print(async () => (await new Lock(cluster.zk, '/runtime').acquire()).release().then(() => 'locked'))
-    await print(async () => {
-      const node = await joinCluster({ ...options, tasks: new URL('./square.js', import.meta.url), slots: 1 })
-      return (await queue.add('square', 7)).result().finally(() => node.close())
-    })
-    await print(async () => (await queue.work({ next: n => n + 1 }), 'working'))
-    await print(async () => (await queue.add('next', 1)).result())
-    await cluster.close()`,
-}
-
-async function runWith(variable: string, ...command: string[]): Promise<string[]> {
-  await using server = await EmbeddedServerProcess.start()
-  project.write(RUNTIME_FILES)
-  return await project.run(['env', variable, ...command, 'runtime.js', server.connectString])
-}
-
-test('install - Bun runs a node, a worker and a producer', async () => {
-  const builds = join(project.folder, 'node_modules/@oven')
-  const bun = join(builds, readdirSync(builds).sort()[0]!, 'bin/bun')
-  expect(await runWith('DO_NOT_TRACK=1', bun, '--no-install')).toEqual(['locked', '49', 'working', '2'])
-})
-
-test(
-  'install - Deno takes a lock, and is told why it cannot link to a cluster',
-  { tags: ['deno'] },
-  async () => {
-    const deno = [program('deno'), 'run', '--allow-all', '--no-remote']
-    const refusal: unknown = expect.stringContaining('Deno has no TLS with pre-shared keys')
-    expect(await runWith('DENO_NO_UPDATE_CHECK=1', ...deno)).toEqual(['locked', refusal, refusal, refusal])
-  },
-)
-
 test('install - the library for S3 loads only with such a store', { tags: ['seaweedfs'] }, async () => {
   await using s3 = await S3Server.start()
   await using server = await EmbeddedServerProcess.start()
   project.write({
-    's3.js': `import { createRequire } from 'node:module'
+    's3.js': `import { Session } from 'node:inspector'
       import { connectCluster } from 'conclave'
-      const isLoaded = () => Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('@aws-sdk'))
+      function isLoaded() {
+        const [session, urls] = [new Session(), []]
+        session.connect()
+        session.on('Debugger.scriptParsed', ({ params }) => urls.push(params.url))
+        session.post('Debugger.enable')
+        session.disconnect()
+        return urls.some(url => url.includes('aws-sdk'))
+      }
       const cluster = await connectCluster({ connect: process.argv[2] })
       const queue = cluster.queue('texts')
       await queue.work({ twice: text => text + text }, { valuesFolder: 'values' })

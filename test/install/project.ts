@@ -8,6 +8,9 @@ import { root } from '../docs/examples.ts'
 /** The compiler of this repository. */
 export const tsc = join(root, 'node_modules/typescript/bin/tsc')
 
+/** The variable that a package manager needs. See vitest.config.ts. */
+export const CERTIFICATES = `NODE_EXTRA_CA_CERTS=${process.env['NPM_EXTRA_CA_CERTS'] ?? ''}`
+
 /** A user's project in an empty folder outside the checkout. */
 export class Project implements AsyncDisposable {
   readonly #temporary = temporaryFolder()
@@ -53,11 +56,9 @@ export class Project implements AsyncDisposable {
   }
 
   async install(...args: string[]): Promise<void> {
-    // See vitest.config.ts.
-    const certificates = `NODE_EXTRA_CA_CERTS=${process.env['NPM_EXTRA_CA_CERTS'] ?? ''}`
     await this.run([
       'env',
-      certificates,
+      CERTIFICATES,
       'npm',
       'install',
       '--prefer-offline',

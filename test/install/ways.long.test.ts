@@ -1,4 +1,4 @@
-import { cpSync, readdirSync } from 'node:fs'
+import { cpSync, lstatSync, readdirSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '@conclave/testing'
@@ -20,19 +20,23 @@ export async function countWords(path: string) {
 
 const locally = { command: 'node_modules/.bin/conclave', folder: 'node_modules/conclave' }
 
+const packer = new Project()
+let tarball: string
+beforeAll(async () => void (tarball = await packer.pack('--no-parts')))
+afterAll(() => packer[Symbol.asyncDispose]())
+
 /** The paths are relative to the project. */
 const WAYS = [
   {
     way: 'a tarball',
     ...locally,
-    install: async (project: Project) => project.install(await project.pack('--no-parts')),
+    install: (project: Project) => project.install(tarball),
   },
   {
     way: 'a tarball, globally',
     command: '../global/bin/conclave',
     folder: '../global/lib/node_modules/conclave',
-    install: async (project: Project) =>
-      project.install('--global', '--prefix', project.beside('global'), await project.pack('--no-parts')),
+    install: (project: Project) => project.install('--global', '--prefix', project.beside('global'), tarball),
   },
   {
     way: 'a git URL',
@@ -54,7 +58,13 @@ async function commitSources(project: Project): Promise<string> {
   return clone
 }
 
-describe.each(WAYS)('install - from $way', ({ command, folder, install }) => {
+function filesIn(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(path =>
+    lstatSync(join(folder, path)).isFile(),
+  )
+}
+
+describe.each(WAYS)('install - from $way', ({ way, command, folder, install }) => {
   const project = new Project()
   const conclave = join(project.folder, command)
   const uses = usesOfCommands(defaultDataFolder(project.folder, project.env))
@@ -83,6 +93,28 @@ describe.each(WAYS)('install - from $way', ({ command, folder, install }) => {
       '{"path":"b.txt","words":2}',
     ])
     await page.getByRole('main').getByText('countWords').first().waitFor()
+  })
+
+  test('install - the library has the files of the tarball', async () => {
+    const withoutHashes = (paths: string[]) => paths.map(path => path.replace(/[A-Z\d]{8}\.js$/, '')).sort()
+    const packed = (await project.run(['tar', '-tzf', tarball])).flatMap(
+      path => /^package\/lib\/(.*)/.exec(path)?.[1] ?? [],
+    )
+    expect(withoutHashes(filesIn(join(project.folder, folder, 'lib')))).toEqual(withoutHashes(packed))
+  })
+
+  // All ways install the same files, and the job has used their only dependency.
+  if (way !== 'a tarball') return
+
+  test('install - takes at most 20 MB, 1,500 files and 20 packages', async () => {
+    const modules = join(project.folder, 'node_modules')
+    const files = filesIn(modules).map(path => lstatSync(join(modules, path)))
+    // The program of esbuild has two hard links.
+    const sizes = new Map(files.map(({ ino, size }) => [ino, size]))
+    expect([...sizes.values()].reduce((sum, size) => sum + size)).toBeLessThanOrEqual(20 * 2 ** 20)
+    expect(files.length).toBeLessThanOrEqual(1_500)
+    const [, ...installed] = await project.run(['npm', 'ls', '--all', '--parseable'])
+    expect(installed.length).toBeLessThanOrEqual(20)
   })
 
   test('install - this test uses every command', async () => {

@@ -1,0 +1,39 @@
+// Copies the manual into a package, so that an installation has the guides of its own version.
+
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, posix } from 'node:path'
+import { root } from './workspaces.mjs'
+
+/** The generated reference stays out, because the declarations and `--help` have the same text. */
+const PAGES = [
+  'README.md',
+  ...['README', 'errors', 'glossary', 'limits'].map(name => `docs/${name}.md`),
+  ...['docs/guides', 'docs/reference/rules'].flatMap(folder =>
+    readdirSync(join(root, folder)).map(name => `${folder}/${name}`),
+  ),
+]
+
+/** Matches a whole block of code too, so that nothing inside it counts as a link. */
+const CODE_OR_LINK = /^```[^]*?^```|!?\[([^[\]]*)\]\((?!\w+:)([^)#\s]+)[^)\s]*\)/gm
+
+export function copyManual(folder) {
+  for (const page of PAGES) {
+    const text = readFileSync(join(root, page), 'utf8')
+    mkdirSync(dirname(join(folder, page)), { recursive: true })
+    writeFileSync(join(folder, page), withoutPadding(withoutDeadLinks(text, page)))
+  }
+}
+
+/** Replaces each link that leaves the package by the path of its target. */
+function withoutDeadLinks(text, page) {
+  return text.replace(CODE_OR_LINK, (whole, label, path) => {
+    if (path === undefined) return whole
+    const target = posix.join(posix.dirname(page), path)
+    return PAGES.includes(target) ? whole : `${label} (\`${target}\` in the repository)`
+  })
+}
+
+/** The spaces that align tables take much room, and change nothing in a rendered page. */
+function withoutPadding(text) {
+  return text.replace(/^\|.*/gm, row => row.replace(/ {2,}/g, ' ').replace(/-{4,}/g, '---'))
+}
