@@ -69,6 +69,18 @@ groups:
           summary: '{{ $labels.task }} has new dead letters in {{ $labels.queue }}, {{ $value }} in all.'
           runbook_url: docs/guides/alerts.md#conclavenewdeadletters
 
+      - alert: ConclaveManyRetries
+        expr: |
+          max by (job, queue, task) (increase(conclave_queue_retries_total[15m])) >= 5
+          unless
+          max by (job, queue, task) (increase(conclave_queue_ended_total{outcome="succeeded"}[15m]))
+            > max by (job, queue, task) (increase(conclave_queue_retries_total[15m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.task }} in {{ $labels.queue }}, or one of its steps, is retried more often than it succeeds.'
+          runbook_url: docs/guides/alerts.md#conclavemanyretries
+
       - alert: ConclaveTaskStalled
         expr: max by (job, queue, task) (conclave_queue_stalled) > 0
         for: 5m
@@ -105,3 +117,20 @@ groups:
         annotations:
           summary: Stored records of {{ $labels.job }} are damaged.
           runbook_url: docs/guides/alerts.md#conclavedamage
+
+      # This suits hourly backups. A restore or an upgrade gets an hour for its first backup.
+      - alert: ConclaveBackupOld
+        expr: min by (job) (last_over_time(conclave_backup_age_seconds[5m])) > 2 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }} has had no whole backup for {{ $value | humanizeDuration }}.'
+          runbook_url: docs/guides/alerts.md#conclavebackupold
+
+      - alert: ConclaveCertificateExpiring
+        expr: min by (job, certificate) (conclave_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate {{ $labels.certificate }} of {{ $labels.job }} expires within 14 days, or cannot be read.
+          runbook_url: docs/guides/alerts.md#conclavecertificateexpiring

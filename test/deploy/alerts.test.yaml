@@ -162,6 +162,24 @@ tests:
               runbook_url: docs/guides/alerts.md#conclavenewdeadletters
       - { eval_time: 46m, alertname: ConclaveNewDeadLetters }
 
+  - name: retries absorb an outage, and later only a few failures
+    interval: 1m
+    input_series:
+      - series: 'conclave_queue_retries_total{job="shop", instance="a", queue="mails", task="send"}'
+        values: 0+1x60
+      - series: 'conclave_queue_ended_total{job="shop", instance="a", queue="mails", task="send", outcome="succeeded"}'
+        values: 0x29 0+10x30
+    alert_rule_test:
+      - { eval_time: 9m, alertname: ConclaveManyRetries }
+      - eval_time: 11m
+        alertname: ConclaveManyRetries
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, queue: mails, task: send }
+            exp_annotations:
+              summary: 'send in mails, or one of its steps, is retried more often than it succeeds.'
+              runbook_url: docs/guides/alerts.md#conclavemanyretries
+      - { eval_time: 35m, alertname: ConclaveManyRetries }
+
   - name: old dead letters are not new after an outage, or on a new gateway
     interval: 1m
     input_series:
@@ -289,3 +307,38 @@ tests:
             exp_annotations:
               summary: 'Stored records of shop are damaged.'
               runbook_url: docs/guides/alerts.md#conclavedamage
+
+  - name: backups stop, and then succeed again
+    interval: 1m
+    input_series:
+      - {
+          series: 'conclave_backup_age_seconds{job="shop", instance="a"}',
+          values: 0+60x150 stale 9120+60x40 0,
+        }
+    alert_rule_test:
+      - { eval_time: 180m, alertname: ConclaveBackupOld }
+      - eval_time: 181m
+        alertname: ConclaveBackupOld
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop }
+            exp_annotations:
+              summary: 'shop has had no whole backup for 3h 1m 0s.'
+              runbook_url: docs/guides/alerts.md#conclavebackupold
+      - { eval_time: 193m, alertname: ConclaveBackupOld }
+
+  - name: one of two gateways has a certificate with 14 days left
+    interval: 1m
+    input_series:
+      - series: 'conclave_certificate_expiry_timestamp_seconds{job="shop", instance="a", certificate="client"}'
+        values: 1209600x11
+      - series: 'conclave_certificate_expiry_timestamp_seconds{job="shop", instance="b", certificate="client"}'
+        values: 9999999x11
+    alert_rule_test:
+      - { eval_time: 10m, alertname: ConclaveCertificateExpiring }
+      - eval_time: 11m
+        alertname: ConclaveCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, certificate: client }
+            exp_annotations:
+              summary: 'The certificate client of shop expires within 14 days, or cannot be read.'
+              runbook_url: docs/guides/alerts.md#conclavecertificateexpiring

@@ -15,7 +15,7 @@ const CHART = 'deploy/helm/conclave'
 const KINDS = 'statefulsets,deployments,cronjobs,jobs,secrets,configmaps,pdb,networkpolicies,pvc'
 const SLOWLY = { everyMs: 1_000, timeoutMs: 120_000 }
 
-const guide = (text: string): string => blockOf('kubernetes', text).trim()
+const guide = (text: string): string => blockOf('kubernetes-nodes', text).trim()
 const INSTALL = guide('storageClass=nfs')
 const decode = (text: string): string => Buffer.from(text, 'base64').toString()
 const certificateOf = secret => new X509Certificate(decode(secret.data['tls.crt']))
@@ -108,7 +108,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     const first = await secrets()
     expect(first).toHaveLength(7)
     await namespace.run(
-      `${guide('podMonitor')}\n${guide('autoscaling')} --set nodes.memory=1000Mi,nodes.cpu=2.5 \\
+      `${blockOf('kubernetes', 'podMonitor')}\n${guide('autoscaling')} --set nodes.memory=1000Mi,nodes.cpu=2.5 \\
         --set 'nodes.env[0].name=CONCLAVE_LOG_FORMAT,nodes.env[0].value=text'`,
     )
     const objects = await namespace.objects(
@@ -120,7 +120,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     expect(env.filter(({ name }) => name === 'CONCLAVE_LOG_FORMAT')).toMatchObject([{ value: 'text' }])
     expect(env).toContainEqual({ name: 'NODE_OPTIONS', value: '--max-old-space-size=750' })
     expect(objects['PodMonitor/shop-gateway'].metadata.labels.release).toBe('prometheus')
-    expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules).toHaveLength(10)
+    expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules).toHaveLength(13)
     expect(objects['ConfigMap/shop-dashboard'].data['conclave.json']).toBe(
       readText('deploy/monitoring/dashboard.json'),
     )
@@ -188,7 +188,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     const namespace = await server.namespace('values')
     const render = (values: string, name = 'shop') =>
       namespace.run(`helm template ${name} ${CHART} --set secrets.create=false,image=shop:1,${values}`)
-    await expect(render('image=')).rejects.toThrow('Name the image with your tasks')
+    await expect(render('image=')).rejects.toThrow('--set hub.image=')
     await expect(render('node.replicas=2')).rejects.toThrow("'node' not allowed")
     await expect(render('nodes.memory=3G')).rejects.toThrow('/nodes/memory')
     await expect(render('zookeeper.replicas=2')).rejects.toThrow('/zookeeper/replicas')
@@ -310,6 +310,13 @@ describe('chart', { tags: ['kubernetes'] }, () => {
       await runJob('backup-now')
       const backup = /The backup is (\S+)\./.exec(await runJob('backup-now'))![1]!
       expect(readdirSync(sandboxes.volume('shop-backup'))).toEqual([backup])
+
+      const { body: metrics } = await ask('prometheus', '/metrics')
+      expect(metrics).toMatch(/^conclave_backup_age_seconds \d/m)
+      for (const label of ['gateway', 'client', 'zookeeper.crt', 'quorum.crt', 'quorum-authority.crt']) {
+        const { validTo } = certificateOf(objects[`Secret/shop-${label.replace('.crt', '')}`])
+        expect(metrics).toContain(`{certificate="${label}"} ${Date.parse(validTo) / 1_000}\n`)
+      }
 
       await Promise.all([servers[1]!.process.kill(), servers[2]!.process.kill()])
       for (const pod of [servers[0]!, node, gateway]) {

@@ -30,7 +30,7 @@ test(
   { tags: ['compose', 'root'] },
   async ({ onTestFailed }) => {
     await using folder = temporaryFolder()
-    const { services, configs } = await configAfter(blockOf('compose', 'umask'), folder.path)
+    const { services, configs } = await configAfter(blockOf('compose', 'openssl rand'), folder.path)
     expect(Object.values(services).flatMap(({ ports = [] }) => ports)).toMatchObject([
       { host_ip: '127.0.0.1', target: 8080 },
     ])

@@ -52,9 +52,9 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     const output = await shell(
       `${promtool} check rules ${RULES}\n${promtool} test rules test/deploy/alerts.test.yaml`,
     )
-    expect(output).toContain('10 rules found')
+    expect(output).toContain('13 rules found')
     const firing = readText('test/deploy/alerts.test.yaml').matchAll(/alertname: (\w+)\s+exp_alerts/g)
-    expect(new Set([...firing].map(([, name]) => name)).size).toBe(10)
+    expect(new Set([...firing].map(([, name]) => name)).size).toBe(13)
   })
 
   test('monitoring - each query finds what happens in a real cluster', { tags: ['kubernetes'] }, async () => {
@@ -128,7 +128,7 @@ describe('monitoring', { tags: ['promtool'] }, () => {
 
     const advice = readText('docs/guides/alerts.md').match(/(?<=`conclave )(status|nodes|queues)[^`]*/g)!
     for (const command of new Set(advice)) {
-      const id = command.includes('cancel') ? stalled.id : hopeless.id
+      const id = command.includes('discard') ? hopeless.id : stalled.id
       const filledIn = command.replace('QUEUE', 'failing').replace('ID', id)
       await shell(`${CONCLAVE}${filledIn} --cluster shop --connect ${scene.connect}`)
     }

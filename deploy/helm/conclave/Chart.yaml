@@ -1,6 +1,6 @@
 apiVersion: v2
 name: conclave
-description: A Conclave cluster with Apache ZooKeeper, your nodes, the gateway, a store and backups
+description: Three Conclave hubs, or your nodes on Apache ZooKeeper, with a store and backups
 type: application
 version: 0.5.0
 appVersion: 0.5.0

@@ -1,9 +1,35 @@
-# Required: your image, with Node.js, your tasks and the package conclave. See deploy/Dockerfile.
+# Three hubs, to which your applications connect. docs/guides/kubernetes.md has the steps.
+hub:
+  # Required: an image from deploy/hub/Dockerfile.
+  image: ''
+  cpu: 0.5
+  # Only for a quota on limits.cpu, like each `cpuLimit`. Be generous: a throttled process can lose its session.
+  cpuLimit: null
+  # The request and the limit. The limits of the cluster follow from it.
+  memory: 2Gi
+  # Each hub's volume holds an hour of writes, and one backup on its way to S3.
+  size: 20Gi
+  storageClass: ''
+  # Such as s3://other-bucket/shop. Default: store.s3.url, or else the volume of `backup`.
+  backupUrl: ''
+  backupEvery: 1h
+  # More flags of `conclave hub`, such as [--worker-timeout=1m].
+  args: []
+  envFrom: []
+  # Of the dashboard. Write '::' where pods have only IPv6 addresses.
+  listenAddress: 0.0.0.0
+  # With false, hubs may share a machine, and its loss may stop the cluster.
+  separateMachines: true
+  nodeSelector: {}
+  tolerations: []
+
+# In the place of hub.image: your image from deploy/Dockerfile. The chart then runs it as nodes on an ensemble, without hubs.
+# Only then do `nodes`, `autoscaling`, `zookeeper`, `gateway` and `restore` apply. See docs/guides/kubernetes-nodes.md.
 image: ''
 imagePullSecrets: []
 # Conclave's command, from the working folder of the image.
 conclave: node_modules/conclave/bin/conclave.js
-# The name of the cluster. Default: the name of the release.
+# The name of the cluster. Default: `default` with hubs, and otherwise the name of the release.
 cluster: ''
 # The user and the group of all pods. Both the image of Node.js and that of ZooKeeper have this user.
 user: 1000
@@ -22,6 +48,7 @@ nodes:
   envFrom: []
   # The requested cores. A node has one slot for each, unless you set `slots`.
   cpu: 2
+  cpuLimit: null
   slots: null
   # The request and the limit. The heap gets three quarters. The default holds the leader of a cluster at all its limits.
   memory: 3Gi
@@ -46,7 +73,7 @@ autoscaling:
   targetAgeSeconds: 30
 
 zookeeper:
-  image: zookeeper:3.8.5
+  image: zookeeper:3.9.6
   # From the working folder of the image. The image also needs bash and openssl.
   classPath: /conf:lib/*
   # 3 servers survive the loss of one, and 5 the loss of two. An upgrade cannot change the number.
@@ -54,6 +81,7 @@ zookeeper:
   # Confirms a new installation with another number of servers. See "Change the number of servers" in the guide.
   formerReplicas: 0
   cpu: 1
+  cpuLimit: null
   # The request and the limit. The heap gets two thirds. The default holds one cluster at all its limits.
   memory: 6Gi
   size: 20Gi
@@ -66,6 +94,7 @@ zookeeper:
 gateway:
   replicas: 2
   cpu: 0.1
+  cpuLimit: null
   memory: 512Mi
   # Write '::' where pods have only IPv6 addresses.
   listenAddress: 0.0.0.0
@@ -94,11 +123,13 @@ store:
     # Or an account with a role for the bucket. The nodes use it unless they have their own.
     serviceAccountName: ''
 
+# Hubs use `enabled`, `keep` and the volume. They share it with the store's access mode, and by default with its class.
 backup:
   enabled: true
   schedule: '17 * * * *'
-  # How many backups stay.
+  # How many backups stay, if the volume holds that many.
   keep: 48
+  cpuLimit: null
   memory: 2Gi
   size: 100Gi
   # Choose storage that does not fail together with that of the servers.
@@ -119,15 +150,15 @@ secrets:
   authority: ''
   # How long new certificates are valid.
   days: 730
-  # Raise this number to renew the certificates.
+  # Raise this number to renew the certificates, or for each step of a change of the hubs' secret.
   generation: 1
 
 # Pods of this namespace with the label conclave-client/RELEASE=true may always connect. Each list takes peers of a NetworkPolicy.
 networkPolicy:
   enabled: true
-  # Who else may reach the servers and the nodes.
+  # Who else may reach the servers and the nodes. Hubs admit their whole namespace, and these.
   clients: []
-  # Who else may reach the gateway.
+  # Who else may reach the gateway, or the dashboard of the hubs.
   gatewayClients: []
 
 monitoring:

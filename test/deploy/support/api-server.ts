@@ -12,7 +12,7 @@ const CUSTOM_KINDS = [
   ['monitoring.coreos.com', 'v1', 'PrometheusRule'],
 ] as const
 
-/** A real `kube-apiserver` with its etcd, on the loopback address. No controller and no kubelet acts on its objects. */
+/** A real `kube-apiserver` with its etcd, on the loopback address. No kubelet acts on its objects. */
 export class ApiServer implements AsyncDisposable {
   readonly #folder = new TemporaryFolder()
   readonly #token = randomUUID()
@@ -55,6 +55,18 @@ export class ApiServer implements AsyncDisposable {
     if (!server.isRunning) throw new Error(server.stderr)
     await admin.create(CUSTOM_KINDS.map(definitionOf))
     await admin.run('kubectl wait --for=condition=Established --timeout=120s crd --all')
+  }
+
+  /** Starts the controllers that create pods, count quotas and scale. They open no port. */
+  startControllers(): TestProcess {
+    return this.#run('kube-controller-manager', {
+      kubeconfig: this.#path('default.config'),
+      controllers:
+        'deployment,replicaset,statefulset,job,resourcequota,horizontalpodautoscaling,garbagecollector',
+      'secure-port': 0,
+      'leader-elect': false,
+      'horizontal-pod-autoscaler-sync-period': '1s',
+    })
   }
 
   /** Creates a namespace that admits only pods of the standard `restricted`. */

@@ -10,6 +10,7 @@ export class Pod {
   process!: TestProcess
   readonly #sandboxes: Sandboxes
   readonly #spec
+  readonly #objects
   readonly #volumes = new Map<string, string>()
 
   constructor(sandboxes: Sandboxes, objects, workload: string, name: string) {
@@ -17,6 +18,7 @@ export class Pod {
     this.name = name
     this.#sandboxes = sandboxes
     this.#spec = template.spec
+    this.#objects = objects
     for (const { metadata } of volumeClaimTemplates)
       this.#volumes.set(metadata.name, sandboxes.volume(`${metadata.name}-${name}`))
     for (const { name: volume, persistentVolumeClaim } of this.#spec.volumes)
@@ -26,7 +28,14 @@ export class Pod {
 
   /** Writes the files of its Secrets and ConfigMaps. */
   updateFiles(objects): void {
-    for (const { name, secret, configMap } of this.#spec.volumes) {
+    for (const { name, secret, configMap, projected } of this.#spec.volumes) {
+      for (const { secret: part } of projected?.sources ?? [])
+        for (const { key, path } of part.items)
+          writeFileSync(
+            join(this.#volumes.get(name)!, path),
+            objects[`Secret/${part.name}`].data[key],
+            'base64',
+          )
       const source = secret ? `Secret/${secret.secretName}` : configMap && `ConfigMap/${configMap.name}`
       for (const [key, text] of Object.entries<string>(source ? objects[source].data : {})) {
         const file = join(this.#volumes.get(name)!, key)
@@ -71,18 +80,24 @@ export class Pod {
     return (await this.#sandboxes.request(this.name, url, '--insecure')).status === 200
   }
 
-  #run({ image, command, args = [], env: variables, volumeMounts }): TestProcess {
+  #run({ image, command, args = [], env: variables, envFrom = [], volumeMounts }): TestProcess {
     const fields = { 'metadata.name': this.name, 'status.podIP': this.#sandboxes.addressOf(this.name) }
-    const env = Object.fromEntries(
-      variables.map(({ name, value, valueFrom }) => [name, value ?? fields[valueFrom.fieldRef.fieldPath]]),
-    )
+    const secretOf = ({ name }): Record<string, string> => this.#objects[`Secret/${name}`].data
+    const valueOf = ({ fieldRef, secretKeyRef }): string =>
+      fieldRef ? fields[fieldRef.fieldPath] : atob(secretOf(secretKeyRef)[secretKeyRef.key]!)
+    const env = Object.fromEntries([
+      ...envFrom.flatMap(({ secretRef }) =>
+        Object.entries(secretOf(secretRef)).map(([name, data]) => [name, atob(data)]),
+      ),
+      ...variables.map(({ name, value, valueFrom }) => [name, value ?? valueOf(valueFrom)]),
+    ])
     const mounts = volumeMounts.map(({ name, mountPath, readOnly }): Mount => ({
       source: this.#volumes.get(name)!,
       target: mountPath,
       isWritable: !readOnly,
     }))
     return this.#sandboxes.start(this.name, {
-      image: image.startsWith('zookeeper:') ? 'zookeeper' : 'node',
+      image: image.startsWith('zookeeper:') ? 'zookeeper' : image.includes('/hub:') ? 'hub' : 'node',
       command: [...command, ...args].map(text =>
         text.replaceAll(/\$\((\w+)\)/g, (all, name) => env[name] ?? all),
       ),

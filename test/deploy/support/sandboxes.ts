@@ -27,10 +27,12 @@ export interface Mount {
 /** What a container would run. */
 export interface Program {
   /** This machine's own programs stand in for the images. */
-  readonly image: 'node' | 'zookeeper'
+  readonly image: 'node' | 'zookeeper' | 'hub'
   readonly command: readonly string[]
   readonly env: Readonly<Record<string, string>>
   readonly mounts: readonly Mount[]
+  /** The program is the first process of a new pid namespace. End it with `kill` of its host. */
+  readonly hasOwnPids?: boolean
 }
 
 /**
@@ -38,20 +40,22 @@ export interface Program {
  * read-only system and its mounts. The mounts exist only in the mount namespace of that process.
  */
 export class Sandboxes implements AsyncDisposable {
+  /** Their numbers follow the order of the names. */
+  readonly hosts: Hosts
   readonly #folder = new TemporaryFolder()
   readonly #names: readonly string[]
-  readonly #hosts: Hosts
   readonly #processes: TestProcess[] = []
 
-  /** Each name resolves to a host. Its first label identifies it. */
+  /** Each name resolves to a host. Its first label identifies it, and aliases may follow after spaces. */
   constructor(names: readonly string[]) {
     this.#names = names
-    this.#hosts = new Hosts(names.length)
+    this.hosts = new Hosts(names.length)
     const app = this.volume('app')
-    mkdirSync(join(app, 'node_modules'))
+    mkdirSync(join(app, 'node_modules/.bin'), { recursive: true })
+    symlinkSync('../conclave/bin/conclave.js', join(app, 'node_modules/.bin/conclave'))
     symlinkSync('/conclave/packages/conclave', join(app, 'node_modules/conclave'))
     copyFileSync(new URL('tasks.js', import.meta.url), join(app, 'tasks.js'))
-    writeFileSync(join(app, 'worker.js'), blockOf('kubernetes', '// worker.js'))
+    writeFileSync(join(app, 'worker.js'), blockOf('kubernetes-nodes', '// worker.js'))
     writeFileSync(join(app, 'package.json'), '{ "type": "module" }')
   }
 
@@ -67,7 +71,7 @@ export class Sandboxes implements AsyncDisposable {
     return path
   }
 
-  start(host: string, { image, command, env, mounts }: Program): TestProcess {
+  start(host: string, { image, command, env, mounts, hasOwnPids }: Program): TestProcess {
     const top = this.#newRoot()
     const { folder, mounts: imageMounts, env: imageEnv } = this.#image(image)
     const lines = [`mount --bind ${quote(top)} ${quote(top)}`]
@@ -84,7 +88,13 @@ export class Sandboxes implements AsyncDisposable {
     )
     const variables = Object.entries({ ...imageEnv, ...env }).map(([name, value]) => `${name}=${value}`)
     const inside = ['env', '-i', '-C', folder, ...variables, ...command]
-    return this.#track(host, ['unshare', '--mount', 'sh', '-ec', lines.join('\n'), 'sh', ...inside])
+    const pids = hasOwnPids ? ['--pid', '--fork', '--mount-proc'] : []
+    return this.#track(host, ['unshare', '--mount', ...pids, 'sh', '-ec', lines.join('\n'), 'sh', ...inside])
+  }
+
+  /** Kills all programs of a host. */
+  kill(host: string): void {
+    for (const pid of this.hosts.processesOn(this.#indexOf(host))) tryToKill(pid)
   }
 
   /** Sends a request with `curl` from a host. The status is 0 without an answer. */
@@ -105,15 +115,15 @@ export class Sandboxes implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     // Programs have children, which would keep the pipes open.
-    for (const host of this.#names.keys()) for (const pid of this.#hosts.processesOn(host)) tryToKill(pid)
+    for (const host of this.#names.keys()) for (const pid of this.hosts.processesOn(host)) tryToKill(pid)
     await Promise.all(this.#processes.map(each => each.kill()))
-    this.#hosts[Symbol.dispose]()
+    this.hosts[Symbol.dispose]()
     await this.#folder.remove()
   }
 
   #track(host: string, command: readonly string[]): TestProcess {
     const name = `${host} ${command[0] === 'curl' ? 'curl' : command.slice(-3).join(' ')}`
-    const started = this.#hosts.start(this.#indexOf(host), command, { hostName: host, name })
+    const started = this.hosts.start(this.#indexOf(host), command, { hostName: host, name })
     this.#processes.push(started)
     return started
   }
@@ -132,13 +142,18 @@ export class Sandboxes implements AsyncDisposable {
   }
 
   #image(image: Program['image']): Pick<Program, 'mounts' | 'env'> & { readonly folder: string } {
+    if (image === 'hub') {
+      const [node, java] = [this.#image('node'), this.#image('zookeeper')]
+      const env = { ...java.env, ...node.env, CONCLAVE_ZOOKEEPER_HOME: java.folder }
+      return { folder: node.folder, mounts: [...node.mounts, ...java.mounts], env }
+    }
     if (image === 'node') {
       const mounts = [
         { source: process.execPath, target: '/node/node' },
         { source: root, target: '/conclave' },
         { source: this.volume('app'), target: '/app' },
       ]
-      return { folder: '/app', mounts, env: { PATH: '/node:/usr/bin:/bin' } }
+      return { folder: '/app', mounts, env: { PATH: '/app/node_modules/.bin:/node:/usr/bin:/bin' } }
     }
     const home = process.env['CONCLAVE_ZOOKEEPER_HOME']
     const mount = home

@@ -2,17 +2,21 @@
 //
 //   wait-for-quorum           waits until the servers accept a session
 //   wait-for-cluster          waits until a node has created the cluster
-//   back-up KEEP              saves the cluster and its store in a new folder, and keeps the newest KEEP folders
+//   back-up KEEP              saves the cluster and its store in a new folder, and keeps the newest KEEP folders, or as many as fit
 //   restore NAME [FLAG...]    restores the folder NAME, with flags of `conclave restore`
 
 import { spawnSync } from 'node:child_process'
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 
 const BACKUPS = '/backups'
 const DRAFT = '.unfinished-'
 const DAY_MS = 86_400_000
+/** A draft that has not grown for this long counts as dead when the volume is full. */
+const IDLE_MS = 600_000
+/** The expected size of a backup, as a multiple of the last one. */
+const GROWTH = 1.25
 const FILE = 'cluster.backup'
 const NAME = /^\d{4}-\d\d-\d\dT\d{6}Z$/
 
@@ -26,18 +30,59 @@ async function backUp(keep) {
   const earlier = await backups()
   if (earlier.includes(nameAt(Date.now()))) await setTimeout(1_100)
   const name = nameAt(Date.now())
-  await removeOldDrafts()
-  const draft = join(BACKUPS, DRAFT + name)
-  await mkdir(draft)
-  try {
-    if (!succeeds('backup', CLUSTER, join(draft, FILE))) throw new Error('the backup has failed: see above')
-    await rename(draft, join(BACKUPS, name))
-    await syncFolder(BACKUPS)
-  } finally {
-    await remove(draft)
+  for (const draft of await idleDrafts(DAY_MS)) await remove(join(BACKUPS, draft))
+  // The newest backup stays until the next one is whole.
+  const spare = [...(await idleDrafts(IDLE_MS)), ...earlier.slice(0, -1)]
+  const neededBytes = earlier.length === 0 ? 0 : (await measure(earlier.at(-1))).bytes * GROWTH
+  while ((spare.length > 0 && (await isShortOf(neededBytes))) || !(await writeIfRoom(name))) {
+    if (spare.length === 0) throw new Error('the volume cannot hold two backups: enlarge it')
+    process.stderr.write(`The volume is too small for ${keep} backups, so ${spare[0]} is deleted.\n`)
+    await remove(join(BACKUPS, spare.shift()))
   }
   for (const old of [...earlier, name].slice(0, -Number(keep))) await remove(join(BACKUPS, old))
   process.stdout.write(`The backup is ${name}.\n`)
+}
+
+/** Resolves to `false` if the volume is full. */
+async function writeIfRoom(name) {
+  const draft = join(BACKUPS, DRAFT + name)
+  try {
+    await mkdir(draft)
+  } catch (error) {
+    if (error.code === 'ENOSPC') return false
+    throw error
+  }
+  try {
+    const { status, stderr } = conclave(['backup', CLUSTER, join(draft, FILE)], 'pipe')
+    process.stderr.write(stderr)
+    // Some versions of Node.js know EDQUOT only by its number.
+    if (status !== 0 && /cannot be written to .*(ENOSPC|EDQUOT|error -122)/.test(stderr)) return false
+    if (status !== 0) throw new Error('the backup has failed: see above')
+    await rename(draft, join(BACKUPS, name))
+    await syncFolder(BACKUPS)
+    return true
+  } finally {
+    await remove(draft)
+  }
+}
+
+/** Some network file systems always report 0. There, only a failed write proves a shortage. */
+async function isShortOf(bytes) {
+  const { bavail, bsize } = await statfs(BACKUPS).catch(() => ({ bavail: 0 }))
+  return bavail > 0 && bavail * bsize < bytes
+}
+
+/** The size of a folder's files, and the time of its last change. Another backup may delete them meanwhile. */
+async function measure(name) {
+  const files = await readdir(join(BACKUPS, name)).catch(() => [])
+  const gone = { size: 0, mtimeMs: Date.now() }
+  const stats = await Promise.all(
+    ['.', ...files].map(file => stat(join(BACKUPS, name, file)).catch(() => gone)),
+  )
+  return {
+    bytes: stats.reduce((sum, { size }) => sum + size, 0),
+    changedMs: Math.max(...stats.map(({ mtimeMs }) => mtimeMs)),
+  }
 }
 
 function nameAt(timeMs) {
@@ -45,10 +90,11 @@ function nameAt(timeMs) {
 }
 
 /** A backup that is killed leaves its draft. A recent draft may belong to a backup that still runs. */
-async function removeOldDrafts() {
-  const limit = DRAFT + nameAt(Date.now() - DAY_MS)
+async function idleDrafts(idleMs) {
+  const names = []
   for (const name of await readdir(BACKUPS))
-    if (name.startsWith(DRAFT) && name < limit) await remove(join(BACKUPS, name))
+    if (name.startsWith(DRAFT) && (await measure(name)).changedMs < Date.now() - idleMs) names.push(name)
+  return names
 }
 
 function remove(folder) {
@@ -78,9 +124,12 @@ async function backups() {
 }
 
 function succeeds(...args) {
-  return (
-    spawnSync(process.execPath, [process.env.CONCLAVE_COMMAND, ...args], { stdio: 'inherit' }).status === 0
-  )
+  return conclave(args, 'inherit').status === 0
+}
+
+function conclave(args, stderr) {
+  const options = { stdio: ['inherit', 'inherit', stderr], encoding: 'utf8', maxBuffer: Infinity }
+  return spawnSync(process.execPath, [process.env.CONCLAVE_COMMAND, ...args], options)
 }
 
 const CHORES = {

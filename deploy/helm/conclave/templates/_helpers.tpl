@@ -19,7 +19,7 @@ labels:
 {{- end }}
 
 {{- define "conclave.cluster" -}}
-{{ .Values.cluster | default .Release.Name }}
+{{ .Values.cluster | default (include "conclave.hasHubs" . | empty | ternary .Release.Name "default") }}
 {{- end }}
 
 {{/* The names of the servers, separated by spaces. */}}
@@ -35,11 +35,14 @@ labels:
 {{ mul (regexFind "[0-9]+" . | atoi) (hasSuffix "Gi" . | ternary 1024 1) }}
 {{- end }}
 
-{{/* Takes values with `cpu` and `memory`. There is no limit of CPU, because a throttled process loses its session. */}}
+{{/* Takes values with `cpu`, `cpuLimit` and `memory`. */}}
 {{- define "conclave.container" -}}
+{{- if and .cpuLimit (lt (float64 .cpuLimit) (float64 (.cpu | default 0.1))) -}}
+  {{- fail (printf "A cpuLimit of %v is below the %v cores that its pods request" .cpuLimit (.cpu | default 0.1)) -}}
+{{- end -}}
 resources:
   requests: { cpu: {{ .cpu | default 0.1 | quote }}, memory: {{ .memory }} }
-  limits: { memory: {{ .memory }} }
+  limits: { {{ with .cpuLimit }}cpu: {{ quote . }}, {{ end }}memory: {{ .memory }} }
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
@@ -80,8 +83,17 @@ topologySpreadConstraints:
   {{- end }}
 {{- end }}
 
+{{- define "conclave.separateMachines" -}}
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {{- include "conclave.selector" . | nindent 12 }}
+{{- end }}
+
 {{- define "conclave.image" -}}
-image: {{ required "Name the image with your tasks: --set image=REPOSITORY:TAG" .Values.image | quote }}
+image: {{ .Values.image | quote }}
 {{- end }}
 
 {{/* The variables of each container of Conclave. Takes (list $ MEMORY). */}}

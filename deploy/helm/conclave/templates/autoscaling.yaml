@@ -1,4 +1,4 @@
-{{- if .Values.autoscaling.enabled }}
+{{- if and (not (include "conclave.hasHubs" .)) .Values.autoscaling.enabled }}
 {{- $own := .Values.autoscaling }}
 {{- $job := $own.job | default (printf "%s/%s-gateway" .Release.Namespace .Release.Name) | printf "{job=%q}" }}
 {{- if gt (int $own.minReplicas) (int $own.maxReplicas) }}

@@ -1,5 +1,6 @@
-{{- if .Values.backup.enabled }}
+{{- if and (not (include "conclave.hasHubs" .)) .Values.backup.enabled }}
 {{- $own := .Values.backup }}
+{{- include "conclave.checkSchedule" $own.schedule }}
 {{- range $name := list "backup" "restore" }}
 {{- $isBackup := eq $name "backup" }}
 ---

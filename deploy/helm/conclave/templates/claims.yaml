@@ -1,6 +1,14 @@
 {{- range $name := list "store" "backup" }}
 {{- $own := index $.Values $name }}
+{{- if and (eq $name "backup") (include "conclave.hasHubs" $) }}
+  {{- /* All hubs mount this volume, as they mount the store. */}}
+  {{- $own = deepCopy $own }}
+  {{- $_ := set $own "enabled" (eq (include "conclave.hubBackups" $) "/backups") }}
+  {{- $_ := set $own "accessMode" $.Values.store.accessMode }}
+  {{- $_ := set $own "storageClass" ($own.storageClass | default $.Values.store.storageClass) }}
+{{- end }}
 {{- if and $own.enabled (not $own.existingClaim) }}
+{{- include "conclave.checkClaim" (list $ $name $own) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,3 +1,4 @@
+{{- if not (include "conclave.hasHubs" .) }}
 {{- $own := .Values.gateway }}
 {{- $self := list $ "gateway" }}
 apiVersion: v1
@@ -10,9 +11,12 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{- include "conclave.metadata" $self | nindent 2 }}
+metadata:
+  {{- include "conclave.metadata" $self | nindent 2 }}
+  annotations:
+    conclave/replicas: {{ printf "'%v'" $own.replicas }}
 spec:
-  replicas: {{ $own.replicas }}
+  {{- include "conclave.replicas" (append $self $own.replicas) | nindent 2 }}
   selector:
     matchLabels: {{- include "conclave.selector" $self | nindent 6 }}
   template:
@@ -33,7 +37,10 @@ spec:
             - --tls-cert=/etc/conclave/tls/tls.crt
             - --tls-key=/etc/conclave/tls/tls.key
             - --tokens=/etc/conclave/tokens/tokens.json
-          env: {{- include "conclave.env" (list $ $own.memory) | nindent 12 }}
+          env:
+            {{- include "conclave.env" (list $ $own.memory) | nindent 12 }}
+            # An image with 0.4.0 ignores this variable, but would refuse the flag.
+            - { name: CONCLAVE_CERTIFICATES, value: /etc/conclave/certificates }
           {{- include "conclave.envFrom" (list $ list) | nindent 10 }}
           ports:
             - { name: https, containerPort: 8443 }
@@ -48,10 +55,21 @@ spec:
             {{- include "conclave.mounts" . | nindent 12 }}
             - { name: tls, mountPath: /etc/conclave/tls, readOnly: true }
             - { name: tokens, mountPath: /etc/conclave/tokens, readOnly: true }
+            - { name: certificates, mountPath: /etc/conclave/certificates, readOnly: true }
       volumes:
         {{- include "conclave.volumes" . | nindent 8 }}
         - { name: tls, secret: { secretName: {{ .Release.Name }}-gateway, defaultMode: 0440 } }
         - { name: tokens, secret: { secretName: {{ .Release.Name }}-tokens, defaultMode: 0440 } }
+        # For the metrics of their expiry. The gateway gets none of the servers' keys.
+        - name: certificates
+          projected:
+            sources:
+              {{- range list "zookeeper" "quorum" }}
+              - secret:
+                  name: {{ $.Release.Name }}-{{ . }}
+                  items: [{ key: tls.crt, path: {{ . }}.crt }, { key: ca.crt, path: {{ . }}-authority.crt }]
+              {{- end }}
 ---
 {{ include "conclave.budget" $self }}
   unhealthyPodEvictionPolicy: AlwaysAllow
+{{- end }}

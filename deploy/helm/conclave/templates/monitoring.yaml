@@ -1,26 +1,33 @@
 {{- $own := .Values.monitoring }}
 {{- if $own.podMonitor }}
+{{- $self := list $ (include "conclave.hasHubs" . | empty | ternary "gateway" "hub") }}
 ---
 # A ServiceMonitor could miss the gateway when it matters most: without a quorum, the gateway is not ready.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "conclave.metadata" (list $ "gateway") | nindent 2 }}
+  {{- include "conclave.metadata" $self | nindent 2 }}
   {{- with $own.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   selector:
-    matchLabels: {{- include "conclave.selector" (list $ "gateway") | nindent 6 }}
+    matchLabels: {{- include "conclave.selector" $self | nindent 6 }}
   podMetricsEndpoints:
-    - port: https
-      scheme: https
-      path: /api/v1/metrics
+    - path: /api/v1/metrics
       interval: 15s
+      {{- if include "conclave.hasHubs" . }}
+      port: http
+      authorization:
+        credentials: { name: {{ .Release.Name }}-prometheus, key: token }
+      {{- else }}
+      port: https
+      scheme: https
       authorization:
         credentials: { name: {{ .Release.Name }}-tokens, key: prometheus }
       tlsConfig:
         serverName: {{ .Release.Name }}-gateway
         ca:
           secret: { name: {{ .Release.Name }}-gateway, key: ca.crt }
+      {{- end }}
 {{- end }}
 {{- with $own.rules }}
 ---

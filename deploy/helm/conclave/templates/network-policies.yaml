@@ -14,6 +14,12 @@
   "nodes" (dict "7000" $clients)
   "gateway" (dict "8443" $gatewayClients)
 }}
+{{- if include "conclave.hasHubs" . }}
+  {{- /* The URL's secret protects port 7000, so applications of this namespace need no label. */}}
+  {{- $ports := dict "7000" (prepend $own.clients (dict "podSelector" dict)) "7001" $gatewayClients }}
+  {{- range list "7010" "7011" "7012" "7013" }}{{ $_ := set $ports . (list $release) }}{{ end }}
+  {{- $rules = dict "hub" $ports }}
+{{- end }}
 {{- range $name, $ports := $rules }}
 ---
 apiVersion: networking.k8s.io/v1

@@ -1,17 +1,15 @@
+{{- if not (include "conclave.hasHubs" .) }}
 {{- $own := .Values.nodes }}
 {{- $self := list $ "nodes" }}
+{{- $replicas := ternary $own.replicas "auto" (not .Values.autoscaling.enabled) }}
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{- include "conclave.metadata" $self | nindent 2 }}
+metadata:
+  {{- include "conclave.metadata" $self | nindent 2 }}
+  annotations:
+    conclave/replicas: {{ printf "'%v'" $replicas }}
 spec:
-  {{- if not .Values.autoscaling.enabled }}
-  replicas: {{ $own.replicas }}
-  {{- else }}
-  {{- with lookup "apps/v1" "Deployment" .Release.Namespace (print .Release.Name "-nodes") }}
-  # An upgrade that drops this field would stop all nodes but one.
-  replicas: {{ .spec.replicas }}
-  {{- end }}
-  {{- end }}
+  {{- include "conclave.replicas" (append $self $replicas) | nindent 2 }}
   strategy:
     # Without a store, a pod that stops hands its large values over to the others.
     rollingUpdate: { maxSurge: 25%, maxUnavailable: 0 }
@@ -85,3 +83,4 @@ spec:
 {{ include "conclave.budget" $self }}
   # Pods that are not ready must not keep a machine from being drained.
   unhealthyPodEvictionPolicy: AlwaysAllow
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.secrets.create }}
+{{- if and (not (include "conclave.hasHubs" .)) .Values.secrets.create }}
 {{- $authority := dict }}
 {{- with .Values.secrets.authority }}
   {{- $authority = (lookup "v1" "Secret" $.Release.Namespace .).data }}
@@ -9,6 +9,7 @@
   {{- $authority = include "conclave.authority" (list $ "authority") | fromJson }}
   {{- include "conclave.secret" (list $ "authority" $authority) }}
 {{- end }}
+{{- include "conclave.checkAuthority" (list $ $authority) }}
 
 {{- $quorumAuthority := include "conclave.authority" (list $ "quorum-authority") | fromJson }}
 {{- include "conclave.secret" (list $ "quorum-authority" $quorumAuthority) }}

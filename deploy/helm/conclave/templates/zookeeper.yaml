@@ -1,9 +1,7 @@
+{{- if not (include "conclave.hasHubs" .) }}
 {{- $own := .Values.zookeeper }}
 {{- $self := list $ "zookeeper" }}
 {{- $name := printf "%s-zookeeper" .Release.Name }}
-{{- if gt (len .Release.Name) 40 }}
-  {{- fail "The name of the release must have at most 40 characters, because it is part of the names of pods" }}
-{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- $installed := index .metadata.annotations "conclave/servers" }}
   {{- if ne $installed (toString $own.replicas) }}
@@ -14,7 +12,7 @@
   {{- $client := get (include "conclave.installed" (list $ "client") | fromJson) "client.json" | b64dec }}
   {{- $before := regexFindAll (printf "%s-[0-9]+[.]" $name) $client -1 | len }}
   {{- if and .Values.secrets.create $before (ne $before (int $own.replicas)) (ne $before (int $own.formerReplicas)) }}
-    {{- fail (printf "zookeeper.replicas was %d in the last installation, whose volumes may remain. Keep that number, or follow 'Change the number of servers' in docs/guides/kubernetes.md" $before) }}
+    {{- fail (printf "zookeeper.replicas was %d in the last installation, whose volumes may remain. Keep that number, or follow 'Change the number of servers' in docs/guides/kubernetes-nodes.md" $before) }}
   {{- end }}
 {{- end }}
 apiVersion: v1
@@ -61,14 +59,7 @@ spec:
     spec:
       {{- include "conclave.pod" (list $ $own) | nindent 6 }}
       {{- include "conclave.spread" $self | nindent 6 }}
-      {{- if $own.separateMachines }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "conclave.selector" $self | nindent 18 }}
-      {{- end }}
+      {{- if $own.separateMachines }}{{ include "conclave.separateMachines" $self | nindent 6 }}{{ end }}
       containers:
         - name: zookeeper
           image: {{ $own.image | quote }}
@@ -106,14 +97,7 @@ spec:
         - { name: quorum, secret: { secretName: {{ .Release.Name }}-quorum, defaultMode: 0440 } }
         # It has copies of the keys.
         - { name: tmp, emptyDir: { medium: Memory, sizeLimit: 64Mi } }
-  volumeClaimTemplates:
-    - metadata: { name: data }
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with $own.storageClass }}
-        storageClassName: {{ . | quote }}
-        {{- end }}
-        resources:
-          requests: { storage: {{ $own.size | quote }} }
+  {{- include "conclave.claimTemplates" $self | nindent 2 }}
 ---
 {{ include "conclave.budget" $self }}
+{{- end }}

@@ -1,0 +1,123 @@
+{{- if include "conclave.hasHubs" . }}
+{{- $own := .Values.hub }}
+{{- $self := list $ "hub" }}
+{{- $name := print .Release.Name "-hub" }}
+{{- $peers := print .Release.Name "-peers" }}
+{{- $cluster := include "conclave.cluster" . }}
+{{- $backups := include "conclave.hubBackups" . }}
+{{- $mebibytes := include "conclave.mebibytes" $own.memory | int }}
+{{- if lt $mebibytes 1536 }}{{ fail "hub.memory must be at least 1536Mi" }}{{ end }}
+{{- if not (or .Values.store.enabled .Values.store.s3.url) }}
+  {{- fail "Hubs need a store: set store.s3.url, or leave store.enabled on" }}
+{{- end }}
+{{- if and .Values.store.enabled $own.separateMachines (eq .Values.store.accessMode "ReadWriteOnce") }}
+  {{- fail "Hubs on separate machines cannot share a volume with store.accessMode=ReadWriteOnce" }}
+{{- end }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "conclave/cluster" $cluster }}
+{{- if ne $installed $cluster }}{{ fail (printf "cluster must stay '%s', because hubs serve one cluster" $installed) }}{{ end }}
+apiVersion: v1
+kind: Service
+metadata: {{- include "conclave.metadata" $self | nindent 2 }}
+spec:
+  selector: {{- include "conclave.selector" $self | nindent 4 }}
+  ports:
+    - { name: hub, port: 7000, targetPort: hub }
+    - { name: http, port: 7001, targetPort: http, appProtocol: http }
+---
+apiVersion: v1
+kind: Service
+metadata: {{- include "conclave.metadata" (list $ "peers") | nindent 2 }}
+spec:
+  clusterIP: None
+  # Hubs become ready only after they have found each other.
+  publishNotReadyAddresses: true
+  selector: {{- include "conclave.selector" $self | nindent 4 }}
+  ports:
+    - { name: state, port: 7010 }
+    - { name: quorum, port: 7011 }
+    - { name: election, port: 7012 }
+    - { name: node, port: 7013 }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "conclave.metadata" $self | nindent 2 }}
+  annotations:
+    conclave/cluster: {{ $cluster | quote }}
+spec:
+  serviceName: {{ $peers }}
+  replicas: 3
+  # The first hub is not ready without the others. Updates still go one by one.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "conclave.selector" $self | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "conclave.selector" $self | nindent 8 }}
+      annotations:
+        # A hub reads its Secret only at its start.
+        conclave/secrets: {{ .Values.secrets.generation | quote }}
+    spec:
+      {{- include "conclave.podWithStore" (list $ $own) | nindent 6 }}
+      {{- include "conclave.spread" $self | nindent 6 }}
+      {{- if $own.separateMachines }}{{ include "conclave.separateMachines" $self | nindent 6 }}{{ end }}
+      containers:
+        - name: hub
+          image: {{ $own.image | quote }}
+          command: [node, {{ .Values.conclave | quote }}, hub]
+          args:
+            # The root of a volume belongs to root, and a hub's folder must be private.
+            - --data=/data/hub
+            - --peers={{ range $i := until 3 }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $peers }}{{ end }}
+            - --self=$(POD_NAME).{{ $peers }}
+            - --port=7000
+            - --address={{ $name }}.{{ .Release.Namespace }}.svc:7000
+            - {{ print "--dashboard-host=" $own.listenAddress | quote }}
+            - --cluster={{ $cluster }}
+            - --memory={{ $mebibytes }}MiB
+            - {{ .Values.store.s3.url | default "/store" | print "--store=" | quote }}
+            {{- with $backups }}
+            - {{ print "--backups=" . | quote }}
+            - --backup-every={{ $own.backupEvery }}
+            - --backups-kept={{ int $.Values.backup.keep }}
+            {{- end }}
+            {{- range $own.args }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: CONCLAVE_LOG_FORMAT, value: json }
+            # For commands in this pod.
+            - { name: CONCLAVE_CONNECT, valueFrom: { secretKeyRef: { name: {{ .Release.Name }}-operator, key: url, optional: true } } }
+          {{- include "conclave.envFrom" (list $ (prepend $own.envFrom (dict "secretRef" (dict "name" $name)))) | nindent 10 }}
+          ports:
+            - { name: hub, containerPort: 7000 }
+            - { name: http, containerPort: 7001 }
+          # /livez does not depend on the other hubs, so a lost quorum restarts no pod.
+          startupProbe: { httpGet: { path: /livez, port: hub }, periodSeconds: 2, failureThreshold: 300 }
+          livenessProbe: { httpGet: { path: /livez, port: hub }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { path: /readyz, port: hub }, periodSeconds: 5, timeoutSeconds: 5 }
+          {{- include "conclave.container" $own | nindent 10 }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+            {{- if .Values.store.enabled }}
+            - { name: store, mountPath: /store }
+            {{- end }}
+            {{- if eq $backups "/backups" }}
+            - { name: backup, mountPath: /backups }
+            {{- end }}
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        {{- range $key, $isUsed := dict "store" .Values.store.enabled "backup" (eq $backups "/backups") }}
+        {{- if $isUsed }}
+        - name: {{ $key }}
+          persistentVolumeClaim:
+            claimName: {{ (index $.Values $key).existingClaim | default (print $.Release.Name "-" $key) | quote }}
+        {{- end }}
+        {{- end }}
+  {{- include "conclave.claimTemplates" $self | nindent 2 }}
+---
+{{ include "conclave.budget" $self }}
+{{- end }}
