@@ -13,19 +13,27 @@ import {
   findZooKeeper,
   TestProcess,
 } from '@conclave/testing'
-import { readArguments } from './arguments.ts'
+import { Choice, readArguments } from './arguments.ts'
 import { RunningTask } from './cluster/running-task.ts'
+import { measureThreeHubs } from './hub/failover.ts'
 
 const NODES = 4
 /** The cluster of the programs in `cluster`. */
 const CLUSTER = 'bench'
 const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
-const { kills } = readArguments('npm run bench -- failover', { kills: 20 })
+const { parts, kills, rounds } = readArguments('npm run bench -- failover', {
+  parts: new Choice(['nodes', 'hubs']),
+  kills: 20,
+  rounds: 5,
+})
 
-await measureOn('embedded server', await EmbeddedServerProcess.start())
+if (parts.includes('nodes')) await measureOn('embedded server', await EmbeddedServerProcess.start())
 if (findZooKeeper() === undefined) console.log('Apache ZooKeeper: not installed here')
-else await measureOn('Apache ZooKeeper', await ApacheZooKeeper.start())
+else {
+  if (parts.includes('nodes')) await measureOn('Apache ZooKeeper', await ApacheZooKeeper.start())
+  if (parts.includes('hubs')) await measureThreeHubs(rounds)
+}
 
 async function measureOn(
   engine: string,

@@ -23,13 +23,14 @@ import { rabbitMq, redisStreams } from './systems/brokers.ts'
 import { bullMq } from './systems/bullmq.ts'
 import { conclaveWith, isConclave, type Conclave } from './systems/conclave.ts'
 import { graphileWorker } from './systems/graphile.ts'
-import { handlers, handlersOnEnsemble } from './systems/handlers.ts'
+import { handlers, handlersOnEnsemble, handlersOnHub } from './systems/handlers.ts'
 import { startStores, STORES } from './systems/stores.ts'
 
 const TASKS = new URL('./tasks.js', import.meta.url)
 const SYSTEMS: Readonly<Record<string, System>> = {
   ...conclaveWith(TASKS),
   handlers,
+  hub: handlersOnHub,
   ensemble: handlersOnEnsemble,
   bullmq: bullMq('queues/peers/bullmq.mjs', 'always'),
   'bullmq-everysec': bullMq('queues/peers/bullmq.mjs', 'everysec'),

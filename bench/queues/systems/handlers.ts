@@ -1,9 +1,10 @@
-// Conclave with copies of an application that call `queue.work`. All of them work, and one leads.
+// Conclave with copies of an application that call `queue.work`. All of them work, and one leads unless a hub does.
 
 import { fileURLToPath } from 'node:url'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { WORKERS, type Deployment, type System } from '../harness/system.ts'
+import { startHubProcess } from '../../support/hub-process.ts'
 
 type Servers = AsyncDisposable & { readonly connectString: string }
 
@@ -14,6 +15,16 @@ export const handlers: System = {
   async start(execArgv) {
     const server = await EmbeddedServerProcess.start()
     return deploy(server, [server.pid], execArgv)
+  },
+}
+
+export const handlersOnHub: System = {
+  name: 'Conclave, hub',
+  kind: 'reference',
+  install() {},
+  async start(execArgv) {
+    const hub = await startHubProcess(execArgv)
+    return deploy(hub, [hub.pid], execArgv)
   },
 }
 

@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
+
+const BIN = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+
+export interface HubProcess extends AsyncDisposable {
+  /** The URL for applications. */
+  readonly connectString: string
+  readonly pid: number
+  /** Kills the hub, and resolves when the next one serves. */
+  restart(): Promise<void>
+}
+
+/** Runs `conclave hub` with its defaults. */
+export async function startHubProcess(execArgv: readonly string[] = []): Promise<HubProcess> {
+  const [folder, port] = [temporaryFolder(), await freePort()]
+  const made = execFileSync(process.execPath, [BIN, 'hub', 'init', '--address', `127.0.0.1:${port}`], {
+    encoding: 'utf8',
+  })
+  const env = Object.fromEntries(
+    [...made.matchAll(/^(\w+)=(.*)/gm)].map(([, name, value]) => [name!, value!]),
+  )
+  const start = async (): Promise<TestProcess> => {
+    const args = ['hub', '--data', folder.path, '--port', String(port), '--dashboard-port', '0']
+    const hub = new TestProcess(process.execPath, [...execArgv, BIN, ...args], { env })
+    await eventually(() => hub.stderr.includes('The hub serves'), { what: 'the start of the hub' })
+    return hub
+  }
+  let hub = await start()
+  return {
+    connectString: env['CONCLAVE_CONNECT']!,
+    get pid() {
+      return hub.pid
+    },
+    async restart() {
+      await hub.kill()
+      hub = await start()
+    },
+    async [Symbol.asyncDispose]() {
+      await hub.terminate()
+      await folder.remove()
+    },
+  }
+}
