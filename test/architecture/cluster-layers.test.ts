@@ -44,6 +44,9 @@ const LAYERS = [
   'observe',
   'backup',
   'connect',
+  'hub/protocol',
+  'hub/application',
+  'hub/service',
   'agent',
   'node',
   'deprecated.ts',
@@ -51,10 +54,10 @@ const LAYERS = [
 ]
 
 const { sources } = packages.find(({ folder }) => folder === 'cluster')!
-/** Each subfolder of the queues is a layer of its own. */
+/** Each subfolder of the queues and of the hub is a layer of its own. */
 function layerOf(path: string): string {
   const inner = path.split('/src/')[1]!
-  return inner.startsWith('queues/') ? posix.dirname(inner) : inner.split('/')[0]!
+  return /^(queues|hub)\//.test(inner) ? posix.dirname(inner) : inner.split('/')[0]!
 }
 const imports = sources.flatMap(source =>
   importsOf(source)

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { exportsOf, publicSymbolsOf, type DeclaredSymbol } from './declarations.ts'
 import { ENTRY_POINTS } from './entry-points.ts'
+import { listedNamesOf } from './reference-pages.ts'
 import { findFiles, packages, readText } from './repository.ts'
 
 /** The names in the records of all releases, such as `conclave_core.assert`. */
@@ -47,6 +48,10 @@ test('exports - each export of a workspace is either listed or internal', () => 
     namesOf(symbols).filter(name => !listed.has(name) && !internal.has(name)),
     'If users need these names, list them in packages/conclave/src/entries. Otherwise add @internal to their comments',
   ).toEqual([])
+})
+
+test('exports - the main entry point lists at most 150 names', () => {
+  expect(listedNamesOf().length, 'List rare names only in their topic').toBeLessThanOrEqual(150)
 })
 
 test('exports - a deprecated name has the value of the original', async () => {

@@ -82,7 +82,10 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     same('cluster/queues/rules/tasks/attempt-notes MAX_ERROR_BYTES', `${LOG} MAX_PROGRESS_BYTES`),
   ],
   'the whole history': [`${HISTORY} MAX_HISTORY_BYTES`],
-  'unread changes of `queue.events()`': ['cluster/queues/state/change-feeds FEED_LENGTH'],
+  'unread changes of `queue.events()`': [
+    'cluster/queues/model/change-feed FEED_LENGTH',
+    'cluster/queues/model/change-feed FEED_CHARS',
+  ],
 
   'a request, and so a znode': [
     same('protocol/frame-decoder DEFAULT_MAX_FRAME_BYTES', `${SERVER} maxFrameBytes`),

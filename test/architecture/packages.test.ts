@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { importsOf, packageNameOf, packages, readText, root } from './repository.ts'
 
@@ -14,6 +14,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   registry: ['core', 'protocol', 'client', 'recipes', 'discovery'],
   cluster: ['core', 'protocol', 'client', 'recipes', 'discovery'],
   gateway: ['core', 'client', 'recipes', 'discovery', 'cluster'],
+  hub: ['core', 'protocol', 'client', 'server', 'recipes', 'cluster', 'gateway'],
   testing: ['core', 'protocol', 'client', 'server'],
   conclave: [
     'core',
@@ -25,6 +26,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'registry',
     'cluster',
     'gateway',
+    'hub',
     'testing',
   ],
 }
@@ -53,25 +55,27 @@ test.each(packages)('packages - $folder imports exactly what its package.json na
   expect([...imported].sort()).toEqual([...pkg.dependencies, ...pkg.optionalPeers].sort())
 })
 
-test('packages - the installed package depends on exactly what its workspaces depend on', () => {
+test('packages - the installed package depends only on tsx, and contains its other dependencies', () => {
   const dependenciesIn = (path: string): [string, string][] =>
     Object.entries(JSON.parse(readText(path)).dependencies ?? {})
-  const foreign = packages
-    .flatMap(({ folder }) => dependenciesIn(`packages/${folder}/package.json`))
-    .filter(([name]) => !name.startsWith('@conclave/'))
-  expect(
-    new Set(dependenciesIn('package.json').map(each => each.join('@'))),
-    "Users install the package.json at the root. Give it the same dependencies as the workspaces, and run 'npm install'",
-  ).toEqual(new Set(foreign.map(each => each.join('@'))))
+  expect(dependenciesIn('package.json')).toEqual(
+    dependenciesIn('packages/conclave/package.json').filter(([name]) => name === 'tsx'),
+  )
 })
 
 test.each(packages)('packages - $folder can be imported without its optional peers', pkg => {
   const importing = pkg.sources.filter(source =>
     importsOf(source).some(specifier => pkg.optionalPeers.includes(specifier)),
   )
-  const index = readText(`packages/${pkg.folder}/src/index.ts`)
-  for (const { path } of importing) expect(index).not.toContain(path.replace(/^.*\//, './'))
-  expect(importing.length).toBe(pkg.optionalPeers.length)
+  // Follows the imports backwards. The loop also visits the paths that it adds.
+  const needing = new Set(importing.map(({ path }) => path))
+  for (const path of needing)
+    for (const source of pkg.sources)
+      if (importsOf(source).some(specifier => posix.join(source.path, '..', specifier) === path))
+        needing.add(source.path)
+  expect([...needing].filter(path => !path.includes('/src/library/'))).toEqual(
+    pkg.optionalPeers.map(() => expect.stringMatching(/\/opentelemetry\.ts$/) as string),
+  )
 })
 
 test.each(packages)('packages - $folder has references to what it depends on, and no others', pkg => {

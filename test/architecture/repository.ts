@@ -44,7 +44,7 @@ export function findFiles(folder: string, ending: string): readonly string[] {
 /** Returns all imports of a source: static, dynamic, re-exported, and those located with `resolve`. */
 export function importsOf({ text }: Source): readonly string[] {
   const code = text.replaceAll(/^\s*(\/\/|\*|\/\*).*$/gm, '')
-  const found = code.matchAll(/(?:\bfrom|^import|\bimport\(|\)\.resolve\()\s*'([^']+)'/gm)
+  const found = code.matchAll(/(?:(?<!')\bfrom|^import|\bimport\(|\)\.resolve\()\s*'([^']+)'/gm)
   return [...found].map(([, specifier]) => specifier!)
 }
 

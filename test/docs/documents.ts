@@ -19,10 +19,12 @@ export const WITH_PROGRAMS = [
   'docs/guides/access.md',
   'docs/guides/bullmq.md',
   'docs/guides/changing-tasks.md',
+  'docs/guides/removing-tasks.md',
   'docs/guides/history.md',
   'docs/guides/installing.md',
-  'docs/guides/sessions-and-watches.md',
+  'docs/guides/page-of-jobs.md',
   'docs/guides/workers.md',
+  'docs/reference/rules/sessions-and-watches.md',
 ]
 
 /** Each `console` block in these documents runs alone. */
@@ -42,4 +44,6 @@ export const WITH_COMMANDS = [
   'docs/recipes/schedule.md',
   'docs/recipes/semaphore.md',
   'docs/recipes/shared-value.md',
+  'docs/recipes/ttl-locks.md',
+  'docs/reference/rules/recovery.md',
 ]

@@ -10,7 +10,8 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
  * - `// tasks.ts` as the first line makes it a file that the other blocks can import. `// tasks.ts, continued` appends to that file.
  * - `// Goes on until it is stopped.` marks a program that does not end.
  *
- * An address of a server (`127.0.0.1:2181`, or several) stands for an empty tree on the server of the test.
+ * An address of a server (`127.0.0.1:2181`, or several) stands for an empty tree on the server of the test. So does the default of
+ * `connectCluster`.
  */
 export interface Example {
   readonly document: string
@@ -45,11 +46,13 @@ export function filesOf(examples: readonly Example[]): ReadonlyMap<string, strin
 }
 
 const ADDRESSES = /[\w.-]+:2181(?:,[\w.-]+:2181)*/g
+const WITHOUT_ADDRESS = /(connectCluster(?:<.*>)?)\((?:\{ (lead: \w+) \})?\)/g
 
 /** Replaces each address in the code. Also returns the chroots that the code expects. */
 export function atServer(code: string, connectString: string): { code: string; chroots: readonly string[] } {
   const chroots = [...code.matchAll(/'[\w.-]+:2181(?:,[\w.-]+:2181)*(\/[\w/]+)'/g)].map(match => match[1]!)
-  return { code: code.replaceAll(ADDRESSES, connectString), chroots }
+  const addressed = code.replaceAll(WITHOUT_ADDRESS, "$1({ connect: 'localhost:2181', $2 })")
+  return { code: addressed.replaceAll(ADDRESSES, connectString), chroots }
 }
 
 /** Whether a line of output matches its comment. */

@@ -8,7 +8,14 @@ import { Page } from './page.ts'
 export async function followReadme(nodeModules?: string): Promise<void> {
   await using page = new Page('README.md', { nodeModules })
   const programs = page.examples.filter(({ prints }) => prints.length > 0)
-  expect(programs.map(({ file }) => file)).toEqual(['queue.ts', 'flow.ts', 'job.ts', 'lock.ts'])
+  expect(programs.map(({ file }) => file)).toEqual([
+    'queue.ts',
+    'flow.ts',
+    'job.ts',
+    'election.ts',
+    'discovery.ts',
+    'lock.ts',
+  ])
   for (const program of programs) await page.run(program)
 }
 

@@ -1,4 +1,4 @@
-// Runs the code of the guides whose programs need a node. Each guide has its own project, server and node.
+// Runs the code of the guides whose programs need a worker. Each guide has its own project, server and worker.
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -43,25 +43,41 @@ interface GuideOptions {
   readonly own?: readonly string[]
   /** Files without exports that the node must load, too. */
   readonly imports?: readonly string[]
+  /** The queues to work on, for a guide that shows handlers but no `worker.ts`. */
+  readonly queues?: readonly string[]
   /** Returns the task that replaces `SOME_TASK`. */
   readonly someTask?: (cluster: Cluster) => Promise<{ readonly id: string }>
 }
 
-/** Starts a node with the guide's task modules, and runs each program of the guide. `suite` runs the tasks. */
+const workerOf = (queues: readonly string[]) => `import { connectCluster } from 'conclave'
+import * as handlers from './handlers.js'
+const cluster = await connectCluster()
+for (const name of ${JSON.stringify(queues)}) await cluster.queue(name).work(handlers, { concurrency: 10 })
+`
+
+/** Starts the guide's worker or a node with its task modules, and runs each program of the guide. `suite` runs the tasks. */
 function describeGuide(name: string, options: GuideOptions, suite: (guide: Guide) => void): void {
   const document = `docs/guides/${name}.md`
   const examples = examplesIn(document)
-  const { own = [], imports = [], someTask } = options
+  const { own = [], imports = [], queues, someTask } = options
   const exports = (code: string) => /^export /m.test(code)
 
   describe(`docs - ${document}`, () => {
     const guide = { block: (text: string) => examples.find(({ code }) => code.includes(text))! } as Guide
     beforeAll(async () => {
       guide.page = new Page(document, { rewrite: code => code.replaceAll('https://example.com', url) })
-      const modules = [...filesOf(examples)].flatMap(([file, code]) => (exports(code) ? [file] : []))
-      guide.page.write('all.ts', [...modules, ...imports].map(file => `export * from './${file}'\n`).join(''))
-      guide.page.start('npx conclave join --tasks ./all.ts --slots 10 --threads 1')
-      guide.cluster = await connectCluster({ connect: guide.page.connect })
+      const files = filesOf(examples)
+      if (queues !== undefined) guide.page.write('worker.ts', workerOf(queues))
+      if (files.has('handlers.ts')) guide.page.start('npx tsx worker.ts')
+      else {
+        const modules = [...files].flatMap(([file, code]) => (exports(code) ? [file] : []))
+        guide.page.write(
+          'all.ts',
+          [...modules, ...imports].map(file => `export * from './${file}'\n`).join(''),
+        )
+        guide.page.start('npx conclave join --tasks ./all.ts --slots 10 --threads 1')
+      }
+      guide.cluster = await connectCluster({ connect: guide.page.connect, lead: false })
       await eventually(async () => (await guide.cluster.status()).leader !== null)
     })
     afterAll(async () => {
@@ -85,12 +101,11 @@ describeGuide(
   'queues',
   {
     own: ['.failures()'],
-    imports: ['tracing.ts'],
-    someTask: cluster => cluster.queue('some').add('deliver', { url }),
+    someTask: cluster => cluster.queue('webhooks').add('deliver', { url }),
   },
   guide => {
     test('docs - a task that waits after a 429 loses no attempt', async () => {
-      const task = await guide.cluster.queue('sync').add('sync', `${url}/429,429,200`, { attempts: 1 })
+      const task = await guide.cluster.queue('webhooks').add('sync', `${url}/429,429,200`, { attempts: 1 })
       expect(await task.result()).toBe('a page')
     })
 
@@ -112,7 +127,7 @@ describeGuide(
   },
 )
 
-describeGuide('steps', { someTask: cluster => cluster.queue('some').add('resize', 'a.jpg') }, guide => {
+describeGuide('steps', {}, guide => {
   test('docs - a flow spawns its children, takes its approval, and sleeps', async () => {
     const task = await guide.cluster.queue('albums').add('publish', ['a.jpg', 'b.jpg'])
     await task.send('approved', 'Ada')
@@ -126,17 +141,23 @@ describeGuide('steps', { someTask: cluster => cluster.queue('some').add('resize'
     ])
   })
 
+  test('docs - an approval ends the reminders', async () => {
+    const task = await guide.cluster.queue('albums').add('review', 'holiday')
+    await task.send('approved', 'Ada')
+    expect(await task.result()).toBe('approved by Ada')
+  })
+
   test('docs - a step with limits returns its value', async () => {
-    expect(await (await guide.cluster.queue('bills').add('charge', `${url}/201`)).result()).toBe(201)
+    expect(await (await guide.cluster.queue('albums').add('charge', `${url}/201`)).result()).toBe(201)
   })
 
   test('docs - a flow maps over the lines of a file', async () => {
     guide.page.write('words.txt', 'one two\nthree\n')
-    expect(await (await guide.cluster.queue('files').add('countFile', 'words.txt')).result()).toBe(3)
+    expect(await (await guide.cluster.queue('albums').add('countFile', 'words.txt')).result()).toBe(3)
   })
 })
 
-describeGuide('traps', {}, guide => {
+describeGuide('traps', { queues: ['traps', 'payments'] }, guide => {
   const add = (task: string, input: unknown = null) => guide.cluster.queue('traps').add(task, input)
 
   test('docs - a hopeless task ends in its first attempt', async () => {
@@ -228,7 +249,7 @@ describeGuide('calls', {}, guide => {
 
 test('docs - the test in the guide to testing passes', async () => {
   await using page = new Page('docs/guides/testing.md')
-  const tests = page.start('npx tsx --test tasks.test.ts')
+  const tests = page.start('npx tsx --test handlers.test.ts')
   expect(await tests.ended, tests.stdout).toEqual({ code: 0, signal: null })
   expect(tests.stdout).toMatch(/ pass 1$/m)
 })

@@ -6,6 +6,7 @@ import { Trial } from './support/trial.ts'
 
 /** `npm run test:chaos` sets these. Without them, the mix has one round, and no store. */
 const { CONCLAVE_SECONDS: SECONDS, CONCLAVE_SEED: FIRST_SEED = '1' } = process.env
+const IS_CHAOS = SECONDS !== undefined
 
 /** Replacing all hosts starts each node a second time. */
 const ROUND_TIMEOUT_MS = 600_000
@@ -40,17 +41,27 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
     expect(await trial.finish()).toEqual([])
   })
 
-  test('faults on hosts - a mix from a seed', { timeout: MIX_TIMEOUT_MS }, async () => {
-    const isChaos = SECONDS !== undefined
-    await using trial = await Trial.start({ isVerbose: isChaos, hasStore: isChaos && HAS_STORES })
-    trial.fillQueue()
-    const endMs = performance.now() + Number(SECONDS ?? 0) * 1_000
-    let seed = Number(FIRST_SEED)
-    do {
-      await mixFaults(trial, seed++)
-      await trial.untilHealthy()
-      expect(trial.leaseProblems()).toEqual([])
-    } while (performance.now() < endMs)
-    expect(await trial.finish()).toEqual([])
-  })
+  test('faults on hosts - a mix from a seed', { timeout: MIX_TIMEOUT_MS }, () =>
+    sufferMix({ hasStore: IS_CHAOS && HAS_STORES }),
+  )
 })
+
+// CI has no time for a second mix. `test/hub` has the single faults of a hub.
+if (IS_CHAOS) {
+  const options = { tags: ['root'], timeout: MIX_TIMEOUT_MS }
+  test('faults on hosts - a mix around a hub', options, () => sufferMix({ hubs: 1 }))
+  test('faults on hosts - a mix around three hubs', options, () => sufferMix({ hubs: 3 }))
+}
+
+async function sufferMix(setUp: { hasStore?: boolean; hubs?: number }): Promise<void> {
+  await using trial = await Trial.start({ ...setUp, isVerbose: IS_CHAOS })
+  trial.fillQueue()
+  const endMs = performance.now() + Number(SECONDS ?? 0) * 1_000
+  let seed = Number(FIRST_SEED)
+  do {
+    await mixFaults(trial, seed++)
+    await trial.untilHealthy()
+    expect(trial.leaseProblems()).toEqual([])
+  } while (performance.now() < endMs)
+  expect(await trial.finish()).toEqual([])
+}

@@ -68,6 +68,8 @@ test('node of 0.3.0 - can lead after any number of priorities, also if it was re
     await expect((await queue.add(task, false)).result()).rejects.toThrow(refusal)
   for (const call of [
     () => delayed.runNow(),
+    () => delayed.remove(),
+    () => queue.removeAll({}),
     () => delayed.change({ priority: 1 }),
     () => queue.runAllNow({}),
     () => queue.retryAll({}, { spreadMs: 1_000 }),
@@ -198,4 +200,30 @@ test('0.4.0 - goes on with the store, own ids, jobs and backups of today, and ha
   await oldCluster.queue('q').stats()
   await expectAll()
   expect(await findDamage(cluster.zk, 'default')).toEqual([])
+})
+
+test('node of 0.4.0 - replays removals, new periods, and cancellations in the store', async () => {
+  await using scene = await mixedCluster()
+  const { cluster } = scene
+  await cluster.store.set(join(scene.folder, 'store'))
+  const leader = await scene.join(TODAY, 'new')
+  const queue = cluster.queue('q')
+  const inputOf = at => String(at).padEnd(200_000)
+  const taskOf = at => ({ task: 'echo', input: inputOf(at), id: `r${at}`, delayMs: DAY_MS })
+  await queue.addMany(range(0, 200).map(taskOf))
+  await eventually(async () => (await queue.stats()).stored?.tasks > 150, { what: 'tasks in the store' })
+  await queue.configure({ retentionMs: DAY_MS, maxOutcomes: 100 })
+  await (await queue.add('echo', 1, { id: 'brief', retentionMs: 0 })).result()
+  await queue.task('r50').cancel()
+  await queue.task('r51').remove()
+
+  await scene.join(fourth, 'old')
+  await leader.kill()
+  expect(await queue.stats()).toMatchObject({ delayed: 198, cancelled: 2 })
+  expect(await queue.task('r50').info()).toMatchObject({ state: 'cancelled' })
+  await expect(queue.task('r52').remove()).rejects.toThrow('too old')
+  await expect(queue.removeAll({})).rejects.toThrow('too old')
+  for (const id of ['r51', 'brief']) expect(await (await queue.add('echo', id, { id })).result()).toBe(id)
+  expect(await queue.runAllNow({})).toBe(198)
+  expect((await queue.task('r52').result()) === inputOf(52)).toBe(true)
 })

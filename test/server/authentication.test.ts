@@ -59,6 +59,7 @@ async function startApache({ settings }: Variant): Promise<Server> {
   return ApacheZooKeeper.start({
     settings: {
       ...settings,
+      'fips-mode': 'false',
       'authProvider.1': 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider',
     },
     systemProperties: { 'java.security.auth.login.config': `${folder.path}/jaas.conf` },

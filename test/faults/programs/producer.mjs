@@ -51,7 +51,7 @@ async function produce(serial) {
     // An earlier try may have arrived, and may have ended the flow.
     const ignoreEnded = error => (error.code === 'TASK_NOT_FOUND' ? undefined : Promise.reject(error))
     if (isFlow) await untilServed(() => task.send('approved', serial).catch(ignoreEnded))
-    write({ type: 'outcome', serial, value: await task.result() })
+    write({ type: 'outcome', serial, value: await untilServed(() => task.result()) })
   } catch (error) {
     write({ type: 'outcome', serial, value: error.message })
   }

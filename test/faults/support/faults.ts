@@ -5,13 +5,13 @@ import { HOSTS, NODE_PORTS, type Site } from './site.ts'
 /** A fault that lasts until it is undone. */
 export interface Fault {
   /** The host to hit: by the role of its server, or by whether the leader of the cluster runs there. */
-  readonly target: 'follower' | 'quorumLeader' | 'clusterLeader' | 'worker'
+  readonly target: 'follower' | 'quorumLeader' | 'clusterLeader' | 'worker' | 'any'
   /** The holders that lose their rights: `near` and the command, all on the host, or all on all hosts. */
   readonly losers: 'near' | 'host' | 'everybody'
   readonly begin: (site: Site, host: number) => Undo
 }
 
-const cutOff: Fault['begin'] = ({ hosts }, host) => {
+export const cutOff: Fault['begin'] = ({ hosts }, host) => {
   hosts.disconnect(host)
   return () => hosts.connect(host)
 }
@@ -82,7 +82,7 @@ function holdersOn(site: Site, host: number): readonly string[] {
   return [...site.nodesOn(host), `${host}-command`]
 }
 
-function freeze({ services }: Site, name: string): Undo {
+export function freeze({ services }: Site, name: string): Undo {
   const process = services.processOf(name)
   process.signal('SIGSTOP')
   return () => process.signal('SIGCONT')

@@ -1,6 +1,7 @@
 import { nodeClock, sleep } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
 import { FAULTS } from './faults.ts'
+import { HUB_FAULTS, THREE_HUB_FAULTS } from './hub-faults.ts'
 import type { Trial } from './trial.ts'
 
 /** Some faults end before the session timeout, and some after it. */
@@ -18,13 +19,14 @@ const STORE_FAULTS = [undefined, 'kill', undefined, 'freeze'] as const
 export async function mixFaults(trial: Trial, seed: number): Promise<void> {
   const random = seededRandom(seed)
   const below = (limit: number): number => Math.floor(random.float() * limit)
-  const left = Object.entries(FAULTS)
+  const { hubs } = trial.site
+  const left = Object.entries(hubs === 0 ? FAULTS : hubs === 1 ? HUB_FAULTS : THREE_HUB_FAULTS)
   trial.tell(`seed ${seed}`)
   if (below(left.length + 1) === 0) return trial.replaceHosts()
   const plans = []
   for (const delayMs of below(4) === 0 ? [0] : [0, below(MAX_DELAY_MS)]) {
     const [name, fault] = left.splice(below(left.length), 1)[0]!
-    const host = await trial.targetOf(fault, below(2))
+    const host = await trial.targetOf(fault, below(Math.max(2, hubs)))
     plans.push({ name, fault, host, delayMs, durationMs: below(MAX_DURATION_MS) })
   }
   const storeFault = trial.hasStore ? STORE_FAULTS[seed % STORE_FAULTS.length] : undefined

@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -5,6 +6,7 @@ import { askServer } from '@conclave/client'
 import { nodePlatform } from '@conclave/core'
 import { eventually, TemporaryFolder, type TestProcess } from '@conclave/testing'
 import { S3Server } from '../../../bench/support/s3-server.ts'
+import { QUICK_JAVA } from '../../../bench/support/three-hubs.ts'
 import { SERVER_PORT, startEnsembleServer } from '../../cluster/support/ensemble-server.ts'
 import { addressOf, Hosts } from '../../cluster/support/hosts.ts'
 import { Firewall } from './firewall.ts'
@@ -16,6 +18,11 @@ export const HOSTS = [0, 1, 2]
 /** No fault affects the host of the submitters. */
 const CLIENT_HOST = 3
 const WALL_HOST = 4
+/** The hubs have this host and the next ones. */
+export const HUB_HOST = 5
+const HUB_PORT = 7000
+/** Some faults of a mix are shorter than this, and some are longer. */
+const WORKER_TIMEOUT = '8s'
 
 /** `near` knows only the server of its host, so it shares that server's fate. `roaming` knows all servers. */
 export const HOLDER_KINDS = ['near', 'roaming'] as const
@@ -49,10 +56,14 @@ interface Machine {
   readonly folder: string
 }
 
-/** Three hosts with an ensemble of Apache ZooKeeper and with holders, and a fourth host that submits jobs and adds to queues. */
+/**
+ * Three hosts with an ensemble of Apache ZooKeeper and with holders, and a fourth host that submits jobs and adds to queues. One hub or three, on
+ * hosts of their own, can take the place of the ensemble.
+ */
 export class Site implements AsyncDisposable {
-  readonly hosts = new Hosts(WALL_HOST + 1)
-  readonly firewall = new Firewall(this.hosts, [...HOSTS, CLIENT_HOST], WALL_HOST)
+  readonly hubs: number
+  readonly hosts: Hosts
+  readonly firewall: Firewall
   readonly services = new Services()
   readonly #folder = new TemporaryFolder()
   readonly journal = new Journal(this.#pathOf('journal'))
@@ -61,6 +72,21 @@ export class Site implements AsyncDisposable {
   readonly #others: TestProcess[] = []
   #machineCount = 0
   #s3: S3Server | undefined
+  #hubUrl: string | undefined
+
+  constructor(hubs = 0) {
+    this.hubs = hubs
+    this.hosts = new Hosts(HUB_HOST + hubs)
+    this.firewall = new Firewall(this.hosts, [...HOSTS, CLIENT_HOST], WALL_HOST)
+  }
+
+  get hasHub(): boolean {
+    return this.hubs > 0
+  }
+
+  dataOfHub(hub: number): string {
+    return this.#pathOf(`hub-${hub}`)
+  }
 
   /** Call this before `start`, because the programs inherit the credentials. */
   async startStore(): Promise<void> {
@@ -86,18 +112,80 @@ export class Site implements AsyncDisposable {
     return this.#startClient('backlogger.mjs', { store, file: this.#pathOf('digests') })
   }
 
-  /** Resolves when the ensemble has a leader. The holders are then starting. */
-  async start(): Promise<void> {
-    this.favour('nobody')
+  async #startHub(): Promise<void> {
+    const addresses = HOSTS.slice(0, this.hubs).map(hub => `${addressOf(HUB_HOST + hub)}:${HUB_PORT}`)
+    const init = [COMMAND, 'hub', 'init', this.hubs === 1 ? '--address' : '--peers', addresses.join()]
+    const printed = execFileSync(process.execPath, init, { encoding: 'utf8', stdio: 'pipe' })
+    const variables = [...printed.matchAll(/^(\w+)=(.*)/gm)].map(
+      ([, name, value]) => [name!, value!] as const,
+    )
+    const { CONCLAVE_CONNECT: url, ...env } = Object.fromEntries(variables)
+    const peers =
+      this.hubs === 1
+        ? []
+        : ['--peers', addresses.join(), '--store', this.#pathOf('store'), '--memory', '2GB']
+    this.#hubUrl = url
+    for (const hub of addresses.keys()) {
+      const place = [
+        '--data',
+        this.dataOfHub(hub),
+        '--host',
+        addressOf(HUB_HOST + hub),
+        '--port',
+        `${HUB_PORT}`,
+      ]
+      const command = [
+        process.execPath,
+        COMMAND,
+        'hub',
+        ...place,
+        ...peers,
+        '--worker-timeout',
+        WORKER_TIMEOUT,
+      ]
+      this.services.start(`hub ${hub}`, () =>
+        this.hosts.start(HUB_HOST + hub, command, { env: { ...env, ...QUICK_JAVA } }),
+      )
+    }
+    await this.untilHubsServe()
+  }
+
+  async untilHubsServe(): Promise<void> {
+    const serves = ({ stdout, stderr }: TestProcess): boolean => (stdout + stderr).includes('The hub serves')
+    for (let hub = 0; hub < this.hubs; hub++)
+      await eventually(() => serves(this.services.processOf(`hub ${hub}`)), {
+        what: `hub ${hub}`,
+        timeoutMs: PATIENCE_MS,
+      })
+  }
+
+  /** Signals a hub and its server. */
+  signalHost(hub: number, signal: NodeJS.Signals, except?: number): void {
+    for (const pid of this.hosts.processesOn(HUB_HOST + hub))
+      if (pid !== except) spawnSync('kill', [`-${signal}`, `${pid}`])
+  }
+
+  async #startEnsemble(): Promise<void> {
     for (const host of HOSTS) {
       const folder = this.#pathOf(`server-${host}`)
       this.services.start(`server ${host}`, () => startEnsembleServer(this.hosts, HOSTS, host, folder))
       this.#others.push(await this.hosts.reach(host, SERVER_PORT, this.#pathOf(`relay-${host}`)))
     }
     await this.quorumLeader()
+  }
+
+  /** Resolves when the ensemble or the hub serves. The holders are then starting. */
+  async start(): Promise<void> {
+    this.favour('nobody')
+    await (this.hasHub ? this.#startHub() : this.#startEnsemble())
     for (const host of HOSTS) {
       this.#startMachine(host)
-      const options = ['--connect', serverOf(host), '--session-timeout', `${SESSION_TIMEOUT_MS}ms`]
+      const options = [
+        '--connect',
+        this.#hubUrl ?? serverOf(host),
+        '--session-timeout',
+        `${SESSION_TIMEOUT_MS}ms`,
+      ]
       const program = [
         'sh',
         programOf('heartbeat.sh'),
@@ -186,14 +274,21 @@ export class Site implements AsyncDisposable {
     return hasQueues ? this.#startClient('producer.mjs', {}) : undefined
   }
 
-  /** Starts `programs/restorer.mjs`, unless the clone is from before backups. */
+  /** Starts `programs/restorer.mjs`, unless the clone is from before backups. A hub serves no second cluster to restore. */
   restorer(): TestProcess | undefined {
     const hasBackups = existsSync(join(CLONE, 'packages/cluster/src/backup'))
-    return hasBackups ? this.#startClient('restorer.mjs', { folder: this.#pathOf('restorer') }) : undefined
+    return hasBackups && !this.hasHub
+      ? this.#startClient('restorer.mjs', { folder: this.#pathOf('restorer') })
+      : undefined
   }
 
   #startClient(program: string, own: object): TestProcess {
-    const options = { library: LIBRARY, connect: ALL_SERVERS, journal: this.journal.path, ...own }
+    const options = {
+      library: LIBRARY,
+      connect: this.#hubUrl ?? ALL_SERVERS,
+      journal: this.journal.path,
+      ...own,
+    }
     const command = [process.execPath, programOf(program), JSON.stringify(options)]
     this.#others.push(this.hosts.start(CLIENT_HOST, command))
     return this.#others.at(-1)!
@@ -213,7 +308,7 @@ export class Site implements AsyncDisposable {
       const options = {
         library: LIBRARY,
         name,
-        connect: kind === 'near' ? serverOf(host) : ALL_SERVERS,
+        connect: this.#hubUrl ?? (kind === 'near' ? serverOf(host) : ALL_SERVERS),
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
         lead: host !== PORTLESS_HOST,
         journal: this.journal.path,
@@ -232,6 +327,7 @@ export class Site implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.services[Symbol.asyncDispose](), ...this.#others.map(other => other.kill())])
+    for (let hub = 0; hub < this.hubs; hub++) this.signalHost(hub, 'SIGKILL')
     await this.#s3?.[Symbol.asyncDispose]()
     this.hosts[Symbol.dispose]()
     this.journal[Symbol.dispose]()

@@ -15,7 +15,7 @@ const SILENCE_MS = 1_000
 
 /** A site under streams of jobs, queued tasks and flows. It aims faults at holders, and waits for their effects instead of for a time. */
 export class Trial implements AsyncDisposable {
-  readonly site = new Site()
+  readonly site: Site
   readonly #startedAtMs = journalTimeMs()
   readonly #events: string[] = []
   readonly #isVerbose: boolean
@@ -25,17 +25,18 @@ export class Trial implements AsyncDisposable {
   #backlogger: TestProcess | undefined
   #largeJobs = 0
 
-  private constructor(isVerbose: boolean) {
+  private constructor(isVerbose: boolean, hubs: number) {
+    this.site = new Site(hubs)
     this.#isVerbose = isVerbose
     onTestFailed(() => void process.stderr.write(`${this.#events.join('')}${this.site.services.logs()}\n`))
   }
 
   /**
    * Resolves when every right has a holder. `isVerbose`: print each event at once, and not only after a failure. `hasStore`: keep a
-   * backlog in a store on S3.
+   * backlog in a store on S3. `hubs`: so many hubs take the place of the ensemble.
    */
-  static async start({ isVerbose = false, hasStore = false } = {}): Promise<Trial> {
-    const trial = new Trial(isVerbose)
+  static async start({ isVerbose = false, hasStore = false, hubs = 0 } = {}): Promise<Trial> {
+    const trial = new Trial(isVerbose, hubs)
     try {
       if (hasStore) await trial.site.startStore()
       await trial.site.start()
@@ -76,6 +77,7 @@ export class Trial implements AsyncDisposable {
 
   /** Chooses the host for a fault. `choice` decides between two hosts that fit. */
   async targetOf({ target }: Fault, choice = 0): Promise<number> {
+    if (target === 'any') return HOSTS[choice]!
     const isAboutServers = target === 'quorumLeader' || target === 'follower'
     const leader = isAboutServers ? await this.site.quorumLeader() : await this.#clusterLeader()
     const isLeaderMeant = target === 'quorumLeader' || target === 'clusterLeader'
@@ -157,13 +159,15 @@ export class Trial implements AsyncDisposable {
   /** Resolves when every holder takes part, every worker runs a task, every partition has an owner, and a new job, task and flow have their results. */
   async untilHealthy(): Promise<void> {
     this.site.favour('nobody')
+    await this.site.untilHubsServe()
     const silentHolders = this.#silentHolders(HOSTS)
     const idleWorkers = this.#idleWorkers()
     const earlierJobs = this.site.journal.read().jobs.size
     const earlierTasks = this.site.journal.read().queues.lives.size
     await this.#until('a healthy cluster', () => {
       const held = new Set(this.#present().map(({ right }) => right))
-      const rights = ['cluster leader', ...Array.from({ length: PARTITIONS }, (_, i) => `partition ${i}`)]
+      const rights = Array.from({ length: PARTITIONS }, (_, i) => `partition ${i}`)
+      if (!this.site.hasHub) rights.push('cluster leader')
       const newJobs = [...this.site.journal.read().jobs.values()].slice(earlierJobs)
       const hasResults = newJobs.some(({ tasks, results }) => results.length >= tasks)
       return [

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { assert } from '@conclave/core'
 import { findZooKeeper, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { currentZooKeeper, debianHome } from '../../../scripts/zookeeper.mjs'
 import { addressOf, CONCLAVE, Hosts } from '../../cluster/support/hosts.ts'
 
 export const SERVERS = ['zk1', 'zk2', 'zk3'] as const
@@ -40,7 +41,7 @@ export interface Outcome {
 
 /**
  * Three Debian machines and a desk, each with its own network, processes and system folders. Generated files run on them
- * unchanged. Scripts stand in for `ssh`, `scp` and systemd, and the packages are installed already.
+ * unchanged. Scripts stand in for `ssh`, `scp`, Maven and systemd, and Debian's packages are installed already.
  */
 export class Machines implements AsyncDisposable {
   readonly #hosts = new Hosts(NAMES.length)
@@ -57,6 +58,7 @@ export class Machines implements AsyncDisposable {
     this.#script('systemctl', SYSTEMCTL)
     this.#script('journalctl', 'tail -n 30 /var/log/zookeeper.log')
     this.#script('apt-get', 'exit 1')
+    this.#script('mvn', `cp -r '${currentZooKeeper}/lib' .`)
     // Programs in the homes import `conclave` from here.
     symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), this.#path('node_modules'))
     await Promise.all(NAMES.map(name => this.#boot(name)))
@@ -69,7 +71,12 @@ export class Machines implements AsyncDisposable {
 
   /** Starts a shell command. It ends with its machine at the latest. */
   spawn(machine: Machine, command: string): TestProcess {
-    const env = { PATH: `${this.#path('bin')}:${process.env['PATH']}:/usr/sbin`, WAIT_SECONDS: '240' }
+    const env = {
+      PATH: `${this.#path('bin')}:${process.env['PATH']}:/usr/sbin`,
+      WAIT_SECONDS: '240',
+      CONCLAVE_ZOOKEEPER_HOME: '',
+      XDG_DATA_HOME: this.fileOn(machine),
+    }
     const child = new TestProcess(this.#path(`bin/on-${machine}`), ['sh', '-ec', command], {
       env,
       name: command,
@@ -98,7 +105,7 @@ export class Machines implements AsyncDisposable {
     const names = NAMES.map((each, i) => `${each === name ? '127.0.1.1' : addressOf(i)} rack-${i} ${each}`)
     const setUp = `
       mount -t tmpfs layers '${layers}'
-      for folder in /etc /usr/bin /usr/share /var/lib /var/log; do
+      for folder in /etc /opt /usr/bin /usr/share /var/lib /var/log; do
         mkdir -p "${layers}$folder/upper" "${layers}$folder/work"
         mount -t overlay overlay -o "lowerdir=$folder,upperdir=${layers}$folder/upper,workdir=${layers}$folder/work" "$folder"
       done
@@ -146,7 +153,7 @@ export class Machines implements AsyncDisposable {
 
 /** Commands that put Java and Debian's jars where the packages put them, so that the generated class path counts. */
 function installZooKeeper(): string {
-  const { java, classPath } = findZooKeeper()!
+  const { java, classPath } = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome })!
   const jars = dirname(classPath.split(':').at(-1)!)
   assert(existsSync(join(jars, 'zookeeper.jar')), "this test needs Debian's packages of ZooKeeper")
   // The user `zookeeper` may not be able to enter the clone, in which `unpack-zookeeper.sh` has put Java.
