@@ -10,14 +10,14 @@ export const THIS_BUILD: Build = resolve(import.meta.dirname, '../../..')
 
 export const RELEASE = '3a6d54c'
 
-/** Builds the release from the history of this repository, as the tests do. */
-export async function buildRelease(): Promise<Build> {
+/** Builds a release from the history of this repository, as the tests do. */
+export async function buildRelease(release: string = RELEASE): Promise<Build> {
   const { tsImport } = await import('tsx/esm/api')
   const builder = pathToFileURL(join(THIS_BUILD, 'test/releases/built-release.ts')).href
   const { builtRelease } = (await tsImport(builder, import.meta.url)) as {
     builtRelease: (commit: string) => Promise<Build>
   }
-  return builtRelease(RELEASE)
+  return builtRelease(release)
 }
 
 interface Packages {

@@ -13,7 +13,7 @@ import { StagePool } from './harness/stage-pool.ts'
 import { TURN_OPTIONS, type Settings } from './harness/stage.ts'
 import type { System } from './harness/system.ts'
 import { added, type AddedLoad } from './rows/added.ts'
-import { awaited } from './rows/awaited.ts'
+import { awaited, measureColdStart } from './rows/awaited.ts'
 import { measureBacklog } from './rows/backlog.ts'
 import { bulk } from './rows/bulk.ts'
 import { measureEndurance } from './rows/endurance.ts'
@@ -21,9 +21,15 @@ import { measureOutcomes } from './rows/outcomes.ts'
 import { measureFirstAdd, measureIdle } from './rows/resting.ts'
 import { rabbitMq, redisStreams } from './systems/brokers.ts'
 import { bullMq } from './systems/bullmq.ts'
-import { conclaveWith, isConclave, type Conclave } from './systems/conclave.ts'
+import { conclaveWith, isConclave, releaseWith, type Conclave } from './systems/conclave.ts'
 import { graphileWorker } from './systems/graphile.ts'
-import { handlers, handlersOnEnsemble, handlersOnHub } from './systems/handlers.ts'
+import {
+  handlers,
+  handlersOfRelease,
+  handlersOnEnsemble,
+  handlersOnHub,
+  handlersOnThreeHubs,
+} from './systems/handlers.ts'
 import { startStores, STORES } from './systems/stores.ts'
 
 const TASKS = new URL('./tasks.js', import.meta.url)
@@ -31,19 +37,25 @@ const SYSTEMS: Readonly<Record<string, System>> = {
   ...conclaveWith(TASKS),
   handlers,
   hub: handlersOnHub,
+  'three-hubs': handlersOnThreeHubs,
   ensemble: handlersOnEnsemble,
   bullmq: bullMq('queues/peers/bullmq.mjs', 'always'),
   'bullmq-everysec': bullMq('queues/peers/bullmq.mjs', 'everysec'),
   graphile: graphileWorker({ batching: false }),
   'graphile-batching': graphileWorker({ batching: true }),
   streams: redisStreams,
-  rabbitmq: rabbitMq,
+  rabbitmq: rabbitMq(1),
+  'rabbitmq-three': rabbitMq(3),
+  '0.3.0': releaseWith(TASKS, '0.3.0'),
+  '0.4.0': releaseWith(TASKS, '0.4.0'),
+  'handlers-0.4.0': handlersOfRelease,
 }
 
 const ADD_ROWS = [
   'one-adds',
   'rate-200',
   'rate-2000',
+  'keyed',
   'many-add',
   'processes-add',
   'first-add',
@@ -51,7 +63,7 @@ const ADD_ROWS = [
 ] as const
 const SHORT_ROWS = [...ADD_ROWS, 'many', 'processes', 'one', 'bulk'] as const
 const BACKLOG_PARTS = ['tasks', 'keys', 'outcomes'] as const
-const ROWS = [...SHORT_ROWS, 'backlog', 'endurance'] as const
+const ROWS = [...SHORT_ROWS, 'cold', 'backlog', 'endurance'] as const
 const hasMinutes = process.argv.some(argument => argument.startsWith('--minutes'))
 const rowChoice = new Choice(ROWS, hasMinutes ? ['endurance'] : SHORT_ROWS)
 
@@ -59,7 +71,7 @@ const { only, systems, seconds, turns, backlog, parts, stores, minutes, profile 
   'npm run bench -- queues',
   {
     only: rowChoice,
-    systems: new Choice(Object.keys(SYSTEMS)),
+    systems: new Choice(Object.keys(SYSTEMS), ['hub', 'embedded', 'bullmq', 'streams', 'rabbitmq']),
     ...TURN_OPTIONS,
     /** The tasks and the outcomes of the row `backlog`. Its part `keys` has three tenths as many. */
     backlog: 10_000_000,
@@ -84,6 +96,12 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
   'one-adds': adding('One producer, which awaits only its add', { producers: 1, processes: 1, seconds }),
   'rate-200': adding('200 tasks per second', { perSecond: 200, processes: 1, seconds }),
   'rate-2000': adding('2,000 tasks per second', { perSecond: 2_000, processes: 1, seconds }),
+  keyed: adding('The same with own ids, 1,000 order keys, and handlers that wait 5 ms', {
+    perSecond: 2_000,
+    work: { keys: 1_000, waitMs: 5 },
+    processes: 1,
+    seconds,
+  }),
   'many-add': adding('100 producers, which await only their adds', { producers: 100, processes: 1, seconds }),
   'processes-add': adding('The same in 20 processes', { producers: 100, processes: 20, seconds }),
   'first-add': settings => measureFirstAdd(chosen, settings, pool),
@@ -91,6 +109,10 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
   many: awaiting('100 producers, each adds one task and awaits its result', 100, 1),
   processes: awaiting('100 producers in 20 processes', 100, 20),
   one: awaiting('One producer', 1, 1),
+  async cold(settings) {
+    await pool.clear()
+    await measureColdStart(queues, settings)
+  },
   bulk: settings => compare(bulk(seconds), queues, settings, pool),
   async backlog(settings) {
     await pool.clear()

@@ -11,6 +11,8 @@ export interface TimedEvent {
   /** Each worker appends the starts of its tasks to a file in this folder. */
   readonly folder: string
   readonly padding: string
+  /** How long the handler waits, as for a database. */
+  readonly waitMs?: number | undefined
 }
 
 /** A clock that all processes of the machine share. */
@@ -21,9 +23,10 @@ export function machineMs(): number {
 let pending: number[] = []
 
 /** Notes the times of its add and of its start. */
-export function timed({ addedAtMs, folder }: TimedEvent): void {
+export function timed({ addedAtMs, folder, waitMs }: TimedEvent): Promise<void> | undefined {
   if (pending.length === 0) setTimeout(flush, FLUSH_MS, folder)
   pending.push(addedAtMs, machineMs())
+  return waitMs === undefined ? undefined : new Promise(resolve => setTimeout(resolve, waitMs))
 }
 
 function flush(folder: string): void {

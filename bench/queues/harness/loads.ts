@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt, randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Event } from '../tasks.ts'
 import { machineMs } from '../timed.ts'
@@ -13,6 +13,12 @@ const BATCHES_IN_FLIGHT = 2
 const PADDING_CHARS = 940
 /** Paddings are cut from a random text. It is much longer than the window of any compressor in the benchmark. */
 const NOISE_BYTES = 3 * 2 ** 20
+
+/** Each task has an own id and a random order key, and its handler waits. */
+export interface KeyedWork {
+  readonly keys: number
+  readonly waitMs: number
+}
 
 export interface Bulk {
   readonly task: string
@@ -66,13 +72,13 @@ export class Loads {
   }
 
   /** An open loop: no add waits for an earlier one. Timers have steps of 1 ms, so higher rates come in small bursts. */
-  async addAtRate(folder: string, perSecond: number, seconds: number): Promise<number> {
+  async addAtRate(folder: string, perSecond: number, seconds: number, work?: KeyedWork): Promise<number> {
     const [startMs, count] = [machineMs(), Math.ceil(perSecond * seconds)]
     const adds: Promise<unknown>[] = []
     for (let i = 0; i < count; i++) {
       const waitMs = startMs + (i * 1_000) / perSecond - machineMs()
       if (waitMs > 0) await delay(Math.ceil(waitMs))
-      adds.push(this.#addTimed(folder, i))
+      adds.push(this.#addTimed(folder, i, work))
     }
     await Promise.all(adds)
     return count
@@ -118,9 +124,10 @@ export class Loads {
     return this.#client.stats()
   }
 
-  #addTimed(folder: string, index: number): Promise<unknown> {
+  #addTimed(folder: string, index: number, work?: KeyedWork): Promise<unknown> {
     const padding = this.#paddingAt(index)
-    return this.#client.add('timed', { addedAtMs: machineMs(), folder, padding })
+    const names = work && { id: randomUUID(), orderKey: `customer-${randomInt(work.keys)}` }
+    return this.#client.add('timed', { addedAtMs: machineMs(), folder, padding, waitMs: work?.waitMs }, names)
   }
 
   #paddingAt(index: number): string {

@@ -60,7 +60,7 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
     processes = 1,
   ): Promise<Stage<D>> {
     const name = `${row} ${system.name}`.toLowerCase().replaceAll(/\W+/g, '-')
-    const profiles = profile !== '' && system.kind === 'conclave' ? resolve(profile, name) : undefined
+    const profiles = profile !== '' && system.name.startsWith('Conclave') ? resolve(profile, name) : undefined
     if (profiles !== undefined) mkdirSync(profiles, { recursive: true })
     const execArgv = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}`]
     const deployment = await system.start(execArgv)

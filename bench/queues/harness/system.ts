@@ -41,8 +41,12 @@ export interface NewTask {
 
 /** One queue, as a producer sees it. */
 export interface Client {
-  /** Resolves when the task is durable. */
-  add(task: string, input: TimedEvent): Promise<unknown>
+  /** Resolves when the task is durable. Only Conclave uses `names`. */
+  add(
+    task: string,
+    input: TimedEvent,
+    names?: { readonly id: string; readonly orderKey: string },
+  ): Promise<unknown>
   /** Adds a task, and resolves to its result. */
   run(task: string, input: Event): Promise<unknown>
   addMany(tasks: readonly NewTask[]): Promise<unknown>

@@ -16,8 +16,9 @@ export async function work(address) {
   await channel.assertQueue(QUEUE, { durable: true, arguments: { 'x-queue-type': 'quorum' } })
   await channel.prefetch(SLOTS)
   await channel.consume(QUEUE, message => {
-    timed(JSON.parse(message.content))
-    channel.ack(message)
+    const running = timed(JSON.parse(message.content))
+    if (running === undefined) channel.ack(message)
+    else void running.then(() => channel.ack(message))
   })
 }
 

@@ -22,7 +22,8 @@ async function consume(redis) {
   const read = ['GROUP', GROUP, process.pid, 'COUNT', SLOTS, 'BLOCK', 0, 'STREAMS', STREAM, '>']
   for (;;) {
     const [[, entries]] = await redis.xreadgroup(...read)
-    for (const [, [, json]] of entries) timed(JSON.parse(json))
+    const running = entries.map(([, [, json]]) => timed(JSON.parse(json)))
+    if (running[0] !== undefined) await Promise.all(running)
     // The next read follows without waiting for this answer.
     void redis.xack(STREAM, GROUP, ...entries.map(([id]) => id))
   }

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
+import type { KeyedWork } from '../harness/loads.ts'
 import { sumOf } from '../harness/report.ts'
 import type { Stage } from '../harness/stage.ts'
 
@@ -12,7 +13,7 @@ const DRAIN_MS = 300_000
 
 /** Either a closed loop of `producers`, which each await their add, or an open loop with a fixed rate. */
 export type AddedLoad = { readonly processes: number; readonly seconds: number } & (
-  { readonly producers: number } | { readonly perSecond: number }
+  { readonly producers: number } | { readonly perSecond: number; readonly work?: KeyedWork }
 )
 
 /** Nobody awaits a result. The time runs from the first add to the last start. */
@@ -35,7 +36,7 @@ async function runTurn({ producers, folder }: Stage, load: AddedLoad): Promise<T
   const counts = producers.map(each =>
     'producers' in load
       ? each.call('addInLoops', folder, load.producers / processes, seconds)
-      : each.call('addAtRate', folder, load.perSecond / processes, seconds),
+      : each.call('addAtRate', folder, load.perSecond / processes, seconds, load.work),
   )
   const tasks = sumOf(await Promise.all(counts))
   const times = await takeTimes(folder, tasks)

@@ -1,5 +1,9 @@
+import { takeTurns } from '../../cluster/turns.ts'
 import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
-import type { Stage } from '../harness/stage.ts'
+import { Stage, type Settings } from '../harness/stage.ts'
+import type { System } from '../harness/system.ts'
+
+const COLD_LOAD: AwaitedLoad = { task: 'deliver', producers: 100, processes: 1, seconds: 5 }
 
 export interface AwaitedLoad {
   readonly task: string
@@ -23,6 +27,20 @@ export function awaited(title: string, load: AwaitedLoad): Comparison {
       return () => addAndAwait(stage, load)
     },
   }
+}
+
+/** Each turn starts new processes, whose code V8 has not compiled yet. */
+export async function measureColdStart(systems: readonly System[], settings: Settings): Promise<void> {
+  const contenders = systems.map(system => ({
+    name: system.name,
+    async measure(): Promise<number[]> {
+      await using stage = await Stage.start(system, settings)
+      const { value, seconds } = await stage.measure(() => addAndAwait(stage, COLD_LOAD))
+      return [value.tasks / seconds]
+    },
+  }))
+  const title = '100 producers that await results, in the first five seconds'
+  await takeTurns({ title, columns: ['tasks per second'], rounds: settings.turns }, contenders)
 }
 
 async function addAndAwait(

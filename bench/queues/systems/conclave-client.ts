@@ -1,6 +1,9 @@
-import { connectCluster } from '@conclave/cluster'
+import { importFrom, THIS_BUILD } from '../../cluster/builds.ts'
 import { SLOTS, type ConclaveClient } from '../harness/system.ts'
 import { deliver, timed } from '../tasks.ts'
+
+const build = new URL(import.meta.url).searchParams.get('build') ?? THIS_BUILD
+const { connectCluster } = await importFrom(build, 'cluster')
 
 export async function work(address: string): Promise<void> {
   const cluster = await connectCluster({ connect: address, cluster: 'bench' })
@@ -11,7 +14,7 @@ export async function connect(address: string): Promise<ConclaveClient> {
   const cluster = await connectCluster({ connect: address, cluster: 'bench' })
   const queue = cluster.queue('bench')
   return {
-    add: (task, input) => queue.add(task, input),
+    add: (task, input, names) => queue.add(task, input, names),
     run: async (task, input) => (await queue.add(task, input)).result(),
     runWithKey: async (task, input, orderKey) => (await queue.add(task, input, { orderKey })).result(),
     addMany: tasks => queue.addMany(tasks),

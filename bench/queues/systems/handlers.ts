@@ -2,9 +2,12 @@
 
 import { fileURLToPath } from 'node:url'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
+import { buildRelease, THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { WORKERS, type Deployment, type System } from '../harness/system.ts'
 import { startHubProcess } from '../../support/hub-process.ts'
+import { ThreeHubs } from '../../support/three-hubs.ts'
+import { clientOf, RELEASES, startServerOf } from './conclave.ts'
 
 type Servers = AsyncDisposable & { readonly connectString: string }
 
@@ -15,6 +18,33 @@ export const handlers: System = {
   async start(execArgv) {
     const server = await EmbeddedServerProcess.start()
     return deploy(server, [server.pid], execArgv)
+  },
+}
+
+export const handlersOfRelease: System = {
+  name: 'Conclave 0.4.0, handlers',
+  kind: 'reference',
+  install() {},
+  async start(execArgv) {
+    const build = await buildRelease(RELEASES['0.4.0'])
+    const server = await startServerOf(build)
+    return deploy(server, [server.pid], execArgv, build)
+  },
+}
+
+export const handlersOnThreeHubs: System = {
+  name: 'Conclave, three hubs',
+  kind: 'reference',
+  install: needZooKeeper,
+  async start(execArgv) {
+    const hubs = new ThreeHubs()
+    await hubs.serve()
+    const servers = { connectString: hubs.url, [Symbol.asyncDispose]: () => hubs[Symbol.asyncDispose]() }
+    return deploy(
+      servers,
+      hubs.processes.map(({ pid }) => pid),
+      execArgv,
+    )
   },
 }
 
@@ -31,9 +61,7 @@ export const handlersOnHub: System = {
 export const handlersOnEnsemble: System = {
   name: 'Conclave, three Apache servers',
   kind: 'reference',
-  install() {
-    if (findZooKeeper() === undefined) throw new Error('Apache ZooKeeper is not installed')
-  },
+  install: needZooKeeper,
   async start(execArgv) {
     const ensemble = await ApacheEnsemble.start({ javaOptions: JAVA_OPTIONS })
     return deploy(
@@ -44,12 +72,17 @@ export const handlersOnEnsemble: System = {
   },
 }
 
+function needZooKeeper(): void {
+  if (findZooKeeper() === undefined) throw new Error('Apache ZooKeeper is not installed')
+}
+
 async function deploy(
   servers: Servers,
   pids: readonly number[],
   execArgv: readonly string[],
+  build: Build = THIS_BUILD,
 ): Promise<Deployment> {
-  const client = new URL('./conclave-client.js', import.meta.url)
+  const client = clientOf(build)
   const program = fileURLToPath(new URL('./peer-worker.js', import.meta.url))
   const copies: TestProcess[] = []
   // One after the other, so that the first copy leads.
