@@ -1,3 +1,4 @@
+import type { Cluster } from '@conclave/cluster'
 import { importFrom, THIS_BUILD } from '../../cluster/builds.ts'
 import { SLOTS, type ConclaveClient } from '../harness/system.ts'
 import { deliver, timed } from '../tasks.ts'
@@ -5,13 +6,18 @@ import { deliver, timed } from '../tasks.ts'
 const build = new URL(import.meta.url).searchParams.get('build') ?? THIS_BUILD
 const { connectCluster } = await importFrom(build, 'cluster')
 
+/** A hub chooses its cluster itself. */
+function connectTo(address: string): Promise<Cluster> {
+  return connectCluster({ connect: address, cluster: address.startsWith('conclave:') ? undefined : 'bench' })
+}
+
 export async function work(address: string): Promise<void> {
-  const cluster = await connectCluster({ connect: address, cluster: 'bench' })
+  const cluster = await connectTo(address)
   await cluster.queue('bench').work({ deliver, timed }, { concurrency: SLOTS })
 }
 
 export async function connect(address: string): Promise<ConclaveClient> {
-  const cluster = await connectCluster({ connect: address, cluster: 'bench' })
+  const cluster = await connectTo(address)
   const queue = cluster.queue('bench')
   return {
     add: (task, input, names) => queue.add(task, input, names),
