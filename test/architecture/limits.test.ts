@@ -21,6 +21,13 @@ const SEGMENT = 'cluster/znodes/segment MAX_VALUE_BYTES'
 
 /** The sources of each row, in the order of its numbers. */
 const ROWS: Readonly<Record<string, readonly Source[]>> = {
+  'the silence of a session': ['client/options sessionTimeoutMs'],
+  "the silence of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
+  'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
+  'an add to a full queue, without progress': ['cluster/queues/client/queue-connection DEFAULT_WAIT_MS'],
+  "a call's wait for the store": ['cluster/queues/leader/cold/store-time STORE_TIME_MS'],
+  'a backoff': ['cluster/tasks/retry-rules DEFAULT_MAX_DELAY_MS'],
+
   'one queue': [`${SETTINGS} maxBytes`],
   'tasks, dead letters, remembered dedup keys and own ids of all queues': [
     `${QUEUES} tasks`,
@@ -133,6 +140,7 @@ const UNITS: Readonly<Record<string, number>> = {
   GiB: 2 ** 30,
   million: 1e6,
   s: 1_000,
+  minutes: 60_000,
   hour: 3_600_000,
   days: 86_400_000,
 }
