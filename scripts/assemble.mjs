@@ -16,6 +16,7 @@ import { workspaceFile } from './assemble/specifiers.mjs'
 import { addThreadCopies } from './assemble/threads.mjs'
 import { placeOfTypes, typesOf } from './assemble/types.mjs'
 import { addVendor } from './assemble/vendor.mjs'
+import { adaptManualOfGitInstall } from './manual.mjs'
 import { root } from './workspaces.mjs'
 
 /**
@@ -75,4 +76,7 @@ function write(path, text) {
   writeFileSync(path, text)
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await assemble(root)
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  await assemble(root)
+  adaptManualOfGitInstall()
+}

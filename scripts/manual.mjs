@@ -8,7 +8,7 @@ import { root } from './workspaces.mjs'
 const PAGES = [
   'README.md',
   ...['README', 'errors', 'glossary', 'limits'].map(name => `docs/${name}.md`),
-  ...['docs/guides', 'docs/reference/rules'].flatMap(folder =>
+  ...['docs/guides', 'docs/recipes', 'docs/reference/rules'].flatMap(folder =>
     readdirSync(join(root, folder)).map(name => `${folder}/${name}`),
   ),
 ]
@@ -22,6 +22,14 @@ export function copyManual(folder) {
     mkdirSync(dirname(join(folder, page)), { recursive: true })
     writeFileSync(join(folder, page), withoutPadding(withoutDeadLinks(text, page)))
   }
+}
+
+/**
+ * For a git URL, npm packs a temporary clone in its cache, so the pages must change in place. `prepare` also runs in
+ * people's own clones, whose pages must stay as they are.
+ */
+export function adaptManualOfGitInstall() {
+  if (/[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+[\\/]$/.test(root)) copyManual(root)
 }
 
 /** Replaces each link that leaves the package by the path of its target. */

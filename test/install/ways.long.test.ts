@@ -1,4 +1,4 @@
-import { cpSync, lstatSync, readdirSync } from 'node:fs'
+import { cpSync, existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '@conclave/testing'
@@ -101,6 +101,13 @@ describe.each(WAYS)('install - from $way', ({ way, command, folder, install }) =
       path => /^package\/lib\/(.*)/.exec(path)?.[1] ?? [],
     )
     expect(withoutHashes(filesIn(join(project.folder, folder, 'lib')))).toEqual(withoutHashes(packed))
+  })
+
+  test('install - the index of the manual has no dead links', () => {
+    const docs = join(project.folder, folder, 'docs')
+    const links = readFileSync(join(docs, 'README.md'), 'utf8').match(/(?<=\]\()(?!\w+:)[^)#]+/g) ?? []
+    expect(links).toContain('recipes/README.md')
+    expect(links.filter(link => !existsSync(join(docs, link)))).toEqual([])
   })
 
   // All ways install the same files, and the job has used their only dependency.
