@@ -39,7 +39,16 @@ export {
 export * from './platform/agent/agent-link.ts'
 export * from './platform/agent/process-family.ts'
 export * from './platform/agent/working-folder.ts'
-export { actingAs, AUDIT_MESSAGE, currentActor, logAudit, type AuditEntry } from './platform/audit.ts'
+export { mapPacked } from './map-packed.ts'
+export { BufferPool } from './buffer-pool.ts'
+export {
+  actingAs,
+  actingDuring,
+  AUDIT_MESSAGE,
+  currentActor,
+  logAudit,
+  type AuditEntry,
+} from './platform/audit.ts'
 export * from './platform/blocking-file.ts'
 export * from './platform/console-logger.ts'
 export { FolderLock } from './platform/folder-lock/folder-lock.ts'

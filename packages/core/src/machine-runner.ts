@@ -12,12 +12,6 @@ export interface MachineShell<Event, Effect> {
 /** How many events a failed assertion of a machine reports. */
 const REPORTED_EVENTS = 20
 
-interface Summary {
-  readonly atMs: number
-  readonly type: string
-  readonly fields: [name: string, value: number | boolean][]
-}
-
 /** Steps a machine with one event at a time, executes its effects in order, and wakes it at `wakeAtMs`. @internal */
 export class MachineRunner<Event extends { readonly type: string }, Effect> {
   readonly #machine: Machine<Event, Effect>
@@ -26,8 +20,10 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
   /** Events that the machine has not handled yet. */
   readonly #events: Event[] = []
   #isStepping = false
-  /** Summaries of the last events, for the message of a failed assertion. */
-  readonly #history: Summary[] = []
+  /** A ring with the times and types of the last events, for the message of a failed assertion. */
+  readonly #times = new Float64Array(REPORTED_EVENTS)
+  readonly #types: string[] = []
+  #next = 0
   #timer: Timer | undefined
   #timerAtMs: number | undefined
   #isClosed = false
@@ -62,16 +58,17 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
 
   #effectsOf(event: Event): readonly Effect[] {
     const nowMs = this.#clock.nowMs()
-    if (this.#history.push(summaryOf(event, nowMs)) > REPORTED_EVENTS) this.#history.shift()
+    this.#times[this.#next] = nowMs
+    this.#types[this.#next] = event.type
+    this.#next = (this.#next + 1) % REPORTED_EVENTS
     try {
       // A field behind a spread would give each event a hidden class of its own.
       return this.#machine.step({ nowMs, ...event })
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error
-      throw new InvariantError(
-        `${error.message}. Last events: ${this.#history.map(textOf).join(', ')}`,
-        error,
-      )
+      const ring = this.#types.map((type, at) => `${Math.round(this.#times[at]!)} ${type}`)
+      const history = [...ring.slice(this.#next), ...ring.slice(0, this.#next)].join(', ')
+      throw new InvariantError(`${error.message}. Last events: ${history}${fieldsOf(event)}`, error)
     }
   }
 
@@ -90,15 +87,9 @@ export class MachineRunner<Event extends { readonly type: string }, Effect> {
 }
 
 /** Omits strings and objects, because they can be secret or large. */
-function summaryOf(event: { readonly type: string }, atMs: number): Summary {
-  const fields: Summary['fields'] = []
-  for (const name in event) {
-    const value: unknown = event[name as 'type']
-    if (typeof value === 'number' || typeof value === 'boolean') fields.push([name, value])
-  }
-  return { atMs, type: event.type, fields }
-}
-
-function textOf({ atMs, type, fields }: Summary): string {
-  return [Math.round(atMs), type, ...fields.map(field => field.join('='))].join(' ')
+function fieldsOf(event: object): string {
+  return Object.entries(event)
+    .filter(([, value]) => typeof value === 'number' || typeof value === 'boolean')
+    .map(field => ` ${field.join('=')}`)
+    .join('')
 }

@@ -82,6 +82,6 @@ test('close - the machine gets no more events', async () => {
 test('assertions - a failure reports the last events, but no texts', () => {
   const { runner } = start()
   for (let amount = 1; amount <= 30; amount++) runner.step({ type: 'add', amount, secret: 'hidden' })
-  const fail = (): void => runner.step({ type: 'add', amount: -1 })
-  expect(fail).toThrow(/^an amount is negative. Last events: 1000 add amount=12, .*, 1000 add amount=-1$/)
+  const fail = (): void => runner.step({ type: 'add', amount: -1, secret: 'hidden' })
+  expect(fail).toThrow(/^an amount is negative. Last events: (1000 add, ){19}1000 add amount=-1$/)
 })

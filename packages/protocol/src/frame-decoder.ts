@@ -13,12 +13,18 @@ const HEADER_BYTES = 4
  * pieces. Negative and too large lengths are refused before any allocation.
  */
 export class FrameDecoder {
+  readonly #allocate: (bytes: number) => Buffer
   #maxFrameBytes: number
   #pending: Buffer | undefined
   /** Number of bytes of `#pending` that are filled. */
   #filled = 0
 
-  constructor(maxFrameBytes: number = DEFAULT_MAX_FRAME_BYTES) {
+  /** `allocate` returns a buffer of exactly this size, for a frame that arrives in pieces. */
+  constructor(
+    maxFrameBytes: number = DEFAULT_MAX_FRAME_BYTES,
+    allocate: (bytes: number) => Buffer = bytes => Buffer.allocUnsafe(bytes),
+  ) {
+    this.#allocate = allocate
     this.#maxFrameBytes = maxFrameBytes
   }
 
@@ -65,7 +71,7 @@ export class FrameDecoder {
     let used = this.#fill(chunk, 0)
     const pending = this.#pending!
     if (pending.length === HEADER_BYTES && this.#filled === HEADER_BYTES) {
-      const whole = Buffer.allocUnsafe(HEADER_BYTES + this.#checked(frameLength(pending, 0)))
+      const whole = this.#allocate(HEADER_BYTES + this.#checked(frameLength(pending, 0)))
       pending.copy(whole)
       this.#pending = whole
       used += this.#fill(chunk, used)
@@ -85,7 +91,7 @@ export class FrameDecoder {
   #keep(chunk: Buffer, offset: number): void {
     const available = chunk.length - offset
     const size = available < HEADER_BYTES ? HEADER_BYTES : HEADER_BYTES + frameLength(chunk, offset)
-    this.#pending = Buffer.allocUnsafe(size)
+    this.#pending = this.#allocate(size)
     this.#filled = 0
     this.#fill(chunk, offset)
   }

@@ -19,6 +19,8 @@ export const AUDIT_MESSAGE = 'audit'
 const MAX_ACTOR_CHARS = 200
 
 const actors = new AsyncLocalStorage<string>()
+/** How many calls may still need `actors`. The work of `actingAs` can outlast its call, so it counts for ever. */
+let openActs = 0
 let localActor: string | undefined
 
 /**
@@ -30,7 +32,18 @@ let localActor: string | undefined
 export function actingAs<Result>(actor: string, act: () => Result): Result {
   if (typeof actor !== 'string' || actor === '' || actor.length > MAX_ACTOR_CHARS)
     throw new UsageError(`actingAs needs a name of 1 to ${MAX_ACTOR_CHARS} characters`)
+  openActs++
   return actors.run(actor, act)
+}
+
+/** Like `actingAs`, but only until `act` settles. Before Node.js 24, a storage in use slows down every promise and timer. @internal */
+export async function actingDuring<Result>(actor: string, act: () => Promise<Result>): Promise<Result> {
+  const acting = actingAs(actor, async () => act())
+  try {
+    return await acting
+  } finally {
+    if (--openActs === 0) actors.disable()
+  }
 }
 
 /** The name from `actingAs`, or else the user and the host, as in `ann@host-1`. @internal */
