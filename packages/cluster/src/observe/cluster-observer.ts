@@ -10,11 +10,11 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
-import { TreeCache } from '@conclave/recipes'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { candidateOf } from '../members/observe-leader.ts'
 import type { ClusterNetwork } from '../secret/cluster-network.ts'
-import { STATUS_DEPTH, statusOf, type ClusterStatus } from './status.ts'
+import { StatusCache } from './status-cache.ts'
+import { statusOf, type ClusterStatus } from './status.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import { ReportLink } from './report-link.ts'
 
@@ -48,7 +48,7 @@ export interface ClusterObserverOptions {
  */
 export class ClusterObserver {
   readonly #options: ClusterObserverOptions
-  readonly #cache: TreeCache
+  readonly #cache: StatusCache
   readonly #events = new TypedEmitter<ClusterObserverEvents>()
   readonly #lifecycle = new Lifecycle('the observer of the cluster')
   /** By address. A worker that becomes the leader keeps its address. */
@@ -59,7 +59,7 @@ export class ClusterObserver {
 
   constructor(options: ClusterObserverOptions) {
     this.#options = options
-    this.#cache = new TreeCache(options.zk, options.layout.root, { maxDepth: STATUS_DEPTH })
+    this.#cache = new StatusCache(options.zk, options.layout)
   }
 
   /** The latest status. */
@@ -147,7 +147,7 @@ export class ClusterObserver {
     const { election } = this.#options.layout
     const present = new Set<string>()
     for (const name of this.#cache.childrenOf(election)) {
-      const candidate = candidateOf(this.#cache.current.get(`${election}/${name}`)!.data)
+      const candidate = candidateOf(this.#cache.get(`${election}/${name}`)!.data)
       if (candidate === undefined) continue
       present.add(formatEndpoint(candidate.endpoint))
       this.#add(candidate.endpoint)

@@ -26,6 +26,7 @@ import { reasonsOf } from '../members/unreachable-workers.ts'
 import { candidateOf, withToken, type LeaderInfo } from '../members/observe-leader.ts'
 import { decodeOwners } from '../partitions/node-partitions.ts'
 import { isWorkerPayload, type WorkerPayload } from '../members/worker-payload.ts'
+import type { StatusCache } from './status-cache.ts'
 
 /** A worker, as it describes itself. */
 export interface WorkerInfo extends WorkerPayload {
@@ -79,21 +80,26 @@ export async function readStatus(
 ): Promise<ClusterStatus> {
   await using cache = new TreeCache(zk, layout.root, { maxDepth: STATUS_DEPTH })
   await cache.start()
-  return statusOf(cluster, layout, cache, logger)
+  return statusOf(
+    cluster,
+    layout,
+    { get: path => cache.current.get(path), childrenOf: path => cache.childrenOf(path) },
+    logger,
+  )
 }
 
 /** Below this depth are only the inputs and results of jobs. */
-export const STATUS_DEPTH = 2
+const STATUS_DEPTH = 2
 
 /** Derives the status of a cluster from its znodes. */
 export function statusOf(
   cluster: string,
   layout: ClusterLayout,
-  cache: Pick<TreeCache, 'current' | 'childrenOf'>,
+  cache: Pick<StatusCache, 'get' | 'childrenOf'>,
   logger: Logger,
 ): ClusterStatus {
   const childrenOf = (folder: string): CachedZnode[] =>
-    [...cache.childrenOf(folder)].map(name => cache.current.get(`${folder}/${name}`)!)
+    [...cache.childrenOf(folder)].map(name => cache.get(`${folder}/${name}`)!)
   const leaveOut = (what: string, { path }: CachedZnode, reason?: string): [] => {
     logger.log('warn', `${what} that cannot be read is left out`, { path, reason })
     return []
@@ -112,18 +118,14 @@ export function statusOf(
   if (first !== undefined && isUnencryptedCandidate(first)) {
     refuse(`node ${first.nodeId} keeps other nodes from leading: ${UNENCRYPTED_NODE}`)
   }
-  const leader = leaderOf(
-    candidates[0],
-    cache.current.get(layout.election),
-    cache.current.get(layout.leaderToken),
-  )
-  const { target, drained } = settingsOf(cache.current.get(layout.fleet), refuse)
-  const plan = decodePlan(cache.current.get(layout.plan)?.data ?? null)
-  const reasons = reasonsOf(cache.current.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
+  const leader = leaderOf(candidates[0], cache.get(layout.election), cache.get(layout.leaderToken))
+  const { target, drained } = settingsOf(cache.get(layout.fleet), refuse)
+  const plan = decodePlan(cache.get(layout.plan)?.data ?? null)
+  const reasons = reasonsOf(cache.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
   const damage = [
-    ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.current.get(path)?.data ?? null)),
+    ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.get(path)?.data ?? null)),
     ...childrenOf(layout.schedules).flatMap(({ path, data }) => scheduleDamage(path, data)),
-    ...fleetDamage(layout.fleet, cache.current.get(layout.fleet)?.data ?? null),
+    ...fleetDamage(layout.fleet, cache.get(layout.fleet)?.data ?? null),
   ]
   const agents = childrenOf(layout.agents).flatMap(znode => {
     const record = decodeAgentRecord(znode.data)
@@ -146,7 +148,7 @@ export function statusOf(
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
     agents,
-    partitions: decodeOwners(cache.current.get(layout.partitions)?.data ?? null),
+    partitions: decodeOwners(cache.get(layout.partitions)?.data ?? null),
     jobs: childrenOf(layout.jobs)
       .flatMap(znode => {
         try {
@@ -167,7 +169,7 @@ export function statusOf(
     ...(versionProblems.length > 0 && { versionProblems }),
     ...(damage.length > 0 && {
       damage,
-      damageTotals: totalsOf(damage, cache.current.get(layout.damage)?.data ?? null),
+      damageTotals: totalsOf(damage, cache.get(layout.damage)?.data ?? null),
     }),
   }
 }

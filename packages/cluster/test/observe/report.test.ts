@@ -72,6 +72,10 @@ test('observer - reports nodes and jobs from the servers, and creates nothing', 
     () => seen.at(-1)!.jobs.some(job => job.id === id && job.state === 'submitted'),
     'the job',
   )
+  const { events } = zk.metrics
+  await zk.create(layout.queues.root)
+  await zk.create(layout.queues.log)
+  expect(zk.metrics.events, 'the queues wake no observer').toBe(events)
   await coordination.passing(observer.close())
 })
 
