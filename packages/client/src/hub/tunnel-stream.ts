@@ -123,12 +123,12 @@ export class TunnelStream implements Connection {
   #send(): boolean {
     while (this.#credit > 0 && this.#unsent.length > 0) {
       const first = this.#unsent[0]!
-      const size = Math.min(first.length, this.#credit, CHUNK_BYTES)
+      const size = Math.min(first.length, this.#credit)
       if (size === first.length) this.#unsent.shift()
       else this.#unsent[0] = first.subarray(size)
       this.#credit -= size
       this.queuedBytes -= size
-      if (size > 0) this.#carrier!.sendData(first.subarray(0, size))
+      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size))
     }
     return this.#unsent.length === 0
   }
@@ -146,7 +146,7 @@ export class TunnelStream implements Connection {
       if (this.#unread.length > 0) return
       this.#handler = undefined
       handler.onClose(this.#closed.error)
-    } else if (this.#readBytes >= CHUNK_BYTES) {
+    } else if (this.#readBytes >= WINDOW_BYTES / 2) {
       this.#carrier!.sendCredit(this.#readBytes)
       this.#peerCredit += this.#readBytes
       this.#readBytes = 0

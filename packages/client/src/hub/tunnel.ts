@@ -2,7 +2,7 @@
 // streams in it, each to a named service. docs/architecture/hub.md describes the protocol.
 
 import type { Socket } from 'node:net'
-import { ConclaveError, parseJson } from '@conclave/core'
+import { BufferPool, ConclaveError, parseJson } from '@conclave/core'
 import { FrameDecoder, ProtocolError } from '@conclave/protocol'
 import type { HubAnswer, HubHello, HubRefusal } from './handshake.ts'
 import type { Traffic } from './liveness.ts'
@@ -15,6 +15,9 @@ const HEAD_BYTES = 5
 const MAX_HELLO_BYTES = 2_048
 /** Above the 10,000 calls that a process may have in flight. */
 const MAX_STREAMS = 12_000
+/** Such a frame fills one record of TLS, so it arrives whole and needs no copy. */
+const RECORD_PAYLOAD_BYTES = 16 * 1024 - 4 - HEAD_BYTES
+const BUFFERS = new BufferPool()
 const EMPTY = new Uint8Array()
 
 /** @internal */
@@ -116,13 +119,18 @@ export class Tunnel {
 
   #send(type: number, id: number, payload: Uint8Array): void {
     if (this.#state === 'closed') return
-    const frame = Buffer.allocUnsafe(4 + HEAD_BYTES + payload.length)
-    frame.writeUInt32BE(HEAD_BYTES + payload.length)
-    frame[4] = type
-    frame.writeUInt32BE(id, 5)
-    frame.set(payload, 4 + HEAD_BYTES)
+    const count = type === FrameType.data ? Math.ceil(payload.length / RECORD_PAYLOAD_BYTES) : 1
+    const frames = BUFFERS.take(count * (4 + HEAD_BYTES) + payload.length)
+    for (let at = 0, from = 0; at < frames.length; from += RECORD_PAYLOAD_BYTES) {
+      const part = count === 1 ? payload : payload.subarray(from, from + RECORD_PAYLOAD_BYTES)
+      frames.writeUInt32BE(HEAD_BYTES + part.length, at)
+      frames[at + 4] = type
+      at = frames.writeUInt32BE(id, at + 5)
+      frames.set(part, at)
+      at += part.length
+    }
     if (this.#traffic === 'none') this.#traffic = 'sent'
-    this.#socket.write(frame)
+    this.#socket.write(frames, count === 1 ? undefined : error => error ?? BUFFERS.free(frames))
   }
 
   #onData(bytes: Buffer): void {

@@ -1,5 +1,6 @@
 import {
   acceptFormat,
+  BufferPool,
   ConclaveError,
   NewerFormatError,
   type Clock,
@@ -22,6 +23,9 @@ const MAX_BATCH_BYTES = 1024 * 1024
 export const LINK_FORMAT = 2
 
 const LAZY_MS = 20
+
+const BUFFERS = new BufferPool()
+const RESOLVED = Promise.resolve()
 
 const PING = { type: 'ping' }
 const PING_MS = 5_000
@@ -63,7 +67,7 @@ export class Link {
   readonly #connection: Connection
   readonly #clock: Clock
   readonly #handler: LinkHandler
-  readonly #decoder = new FrameDecoder(MAX_FRAME_BYTES)
+  readonly #decoder = new FrameDecoder(MAX_FRAME_BYTES, bytes => BUFFERS.take(bytes))
   #unansweredPings = 0
   #pinging: Timer | undefined
   /** The messages that wait for the next write. */
@@ -109,7 +113,7 @@ export class Link {
   /** Sends a message together with the next one, or after the present callback. */
   sendSoon(header: object, lines: readonly string[]): void {
     this.#lazy.push(textOf(header, lines))
-    queueMicrotask(() => {
+    void RESOLVED.then(() => {
       if (this.#lazy.length > 0) this.#flush()
     })
   }
@@ -122,10 +126,11 @@ export class Link {
   #flush(): void {
     const texts = this.#lazy
     this.#lazy = []
-    const frames = Buffer.allocUnsafe(texts.reduce((sum, text) => sum + 4 + text.bytes, 0))
+    const frames = BUFFERS.take(texts.reduce((sum, text) => sum + 4 + text.bytes, 0))
     let at = 0
     for (const text of texts) at = text.writeTo(frames, frames.writeInt32BE(text.bytes, at))
     this.#connection.write(frames)
+    if (this.#connection.heldBytes === 0) BUFFERS.free(frames)
   }
 
   /** Ends the link at once; `onClose` follows, with the reason. */
@@ -150,6 +155,7 @@ export class Link {
     try {
       this.#decoder.push(bytes, (buffer, start, end) => {
         const lines = buffer.toString('utf8', start, end).split('\n')
+        if (buffer !== bytes) BUFFERS.free(buffer)
         const header = JSON.parse(lines.shift()!) as { readonly type: string }
         if (header.type === PING.type || this.#failure instanceof NewerFormatError) return
         if (this.#hasCheckedFormat) this.#handler.onMessage(header, lines)
@@ -177,19 +183,20 @@ export class Link {
 }
 
 /** Splits a list into batches of about `MAX_BATCH_BYTES`, so that no frame is much larger. */
-export function* batchesOf<T>(items: readonly T[], bytesOf: (item: T) => number): Generator<readonly T[]> {
+export function batchesOf<T>(items: readonly T[], bytesOf: (item: T) => number): (readonly T[])[] {
+  const batches: (readonly T[])[] = []
   let start = 0
-  let bytes = 0
-  for (const [i, item] of items.entries()) {
-    bytes += bytesOf(item)
+  for (let end = 1, bytes = 0; end < items.length; end++) {
+    bytes += bytesOf(items[end - 1]!)
     if (bytes < MAX_BATCH_BYTES) continue
-    yield items.slice(start, i + 1)
-    start = i + 1
+    batches.push(items.slice(start, end))
+    start = end
     bytes = 0
   }
-  if (start < items.length) yield start === 0 ? items : items.slice(start)
+  if (start < items.length) batches.push(start === 0 ? items : items.slice(start))
+  return batches
 }
 
 function textOf(header: object, lines: readonly string[]): JoinedLines {
-  return new JoinedLines([JSON.stringify(header)].concat(lines))
+  return new JoinedLines(lines, JSON.stringify(header))
 }
