@@ -1,8 +1,12 @@
 import { onNextTurn, type Connection, type ConnectionHandler, type Endpoint } from '@conclave/core'
 
 const HIGH_WATER_BYTES = 1024 * 1024
+/** Larger replies, and one of this many others, wait for the event loop. So a chain of reads starves no socket. */
+const SMALL_REPLY_BYTES = 4 * 1024
+const REPLIES_PER_TURN = 16
+const RESOLVED = Promise.resolve()
 
-/** One end of a connection inside this process. Bytes arrive in a later turn of the event loop, as from a socket. */
+/** One end of a connection inside this process. Bytes arrive after the present callback. */
 export class MemoryPipe implements Connection {
   readonly other: MemoryPipe
   readonly remote: Endpoint = { host: '127.0.0.1', port: 0 }
@@ -13,12 +17,16 @@ export class MemoryPipe implements Connection {
   #handler: ConnectionHandler | undefined
   #unread: Buffer[] = []
   #unreadBytes = 0
+  readonly #isClient: boolean
+  #replies = 0
   #isPlanned = false
   #isPaused = false
   #isFull = false
   #isClosed = false
 
+  /** Without `other`, this is the client's end. */
   constructor(other?: MemoryPipe) {
+    this.#isClient = other === undefined
     this.other = other ?? new MemoryPipe(this)
   }
 
@@ -60,11 +68,14 @@ export class MemoryPipe implements Connection {
   }
 
   #plan(): void {
-    if (!this.#isPlanned) onNextTurn(() => this.#deliver())
+    if (this.#isPlanned) return
     this.#isPlanned = true
+    if (this.#isClient && (this.#replies++ % REPLIES_PER_TURN === 0 || this.#unreadBytes > SMALL_REPLY_BYTES))
+      onNextTurn(this.#deliver)
+    else void RESOLVED.then(this.#deliver)
   }
 
-  #deliver(): void {
+  readonly #deliver = (): void => {
     const [handler, { other }] = [this.#handler, this]
     this.#isPlanned = false
     if (handler === undefined) return

@@ -178,7 +178,12 @@ export class ClientConnection implements Watcher, ConnectionHandler, Resumable {
     } catch (error) {
       return this.#fail(error)
     }
-    if (stream !== undefined) this.#process(stream, this.#owner.runQueue.beginSlice(), LARGE_REQUEST_BYTES)
+    if (stream !== undefined)
+      this.#process(
+        stream,
+        this.#owner.runQueue.beginSlice(),
+        this.isInProcess ? Infinity : LARGE_REQUEST_BYTES,
+      )
   }
 
   /**

@@ -66,7 +66,10 @@ export class LinkGuard {
 
   #add(message: ProducerMessage & { readonly type: 'frame' }, lines: readonly string[]): ProducerMessage {
     const { grant, seat, whyFull } = this.#visitor
-    const frame = { ...message.frame, whyFull: whyFull?.() }
+    const reason = whyFull?.()
+    if (reason === message.frame.whyFull && hasScope(grant, 'work') && !message.frame.items.some(isCommand))
+      return message
+    const frame = { ...message.frame, whyFull: reason }
     if (hasScope(grant, 'work')) {
       frame.items = frame.items.map(item =>
         isCommand(item) && item.type === 'configure' ? this.#signed(item) : item,

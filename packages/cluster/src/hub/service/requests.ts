@@ -1,5 +1,5 @@
 import type { HubGrant, TunnelStream } from '@conclave/client'
-import { actingAs, ConclaveError } from '@conclave/core'
+import { actingDuring, ConclaveError } from '@conclave/core'
 import type { ClusterLayout } from '../../znodes/layout.ts'
 import { Exchange } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
@@ -58,7 +58,7 @@ export async function serveRequest(
     const checkRoom = (): void => refuseGrowth(name, visitor)
     checkRoom()
     const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
-    const result = await actingAs(actorOf(visitor.grant, by), () =>
+    const result = await actingDuring(actorOf(visitor.grant, by), () =>
       handle(callOf(exchange, visitor, checkRoom), ...args),
     )
     await exchange.send('end', result)

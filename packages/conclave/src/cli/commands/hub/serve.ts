@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
 import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
@@ -35,8 +36,18 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
     throw full === undefined ? error : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
+  collectLessOften()
   await introduce(hub, options)
   await Promise.race([aborted(signal), hub.failure])
+}
+
+/**
+ * By default, V8 may let the heap grow by only a tenth, and counts short-lived buffers towards that. It then collects the whole
+ * heap every second. Call this after the start, because a changed flag voids the code caches of Node.js.
+ */
+function collectLessOften(): void {
+  if ((process.versions['bun'] ?? process.versions['deno']) === undefined)
+    setFlagsFromString('--heap-growing-percent=100')
 }
 
 /** A single hub leaves this to its embedded server. */
