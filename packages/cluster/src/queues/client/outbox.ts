@@ -102,10 +102,8 @@ export class Outbox {
     const kinds = new Map<TaskKind, number>()
     const [items, lines, entries]: [FrameItem[], string[], Entry[]] = [[], [], []]
     let bytes = 0
-    const buffers = [...this.#buffers].filter(([, { full }]) => (full?.retryAtMs ?? 0) <= nowMs)
-    for (const [name, buffer] of buffers.sort(
-      ([a], [b]) => Number(b === COMMANDS) - Number(a === COMMANDS),
-    )) {
+    for (const [name, buffer] of this.#commandsFirst()) {
+      if (buffer.full !== undefined && buffer.full.retryAtMs > nowMs) continue
       // Probe a queue that stays full with a single task.
       const end = (buffer.full?.delayMs ?? 0) > FIRST_RETRY_MS ? items.length + 1 : MAX_FRAME_ITEMS
       while (buffer.entries.length > 0 && items.length < Math.min(end, MAX_FRAME_ITEMS)) {
@@ -142,10 +140,32 @@ export class Outbox {
     return (this.#inFlight = { frame, lines, entries })
   }
 
+  #commandsFirst(): Iterable<[string, SendBuffer]> {
+    if (!this.#buffers.has(COMMANDS)) return this.#buffers
+    return [...this.#buffers].sort(([a], [b]) => Number(b === COMMANDS) - Number(a === COMMANDS))
+  }
+
   /** The frame in flight is durable. Adds that have found no room wait again. */
   answered(notes: readonly ItemStatus[], nowMs: number): void {
     const { frame, entries } = this.#inFlight!
     this.#inFlight = undefined
+    if (notes.length > 0) this.#answerByNotes(frame, entries, notes, nowMs)
+    else
+      for (let at = 0; at < entries.length; at++)
+        this.#accept(entries[at]!, taskIdAt(frame.firstId, at), nowMs)
+    this.#dropEmptyBuffers()
+  }
+
+  #accept(entry: Entry, id: TaskId, nowMs: number, status?: ItemStatus): void {
+    const buffer = this.#buffers.get(bufferOf(entry))!
+    buffer.movedAtMs = nowMs
+    // The inbox may have refused the entries behind this frame.
+    if ((buffer.full?.retryAtMs ?? 0) <= nowMs) buffer.full = undefined
+    if (!entry.isOver) entry.resolve(id, status)
+    entry.isOver = true
+  }
+
+  #answerByNotes(frame: Frame, entries: readonly Entry[], notes: readonly ItemStatus[], nowMs: number): void {
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
     const noOwnIds = notes.find(status => status[1] === 'full' && status[3] === 'ownIds')?.[2]
@@ -154,11 +174,7 @@ export class Outbox {
       const buffer = this.#buffers.get(bufferOf(entry))!
       const reason = refused.get(index)
       if (reason === undefined) {
-        buffer.movedAtMs = nowMs
-        // The inbox may have refused the entries behind this frame.
-        if ((buffer.full?.retryAtMs ?? 0) <= nowMs) buffer.full = undefined
-        if (!entry.isOver) entry.resolve(taskIdAt(frame.firstId, index), byIndex.get(index))
-        entry.isOver = true
+        this.#accept(entry, taskIdAt(frame.firstId, index), nowMs, byIndex.get(index))
         continue
       }
       if (reason === noOwnIds && hasOwnId(entry)) reject(entry, () => new UsageError(reason))
@@ -169,7 +185,6 @@ export class Outbox {
       if (reason !== noOwnIds) markFull(buffer, reason, nowMs)
       requeue(buffer, own)
     }
-    this.#dropEmptyBuffers()
   }
 
   /** The frame in flight has certainly not been applied, so its entries wait for the next frame. */

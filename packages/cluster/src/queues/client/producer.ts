@@ -133,7 +133,9 @@ export class Producer {
     const { signal } = this.#closing
     try {
       const leader = await this.#leader()
-      for (await nextTurn(); !this.#outbox.isEmpty; await nextTurn()) {
+      while (!this.#outbox.isEmpty) {
+        await nextTurn()
+        if (this.#outbox.isEmpty) break
         const waitMs = this.#outbox.readyAtMs - clock.nowMs()
         // New adds to other queues must not wait for a full queue.
         if (waitMs > 0) await sleep(clock, Math.min(10, waitMs), signal)

@@ -47,7 +47,11 @@ export class TaskPreparer {
     const encode = (value: unknown): PreparedTask => {
       const line = encodeValue(value, 'input', encoding ?? options.encoding)
       const placing = placingOf(options)
-      return { kind, placing: given.id === undefined ? placing : { ...placing, ownId: given.id }, line }
+      return {
+        kind,
+        placing: given.id === undefined ? placing : Object.assign(placing ?? {}, { ownId: given.id }),
+        line,
+      }
     }
     const { schemas } = this.#options
     const schema = schemas === undefined ? null : schemaOf(schemas, task)
