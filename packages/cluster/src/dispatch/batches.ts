@@ -1,3 +1,4 @@
+import { mapPacked } from '@conclave/core'
 import { LAZY_RESULTS_MS } from '../link/messages.ts'
 import type { Entry } from './agenda.ts'
 import type { Backlog, Item } from './backlog.ts'
@@ -49,9 +50,9 @@ export class Batches {
   start(entry: Entry, worker: WorkerLoad, index: number): void {
     const { backlog } = entry
     const { priority = 0, timeoutMs } = backlog.optionsOf(index)
-    // After one large assignment, V8 would put each further literal straight into the old generation of the heap.
-    const item = Array.of(index, backlog.start(index, this.#nowMs)) as unknown as Item
+    const item = itemOf(index, backlog.start(index, this.#nowMs))
     if (worker.inFlightCount < worker.slots) worker.progressAtMs = this.#nowMs
+    if (worker.inFlightCount === 0) worker.reportedAtMs = this.#nowMs
     worker.put(backlog.spec, item, priority, worker.inFlightCount < worker.slots || worker.isLending)
     if (entry.cautiousStarts > 0) entry.cautiousStarts--
     worker.assignedAtMs = this.#nowMs
@@ -68,7 +69,7 @@ export class Batches {
 
   /** Call this once, after the last `start`. */
   toAssignments(): Assignment[] {
-    return this.#batches.map(({ entry, worker, priority, timeoutMs, items, sequence, isFirst }) => {
+    return mapPacked(this.#batches, ({ entry, worker, priority, timeoutMs, items, sequence, isFirst }) => {
       const { spec, fencingToken } = entry.backlog
       const { workerId } = worker
       // A worker gets its messages in order, so its later batches wait for the same record.
@@ -133,6 +134,11 @@ export class Batches {
     this.#open.set(entry, (this.#open.get(entry) ?? new Map<WorkerLoad, Batch>()).set(worker, batch))
     return batch
   }
+}
+
+/** After one large assignment, V8 would put each further array literal straight into the old generation of the heap. */
+function itemOf(...item: Item): Item {
+  return item
 }
 
 /** The nodes that report starts also know `Interleaving`. */

@@ -1,4 +1,4 @@
-import type { WaitItem, Interleaving } from '../link/messages.ts'
+import type { AwaitedTask, WaitItem, Interleaving } from '../link/messages.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
@@ -88,9 +88,9 @@ export type DispatchEvent<Write> =
       readonly hasMore?: true | undefined
     }
   /** The worker has returned all tasks of a strict recall. */
-  | { readonly type: 'recalled'; readonly workerId: string }
+  | { readonly type: 'recalled'; readonly workerId: string; readonly hasMore?: true | undefined }
   /** Somebody has begun to wait for tasks that may run already. */
-  | { readonly type: 'resultsAwaited' }
+  | { readonly type: 'resultsAwaited'; readonly only?: AwaitedTask }
   /** Running attempts have begun or ceased to wait for other tasks. */
   | { readonly type: 'waits'; readonly workerId: string; readonly waits: readonly WaitItem[] }
   /** The write in flight is durable. `zxid` is present if it contained failed attempts. */
@@ -146,7 +146,7 @@ export type DispatchEffect<Write> =
       readonly isStrict?: true
     }
   /** The worker must report the results of lazy assignments at once. */
-  | { readonly type: 'hurry'; readonly workerId: string }
+  | { readonly type: 'hurry'; readonly workerId: string; readonly only?: AwaitedTask | undefined }
   /** The attempt must stop waiting. */
   | ({ readonly type: 'deadlock' } & Deadlock)
   /** Tell a leaving worker that it will get no more tasks. */

@@ -73,9 +73,16 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#handle(event)
     this.#agenda.update(nowMs)
     this.#record()
+    if (!('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
+    this.#checkForeseen()
+    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#absences.needsCheck
+    return this.#effects
+  }
+
+  /** Assigns and recalls tasks. Its cost grows with the number of workers. */
+  #visitWorkers(nowMs: number): void {
     const usable = this.#table.usable(nowMs)
-    const hasMore = event.type === 'results' && event.hasMore === true
-    const canAssign = !hasMore && !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
+    const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
     if (canAssign) this.#absences.reserve(nowMs)
     if (canAssign && this.#agenda.ready.length > 0) {
       this.#effects = this.#effects.concat(assignTasks(this.#agenda, usable, nowMs))
@@ -87,9 +94,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (!worker.reportsStarts && worker.linked)
         for (const { spec, item } of guessStarts(worker)) this.begin(worker.workerId, [spec.id, item[0], 0])
     this.#effects.push(...this.#recalls.step(canAssign ? usable : [], nowMs))
-    this.#checkForeseen()
-    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#absences.needsCheck
-    return this.#effects
   }
 
   /** An attempt has begun. This frees no slot, so it needs no step. */
@@ -194,9 +198,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       }
       case 'resultsAwaited':
         for (const worker of workers.values()) {
-          if (worker.isLazy && worker.inFlightCount > 0)
-            this.#effects.push({ type: 'hurry', workerId: worker.workerId })
-          worker.isLazy = false
+          const { only } = event
+          if (worker.isLazy && (only === undefined ? worker.inFlightCount > 0 : worker.has(...only)))
+            this.#effects.push({ type: 'hurry', workerId: worker.workerId, only })
+          if (only === undefined) worker.isLazy = false
         }
         return
       case 'waits':
@@ -369,6 +374,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
     if (worker !== undefined) {
       worker.stalledChecks = 0
+      worker.reportedAtMs = this.#nowMs
       if (!hasReturned) worker.progressAtMs = this.#nowMs
       if (!hasReturned) worker.isCongested = false
       else this.#shortenBegun(worker, backlog)

@@ -1,4 +1,4 @@
-import { MachineRunner, type Endpoint } from '@conclave/core'
+import { mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
 import {
   nodeIdOf,
@@ -27,6 +27,8 @@ import { WorkerOutbox } from './worker-outbox.ts'
 const UNKNOWN_WORKERS = ''
 /** A frozen worker delays one read by this long. Later reads do not wait for it. */
 const REPORT_MS = 1_000
+/** Up to this many workers, each result is followed by its own round of assignments. */
+const MAX_EAGER_WORKERS = 64
 
 /** Where the backlogs of a dispatcher are stored. The store handles its own errors before it rejects. */
 export interface BacklogStore<Write> {
@@ -74,6 +76,7 @@ export class Dispatcher<Write> {
 
   /** The workers that are found now may have served an earlier leader. */
   #isFindingWorkers = false
+  #round: Timer | undefined
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
@@ -169,6 +172,7 @@ export class Dispatcher<Write> {
   }
 
   close(): void {
+    this.#round?.cancel()
     this.#runner.close()
     this.#recalls.close()
     this.#links.close()
@@ -231,7 +235,9 @@ export class Dispatcher<Write> {
       return this.step({ type: 'workerResized', workerId, slots: message.slots, isPaused: message.isPaused })
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
     if (message.type === 'recalled')
-      return this.#recalls.confirm(workerId) ? this.step({ type: 'recalled', workerId }) : undefined
+      return this.#recalls.confirm(workerId)
+        ? this.step({ type: 'recalled', workerId, hasMore: this.#putOffRound() })
+        : undefined
     if (message.type === 'begun') return message.items.forEach(item => this.#machine.begin(workerId, item))
     if (message.type === 'stepPing') return this.#answerPing(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
@@ -246,7 +252,7 @@ export class Dispatcher<Write> {
       return
     }
     if (this.#isNamesake(message)) return
-    const results = message.items.map(([index, attempt, end, runMs, log], i) => ({
+    const results = mapPacked(message.items, ([index, attempt, end, runMs, log], i) => ({
       index,
       attempt,
       end,
@@ -254,7 +260,18 @@ export class Dispatcher<Write> {
       json: lines[i]!,
       log,
     }))
-    this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore: message.hasMore })
+    const hasMore = message.hasMore ?? this.#putOffRound()
+    this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore })
+  }
+
+  /** A round of assignments visits each worker. So in a large cluster, the results of a moment share one round. */
+  #putOffRound(): true | undefined {
+    if (this.#linkIds.size <= MAX_EAGER_WORKERS) return undefined
+    this.#round ??= this.#options.platform.clock.setTimer(0, () => {
+      this.#round = undefined
+      this.step({ type: 'woke' })
+    })
+    return true
   }
 
   /** A worker repeats its pings on each new link, so the answer must not go to a later link. */
@@ -298,8 +315,9 @@ export class Dispatcher<Write> {
         logger.log('error', 'a task is in a deadlock', { workerId, jobId, index, reason })
         return this.#send(workerId, { type: 'deadlock', jobId, index, reason })
       }
-      case 'dismiss':
       case 'hurry':
+        return this.#send(effect.workerId, { type: 'hurry', only: effect.only })
+      case 'dismiss':
         return this.#send(effect.workerId, { type: effect.type })
       case 'askForName':
         return this.#options.askForName?.(effect.backlogId)
@@ -327,7 +345,7 @@ export class Dispatcher<Write> {
     this.#news.flush()
     const inputs = store.inputsOf(
       spec.id,
-      items.map(([index]) => index),
+      mapPacked(items, ([index]) => index),
     )
     const send = (lines: readonly string[]): void => this.#sendAssignment(assignment, lines)
     if (begun === undefined)

@@ -8,6 +8,10 @@ const TRIAL_MS = 10_000
 /** Each further loss divides the number of suspects that share a worker by this. */
 const NARROWING = 8
 
+/** A handful takes at most this part of a worker's idle slots, and this long if its tasks compute in one thread. */
+const HANDFULS_PER_WORKER = 16
+const HANDFUL_MS = 25
+
 /** About the time of a round trip to a worker. */
 export const MIN_QUEUE_SHARE_MS = 1
 
@@ -37,11 +41,22 @@ export class EvenPlacement implements Placement {
     let ready = supply.readyCount(nowMs)
     const share = shareOf(ready, able.length, this.#minShareMs, supply.averageRunMs)
     for (const taker of able) {
-      for (let room = Math.min(share, ready, taker.room); room > 0; room--, ready--) {
+      for (
+        let room = Math.min(Math.max(share, this.#handfulOf(supply, taker)), ready, taker.room);
+        room > 0;
+        room--, ready--
+      ) {
         const index = supply.next()
         if (index === undefined || !taker.take(index)) return
       }
     }
+  }
+
+  /** A worker with many idle slots begins a few brief tasks at once, so waking a second worker would gain nothing. */
+  #handfulOf({ averageRunMs }: Supply, { idleSlots }: Taker): number {
+    return this.#minShareMs === 0
+      ? 0
+      : Math.floor(Math.min(idleSlots / HANDFULS_PER_WORKER, HANDFUL_MS / averageRunMs))
   }
 
   placeSuspects(supply: Supply, takers: readonly Taker[], nowMs: number): Taker[] {

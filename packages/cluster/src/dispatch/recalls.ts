@@ -7,6 +7,8 @@ import type { WorkerTable } from './worker-table.ts'
 
 /** How often the leader checks the workers on which tasks wait. Short tasks end by themselves meanwhile. */
 const CHECK_MS = 50
+/** In a large cluster, one message to each worker and back takes longer. Earlier recalls would only move tasks around. */
+const CHECK_MS_PER_WORKER = 0.25
 /**
  * After this many checks without a result, a worker returns the tasks that wait there. Counting checks, and not
  * time, keeps a pause of the leader from looking like a stall of all workers.
@@ -30,13 +32,14 @@ export class Recalls {
 
   /** Call this after each assignment. `usable` are the workers that may get tasks. */
   step(usable: readonly WorkerLoad[], nowMs: number): readonly Recall[] {
+    const nextMs = nowMs + Math.max(CHECK_MS, CHECK_MS_PER_WORKER * this.#table.workers.size)
     if (!this.#table.hasQueue) this.checkAtMs = Infinity
-    else this.checkAtMs = Math.min(this.checkAtMs, nowMs + CHECK_MS)
+    else this.checkAtMs = Math.min(this.checkAtMs, nextMs)
     if (nowMs < this.checkAtMs) return []
     const idle = usable.filter(worker => worker.isFreeAt(nowMs) && worker.hasIdleSlot)
     const crowded = [...this.#table.workers.values()].filter(each => each.hasQueue && each.openRecalls === 0)
     const isWatching = idle.length > 0 || crowded.some(each => each.stalledChecks < STALLED_CHECKS.jobs)
-    this.checkAtMs = isWatching ? nowMs + CHECK_MS : Infinity
+    this.checkAtMs = isWatching ? nextMs : Infinity
     return crowded.flatMap(worker => this.#check(worker, idle, nowMs))
   }
 

@@ -1,3 +1,4 @@
+import { mapPacked } from '@conclave/core'
 import { ambiguityOf } from '../tasks/task.ts'
 import type { Agenda, Entry } from './agenda.ts'
 import { isSuitable } from './assignment.ts'
@@ -80,7 +81,8 @@ class Round implements MergeRound {
     if (!this.#able.has(entry)) this.#able.set(entry, this.#findWorkers(entry))
     const loadOf = (worker: WorkerLoad): number => {
       if (worker.workerId === entry.foreseen?.workerId) return -1
-      return worker.isSelf && averageRunMs < COMMIT_MS ? worker.usage + 1 : worker.usage
+      if (worker.isSelf && averageRunMs < COMMIT_MS) return worker.usage + 1
+      return worker.seemsIdle(averageRunMs, this.nowMs) ? 0 : worker.usage
     }
     // Workers with the same load take turns. Short tasks stay with the first, whose warm caches save a fifth of their cost.
     const turnOf = ({ assignedAtMs }: WorkerLoad): number => (averageRunMs < COMMIT_MS ? 0 : assignedAtMs)
@@ -163,7 +165,7 @@ class Round implements MergeRound {
     const goesOn = (): boolean => !(isInterrupted = this.#isOutranked(entry))
     backlog.placement.place(
       backlog,
-      able.map(worker => this.#takerOf(entry, worker, goesOn)),
+      mapPacked(able, worker => this.#takerOf(entry, worker, goesOn)),
       this.nowMs,
     )
     if (!isInterrupted && backlog.readyCount(this.nowMs) > 0) this.onFull(entry, able)
@@ -228,7 +230,7 @@ class Round implements MergeRound {
     const rivals = capable.filter(worker => !worker.hasHandlers)
     const message = ambiguityOf(
       spec.task,
-      rivals.map(worker => worker.namesOf(spec)),
+      mapPacked(rivals, worker => worker.namesOf(spec)),
     )
     if (message === undefined) return able
     backlog.refuse({ name: 'UnrecoverableError', message })

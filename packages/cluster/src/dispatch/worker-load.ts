@@ -1,5 +1,5 @@
 import { assert } from '@conclave/core'
-import { nodeIdOf } from '../link/messages.ts'
+import { LAZY_RESULTS_MS, nodeIdOf } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
 import { fullNameOf, handlerNameOf, type WantedTask } from '../tasks/task-names.ts'
 import { functionNameOf, isTaskNamed } from '../tasks/task.ts'
@@ -21,6 +21,8 @@ const MAX_WINDOW_TASKS = 2048
 const MAX_CLUSTER_WINDOW_TASKS = 16_384
 /** Each assignment to the leader's own node writes the list of all its tasks. So it adds at least this share of the waiting tasks. */
 const MIN_OWN_REFILL = 1 / 8
+/** This much work on a worker is no reason to wake another worker. */
+const NEGLIGIBLE_MS = 2
 
 /** What decides whether a worker can run the tasks of a backlog. */
 export type Demand = WantedTask & Pick<BacklogSpec, 'needs'>
@@ -76,6 +78,8 @@ export class WorkerLoad {
   isLazy = false
   /** When it last ended a task, or got one for an idle slot. */
   progressAtMs = 0
+  /** When it last reported a result, or had no task. */
+  reportedAtMs = 0
   /** When it last got a task. */
   assignedAtMs = 0
   /** Set while the leader knows the worker only from a record of its tasks. */
@@ -189,6 +193,13 @@ export class WorkerLoad {
 
   isFreeAt(nowMs: number): boolean {
     return this.linked && this.openRecalls === 0 && this.node.exclusiveUntilMs <= nowMs
+  }
+
+  /** Whether its tasks have probably ended, and wait only for its next lazy report. A late report ends that belief. */
+  seemsIdle(averageRunMs: number, nowMs: number): boolean {
+    const count = this.#inFlightCount + 1
+    if (!this.isLazy || 2 * count > this.slots || this.#inFlight.size > 1) return false
+    return count * averageRunMs < NEGLIGIBLE_MS && nowMs - this.reportedAtMs < 2 * LAZY_RESULTS_MS
   }
 
   /** Whether each slot has a task that has outlasted the window of queues. A further task could wait here for long. */

@@ -63,7 +63,7 @@ type LeaderBody =
       readonly items: readonly AssignedItem[]
     }
   /** Report the results of all earlier assignments without delay. Nodes up to release 0.3.0 do that anyway, and ignore this. */
-  | { readonly type: 'hurry' }
+  | { readonly type: 'hurry'; readonly only?: AwaitedTask | undefined }
   /**
    * The worker can delete these results: they are durable, or the tasks will run again. A task that still runs is cancelled. With
    * `isLost`, the cluster has instead gone on without this worker.
@@ -265,3 +265,6 @@ export interface JobName {
 }
 
 export type HeldBacklogs = readonly (JobName & { readonly items: readonly HeldItem[] })[]
+
+/** Once this task has ended, later results may wait again. Nodes of release 0.4.0 hurry all tasks. */
+export type AwaitedTask = readonly [jobId: string, index: number]

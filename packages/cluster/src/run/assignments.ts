@@ -1,6 +1,13 @@
-import { deferred, MachineRunner, type Clock } from '@conclave/core'
+import { mapPacked, deferred, MachineRunner, type Clock } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
-import type { HeldBacklogs, JobName, LeaderMessage, ResultItem, WaitItem } from '../link/messages.ts'
+import type {
+  AwaitedTask,
+  HeldBacklogs,
+  JobName,
+  LeaderMessage,
+  ResultItem,
+  WaitItem,
+} from '../link/messages.ts'
 import type { WorkerLink } from '../link/worker-link.ts'
 import { RETURNED, type AttemptResult } from '../tasks/outcome.ts'
 import { decodeQueuedInput } from '../tasks/queued-input.ts'
@@ -135,7 +142,7 @@ export class Assignments {
         this.#runner.step({ type: 'recall', ownerIds: message.jobIds, isStrict: message.isStrict })
         return message.isStrict && link.send({ type: 'recalled' })
       case 'hurry':
-        return this.#runner.lazyResults.collect()
+        return this.#hurry(message.only)
       case 'dismiss':
         return this.#steps.step({ type: 'dismissed' })
       case 'deadlock': {
@@ -192,8 +199,8 @@ export class Assignments {
       const own = lines.filter(({ backlogId }) => backlogId === jobId)
       for (const batch of batchesOf(own, ({ line }) => line.length))
         this.#leader?.send(
-          { type, jobId, items: batch.map(({ index }) => index) },
-          batch.map(({ line }) => line),
+          { type, jobId, items: mapPacked(batch, ({ index }) => index) },
+          mapPacked(batch, ({ line }) => line),
         )
     }
   }
@@ -217,6 +224,11 @@ export class Assignments {
     this.#steps.close()
     this.progress.close()
     this.#left.resolve()
+  }
+
+  #hurry(only: AwaitedTask | undefined): void {
+    const id = only === undefined ? Infinity : this.#machine.runningId(...only)
+    if (id !== undefined) this.#runner.lazyResults.collect(id)
   }
 
   #onJournal({ jobId, items }: LeaderMessage & { readonly type: 'journal' }, lines: readonly string[]): void {
@@ -273,7 +285,7 @@ export class Assignments {
     const firstId = this.#runner.reserveIds(items.length)
     if (message.isLazy === true) this.#runner.lazyResults.allowFrom(firstId)
     else this.#runner.lazyResults.collect()
-    const attempts = items.map(([index, number], i) => ({
+    const attempts = mapPacked(items, ([index, number], i) => ({
       id: firstId + i,
       spec,
       index,
@@ -318,12 +330,12 @@ export class Assignments {
       case 'send':
         this.progress.flush(effect.results)
         for (const batch of batchesOf(effect.results, sizeOf)) {
-          const lines = batch.map(({ json }) => json)
+          const lines = mapPacked(batch, ({ json }) => json)
           this.#leader?.send(
             {
               type: 'results',
               ...this.#nameOf(effect.backlogId),
-              items: batch.map(toResultItem),
+              items: mapPacked(batch, toResultItem),
               hasMore: effect.hasMore,
             },
             lines,

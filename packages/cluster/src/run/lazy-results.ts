@@ -12,6 +12,9 @@ export class LazyResults {
   readonly #clock: Clock
   readonly #threads: ReadonlyMap<number, Thread>
   #timer: Timer | undefined
+  #fromId: number | undefined
+  /** Further lazy attempts have come since the timer was set. */
+  #isInUse = false
 
   constructor(clock: Clock, threads: ReadonlyMap<number, Thread>) {
     this.#clock = clock
@@ -20,19 +23,38 @@ export class LazyResults {
 
   /** Covers the attempt with this id and all later ones, until the next `collect`. */
   allowFrom(id: number): void {
-    if (this.#timer !== undefined || this.#threads.size === 0) return
-    this.#timer = this.#clock.setTimer(LAZY_RESULTS_MS, () => this.collect())
-    for (const { memory } of this.#threads.values()) memory.promiseLook(id)
+    if (this.#threads.size === 0) return
+    this.#isInUse = this.#fromId !== undefined
+    if (this.#isInUse) return
+    this.#planLook()
+    this.#promise(id)
   }
 
-  collect(): void {
-    if (this.#timer === undefined) return
-    this.#timer.cancel()
-    this.#timer = undefined
-    for (const thread of this.#threads.values()) {
-      // In this order, each result is either read here or announced by its thread.
-      thread.memory.promiseLook(undefined)
-      thread.look(false)
-    }
+  /** The attempts up to this id report their results at once. */
+  collect(upToId = Infinity): void {
+    if (this.#fromId === undefined || upToId < this.#fromId) return
+    if (upToId === Infinity) this.#timer!.cancel()
+    // In this order, each result is either read here or announced by its thread.
+    this.#promise(upToId === Infinity ? undefined : upToId + 1)
+    this.#look()
+  }
+
+  /** Under steady load the promise goes on, so that the attempts that run across a look stay silent too. */
+  #planLook(): void {
+    this.#isInUse = false
+    this.#timer = this.#clock.setTimer(LAZY_RESULTS_MS, () => {
+      if (!this.#isInUse) return this.collect()
+      this.#planLook()
+      this.#look()
+    })
+  }
+
+  #promise(fromId: number | undefined): void {
+    this.#fromId = fromId
+    for (const { memory } of this.#threads.values()) memory.promiseLook(fromId)
+  }
+
+  #look(): void {
+    for (const thread of this.#threads.values()) thread.look(false)
   }
 }

@@ -70,13 +70,93 @@ test('outcome that waits - is written as soon as somebody asks for it', async ()
   expect([isTold, scene.isEndDurable(task)]).toEqual([true, true])
 })
 
-test.each<AddOptions>([{ orderKey: 'k' }, { dedupKey: 'k' }, { id: 'own' }, { attempts: 1 }])(
-  'outcome - does not wait with %o',
-  async options => {
-    await using scene = await start({}, {})
-    expect(scene.isEndDurable(await scene.add(options))).toBe(true)
-  },
-)
+test.each<AddOptions>([
+  { debounceKey: 'k' },
+  { dedupKey: 'k' },
+  { id: 'own', retentionMs: 0 },
+  { attempts: 1 },
+])('outcome - does not wait with %o', async options => {
+  await using scene = await start({}, {})
+  expect(scene.isEndDurable(await scene.add(options))).toBe(true)
+})
+
+test('lone tasks - need one commit each with own ids and order keys', async () => {
+  await using scene = await start({}, {})
+  for (let count = 0; count < 10; count++) {
+    await scene.add({ id: `own-${count}`, orderKey: `key-${count % 2}`, retentionMs: 1_000 })
+    expect(scene.world.history.runs).toHaveLength(81 + count)
+    await scene.world.advance(5)
+  }
+  expect(scene.writes).toBe(10)
+})
+
+test('own id - stays taken while its outcome waits, also after the death of the leader', async () => {
+  await using scene = await start({}, {})
+  const { world, queue } = scene
+  const task = await scene.add({ id: 'own' })
+  expect(scene.isEndDurable(task)).toBe(false)
+  world.kill(world.leader!)
+  const again = await world.passing(scene.add({ id: 'own' }))
+  await world.passing(queue.drained())
+  expect([again.id, world.history.runs.length]).toEqual([task.id, 81])
+})
+
+test('order key - its second task hurries only the first, and begins when that ends', async () => {
+  await using scene = await start({}, {}, {})
+  const { counts, runs } = scene.world.history
+  await scene.add({ orderKey: 'other' }, 100)
+  await scene.world.advance(50)
+  const first = await scene.add({ orderKey: 'k' }, 10)
+  counts.clear()
+  const second = await scene.add({ orderKey: 'k' }, 10)
+  await scene.add({ orderKey: 'k' })
+  expect([counts.get('hurries'), runs.length]).toEqual([1, 82])
+  await scene.world.advance(10)
+  expect([scene.isEndDurable(first), scene.lastRun().taskId]).toEqual([true, second.id])
+})
+
+test.each([
+  [39, 1],
+  [40, 2],
+])('short tasks - after %i ms without a report, %i workers have got some', async (silentMs, workers) => {
+  await using scene = await start({}, {}, {})
+  await scene.add({}, 100)
+  await scene.world.advance(silentMs)
+  await scene.add()
+  expect(new Set(scene.world.history.runs.slice(80).map(({ nodeId }) => nodeId)).size).toBe(workers)
+})
+
+test.each([
+  [10, 1],
+  [15, 2],
+])('two tasks of %i ms - wake %i workers', async (runMs, workers) => {
+  await using scene = await start({}, {}, {})
+  const { world, queue } = scene
+  for (let count = 0; count < 40; count++) await scene.add({}, runMs)
+  await world.advance(1_000)
+  await world.passing(
+    queue.addMany([200, 201].map(serial => ({ task: 'work', input: { serial, runMs, failures: 0 } }))),
+  )
+  expect(new Set(world.history.runs.slice(120).map(({ nodeId }) => nodeId)).size).toBe(workers)
+})
+
+test('large cluster - refills the slots of all workers, although their results share rounds', async () => {
+  await using world = await QueueWorld.start()
+  const queue = (await world.addProducer()).queue()
+  // Each node counts twice, because its handlers are a worker of their own.
+  for (let count = 0; count < 40; count++) world.addNode(1, HANDLERS)
+  await world.passing(queue.pause())
+  await world.advance(2_500)
+  await world.passing(queue.resume())
+  void queue.addMany(
+    Array.from({ length: 120 }, (_, serial) => ({
+      task: 'work',
+      input: { serial, runMs: 100, failures: 0 },
+    })),
+  )
+  await world.advance(210)
+  expect(world.history.runs).toHaveLength(120)
+})
 
 test('outcome - does not wait under a limit', async () => {
   await using scene = await start({}, {})

@@ -5,6 +5,7 @@ import { endingOfJob } from '../../jobs/job-ending.ts'
 import { beginRemoval } from '../../jobs/job-removal.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
 import type { Term } from '../../znodes/duty.ts'
+import { HUB_NODE_ID } from '../../znodes/layout.ts'
 import type { Begun } from '../../znodes/segment.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
@@ -108,6 +109,7 @@ export class QueueService {
       stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
       isAway: (workerId: string | undefined) => dispatch.isAway?.(workerId) === true,
+      hasOwnServer: term.nodeId === HUB_NODE_ID,
       foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
       onChange,
     }

@@ -2,6 +2,7 @@
 // decides when to commit and to fold. The dispatcher sees each kind as a `KindBacklog`. `needs.ts`,
 // `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to the format of 0.3.0.
 
+import { mapPacked } from '@conclave/core'
 import type { Need } from '../../dispatch/waits.ts'
 import type { AttemptLog } from '../../tasks/task-event.ts'
 import type { Begun } from '../../znodes/segment.ts'
@@ -390,7 +391,7 @@ export class QueueMachine {
     if ((nowMs >= this.#returnAtMs && this.wayBack.prepareFold()) || nowMs >= this.#foldAtMs) this.#fold()
     state.flows.release()
     this.shelving.advance()
-    offerEarly(state)
+    if (state.ports.hasOwnServer !== true) offerEarly(state)
     const commit = state.log.nextCommit()
     const effects = state.effects.take()
     if (commit !== undefined) effects.unshift({ type: 'commit', commit })
@@ -472,9 +473,9 @@ export class QueueMachine {
       for (const [{ id: backlogId }, { tickets, workerIds }] of released)
         confirmed.push({
           backlogId,
-          results: tickets.map((index, at) => ({ index, workerId: workerIds[at]! })),
+          results: mapPacked(tickets, (index, at) => ({ index, workerId: workerIds[at]! })),
         })
-    const backlogIds = [...changed].map(({ kind }) => kind.id)
+    const backlogIds = mapPacked([...changed], ({ kind }) => kind.id)
     changed.clear()
     this.#released = []
     return { type: 'dispatch', event: { type: 'backlogsAdvanced', backlogIds, confirmed } }

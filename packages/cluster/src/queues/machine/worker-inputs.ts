@@ -1,3 +1,4 @@
+import { mapPacked } from '@conclave/core'
 import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
 import { formatTaskId, type Ticket } from '../../tasks/task-id.ts'
 import { inlineBytesForChild } from '../rules/journals/journal-news.ts'
@@ -15,7 +16,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
   let isDurable = true
   const leadMs = state.ready.leadMs()
   let plain = { addedAtMs: NaN, maxAttempts: NaN, text: '' }
-  const lines = tickets.map(ticket => {
+  const lines = mapPacked(tickets, ticket => {
     const row = tasks.rowOfTicket(ticket)
     const [taskId, input] = [formatTaskId(tasks.ids[row]!), tasks.inputOf(row)]
     const [addedAtMs, maxAttempts] = [tasks.addedAtMs[row]! - leadMs, tasks.optionsOf(row).attempts]

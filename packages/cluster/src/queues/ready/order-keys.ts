@@ -28,6 +28,11 @@ export class OrderKeys {
     return this.#tasks.orderKeys[row]?.head ?? row
   }
 
+  /** Returns the next task with this task's key, or `NONE`. */
+  after(row: Row): Row {
+    return this.#lists.after(row)
+  }
+
   /** Like `firstBefore`, but an earlier task with its debounce key also counts. */
   blockerOf(row: Row): Row {
     const first = this.firstBefore(row)

@@ -108,6 +108,15 @@ export class ReadyTasks {
     return this.reserved.size > 0 && this.reserved.has(this.#tasks.tickets[row] as Ticket)
   }
 
+  /** Whether a later task may have this task's order key, in the ledger or in the store. */
+  hasFollower(row: Row): boolean {
+    const key = this.#tasks.orderKeys[row]
+    if (key === undefined) return false
+    return (
+      key.tail !== row || (this.#tasks.kinds[row]!.queue.shelvedBytes > 0 && !this.shelfWaits.overtakes(row))
+    )
+  }
+
   /** When the attempt at a running task began. */
   startedAtMsOf(row: Row): number {
     return this.#startedAtMs[row]!

@@ -1,4 +1,4 @@
-import { assert } from '@conclave/core'
+import { mapPacked, assert } from '@conclave/core'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import type { Row } from '../ledger/columns.ts'
@@ -134,7 +134,7 @@ export class CommitLog {
 
   /** Writes a record that may wait for the commit of a later one. At ordinary load, this halves the number of commits. */
   writeLazily(record: LogRecord, text: string): void {
-    const untilMs = Math.min(this.#openUntilMs, this.#now() + OUTCOME_WAIT_MS)
+    const untilMs = this.#openUntilMs === Infinity ? this.#now() + OUTCOME_WAIT_MS : this.#openUntilMs
     this.write(record, text)
     this.#openUntilMs = untilMs
   }
@@ -223,7 +223,7 @@ export class CommitLog {
 
   #seal(nextGeneration: number): void {
     const { serial, generation, index } = this.#open
-    this.#open.queues = [...this.#ledger.changedQueues].map(({ name }) => name)
+    this.#open.queues = mapPacked([...this.#ledger.changedQueues], ({ name }) => name)
     this.#sealed.push(this.#open)
     this.#open = newCommit(serial + 1, nextGeneration, nextGeneration === generation ? index + 1 : 0)
     this.#openUntilMs = Infinity

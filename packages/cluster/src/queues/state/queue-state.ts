@@ -34,6 +34,8 @@ export interface QueuePorts extends WorkerPorts {
   readonly onChange: () => void
   /** Why no worker can run the tasks of a backlog. */
   readonly stallOf?: (backlogId: string) => string | undefined
+  /** The server shares the leader's thread, so an early dispatch would only delay the commit. */
+  readonly hasOwnServer?: boolean
   /** See `DispatchMachine.foresee`. */
   readonly foresee?: (backlogId: string, tickets: readonly Ticket[]) => Begun | undefined
 }

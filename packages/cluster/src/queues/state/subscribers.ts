@@ -1,3 +1,4 @@
+import { mapPacked } from '@conclave/core'
 import { batchesOf } from '../../link/link.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
@@ -67,10 +68,13 @@ export class Subscribers {
 }
 
 export function outcomeMessages(link: number, endings: readonly Ending[]): QueueEffect[] {
-  return [...batchesOf(endings, ({ value }) => value.length + 16)].map(batch => {
-    const isPlain = batch.every(({ status }) => status === 'succeeded')
-    const statuses = isPlain ? undefined : batch.map(({ status }) => status)
-    const message = { type: 'outcomes', ids: batch.map(({ id }) => id), statuses } as const
-    return { type: 'tell', link, message, lines: batch.map(({ value }) => value) }
-  })
+  return mapPacked(
+    batchesOf(endings, ({ value }) => value.length + 16),
+    batch => {
+      const isPlain = batch.every(({ status }) => status === 'succeeded')
+      const statuses = isPlain ? undefined : mapPacked(batch, ({ status }) => status)
+      const message = { type: 'outcomes', ids: mapPacked(batch, ({ id }) => id), statuses } as const
+      return { type: 'tell', link, message, lines: mapPacked(batch, ({ value }) => value) }
+    },
+  )
 }

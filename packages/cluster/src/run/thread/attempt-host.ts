@@ -292,8 +292,10 @@ export class AttemptHost {
   }
 
   /** See `LazyResults`. A failure plans the next attempt, and a flow may have children that its end must cancel. */
-  #mayWait({ replay }: RunningAttempt, { id, end }: ThreadOutcome): boolean {
-    return end === 'succeeded' && replay === undefined && this.#memory.isLookPromised(id)
+  #mayWait({ replay, spec }: RunningAttempt, { id, end }: ThreadOutcome): boolean {
+    return (
+      end === 'succeeded' && replay === undefined && spec.lane !== 'call' && this.#memory.isLookPromised(id)
+    )
   }
 
   /** One message has the requests, and announces the outcomes, of this turn of the event loop. */

@@ -157,6 +157,14 @@ export function addTask(state: AdmissionState, task: NewTask): void {
   const row = state.tasks.rowOf(id)
   state.ready.enter(row)
   state.unwritten.hold(row)
+  if (placing?.orderKey !== undefined) hurryPredecessor(state, row)
+}
+
+/** A worker may hold back the result of the only task of an order key. */
+function hurryPredecessor({ tasks, ready, effects }: AdmissionState, row: Row): void {
+  const first = ready.order.firstBefore(row)
+  if (ready.isAssigned(first) && ready.order.after(first) === row)
+    effects.dispatch({ type: 'resultsAwaited', only: [tasks.kinds[first]!.id, tasks.tickets[first]!] })
 }
 
 function admit(

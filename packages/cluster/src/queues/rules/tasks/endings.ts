@@ -55,6 +55,7 @@ export function endTask(
       ? status === 'cancelled'
       : tasks.dueAtMs[remembered]! <= state.ledger.atMs && !state.ledger.hasOldReader
   if (isFree) log.write(['remove', id])
+  else if (isLazy) state.ready.place(remembered, state.ledger.atMs)
   else state.unwritten.hold(remembered)
 }
 
@@ -155,13 +156,22 @@ export function announce(state: EndingState, id: TaskId, status: OutcomeStatus, 
  * Whether a caller, a parent, a key or a limit may wait for the task's end. That includes each attempt that may be the last,
  * because a worker's death would fail the task for good.
  */
-export function isAwaited({ tasks, subscribers }: EndingState, row: Row): boolean {
+export function isAwaited({ tasks, subscribers, ready }: EndingState, row: Row): boolean {
   const { ids, kinds, details } = tasks
-  const { parentId, dedupKey, ownId, attempts = 0 } = details[row] ?? {}
-  const { concurrency, keyConcurrency } = kinds[row]!.queue.settings
-  if (tasks.isSerial(row) || (parentId ?? dedupKey ?? ownId ?? concurrency ?? keyConcurrency) !== undefined)
+  const { settings } = kinds[row]!.queue
+  const own = details[row]
+  if (
+    (own?.parentId ??
+      own?.dedupKey ??
+      own?.debounceKey ??
+      settings.concurrency ??
+      settings.keyConcurrency) !== undefined
+  )
     return true
-  return attempts + 1 >= tasks.optionsOf(row).attempts || subscribers.isWatched(ids[row]!)
+  if (ready.hasFollower(row)) return true
+  // Without retention, the end frees the own id for the next add.
+  if (own?.ownId !== undefined && (own.retentionMs ?? settings.retentionMs) === 0) return true
+  return (own?.attempts ?? 0) + 1 >= tasks.optionsOf(row).attempts || subscribers.isWatched(ids[row]!)
 }
 
 function outcomeForParent(
