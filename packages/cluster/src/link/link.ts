@@ -198,5 +198,5 @@ export function batchesOf<T>(items: readonly T[], bytesOf: (item: T) => number):
 }
 
 function textOf(header: object, lines: readonly string[]): JoinedLines {
-  return new JoinedLines(lines, JSON.stringify(header))
+  return new JoinedLines([JSON.stringify(header)].concat(lines))
 }

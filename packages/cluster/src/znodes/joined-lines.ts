@@ -1,5 +1,6 @@
 /** V8 maps fresh memory for each string above 128 KiB. Its page faults cost several times as much as the copy. */
 const PIECE_CHARS = 32 * 1024
+const NEWLINE = 10
 
 /** Writes what `lines.join('\n')` would give, but creates no long string. */
 export class JoinedLines {
@@ -7,29 +8,22 @@ export class JoinedLines {
   readonly bytes: number = 0
   readonly #pieces: string[] = []
 
-  /** `head` comes before the lines. */
-  constructor(lines: readonly string[], head?: string) {
-    let piece = head
-    for (let at = 0; at < lines.length; at++) {
-      if (piece === undefined) piece = lines[at]!
-      else if (piece.length < PIECE_CHARS) piece += `\n${lines[at]}`
-      else {
-        this.bytes += this.#add(piece)
-        piece = `\n${lines[at]}`
-      }
+  constructor(lines: readonly string[]) {
+    for (let start = 0, end = 0; start < lines.length; start = end) {
+      for (let chars = 0; end < lines.length && chars < PIECE_CHARS; end++) chars += lines[end]!.length + 1
+      const piece = (end - start === lines.length ? lines : lines.slice(start, end)).join('\n')
+      this.bytes += Buffer.byteLength(piece) + (start === 0 ? 0 : 1)
+      this.#pieces.push(piece)
     }
-    if (piece !== undefined) this.bytes += this.#add(piece)
-  }
-
-  #add(piece: string): number {
-    this.#pieces.push(piece)
-    return Buffer.byteLength(piece)
   }
 
   /** Returns the position behind the text. */
   writeTo(buffer: Buffer, start: number): number {
     let at = start
-    for (const piece of this.#pieces) at += buffer.write(piece, at)
+    for (const [index, piece] of this.#pieces.entries()) {
+      if (index > 0) buffer[at++] = NEWLINE
+      at += buffer.write(piece, at)
+    }
     return at
   }
 }
