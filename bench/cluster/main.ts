@@ -29,7 +29,7 @@ const { only, rounds, tasks, seconds, waiting, jobs, release } = readArguments('
 
 const builds = async (): Promise<Record<string, string>> => ({
   Conclave: THIS_BUILD,
-  [`Conclave ${RELEASE}`]: release === '' ? await buildRelease() : release,
+  [release === '' ? `Conclave ${RELEASE}` : release]: release === '' ? await buildRelease() : release,
 })
 
 const rows: Record<(typeof ROWS)[number], () => Promise<void>> = {
