@@ -1,6 +1,7 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { actingAs, actingDuring, currentActor, deferred } from '../src/index.ts'
+import { actingAs, actingDuring, currentActor, deferred, onNextTurn } from '../src/index.ts'
+
+const nextTurn = () => new Promise<void>(onNextTurn)
 
 test.each([actingDuring, actingAs])('actor - outlasts the end of another act: %o', async acting => {
   const gate = deferred()

@@ -1,6 +1,8 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { onNextTurn } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { MemoryPipe } from '../src/server/memory-pipe.ts'
+
+const nextTurn = () => new Promise<void>(onNextTurn)
 
 test.each([
   [4_096, 16],

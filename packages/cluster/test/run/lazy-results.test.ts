@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { onNextTurn } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { LAZY_RESULTS_MS } from '../../src/link/messages.ts'
@@ -7,6 +7,8 @@ import { HostChannel } from '../../src/run/host-channel.ts'
 import { AttemptHost } from '../../src/run/thread/attempt-host.ts'
 import { ThreadResources } from '../../src/run/thread/resources.ts'
 import { ThreadMemory } from '../../src/run/thread-memory.ts'
+
+const nextTurn = () => new Promise<void>(onNextTurn)
 
 function start() {
   const clock = new VirtualClock()
