@@ -37,8 +37,11 @@ export async function simulateQueues(seed: number): Promise<History> {
     await underFaults(world, random, rules.isOrderly, () => {
       act(world, random, isLarge)
       // The checker knows only the first limits, and ignores them after partitions.
-      if (!rules.isOrderly && random() < 0.1)
-        world.producers[1]!.queue('q').configure(settingsOf(random)).catch(ignore)
+      if (!rules.isOrderly && random() < 0.1) {
+        // A shorter period deletes the dead letters, before a producer that is cut off can get their errors.
+        const { deadLetterMs: _, ...limits } = settingsOf(random)
+        world.producers[1]!.queue('q').configure(limits).catch(ignore)
+      }
     })
     await finish(world, rules)
   } catch (cause) {
