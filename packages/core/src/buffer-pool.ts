@@ -9,7 +9,7 @@ export class BufferPool {
   readonly #free = new Map<number, ArrayBufferLike[]>()
   readonly #lent = new WeakSet<Buffer>()
 
-  /** The buffer contains old data. It need not return. */
+  /** The buffer contains old data. Calling `free` is optional. */
   take(bytes: number): Buffer {
     if (bytes < MIN_BYTES || bytes > MAX_BYTES) return Buffer.allocUnsafe(bytes)
     const size = 1 << (32 - Math.clz32(bytes - 1))

@@ -1,6 +1,6 @@
 /**
  * Like `items.map`, for hot paths. Once V8 has optimized a call of `map`, its arrays get another hidden class. V8 then discards
- * the code of each function that reads them, so a new process needs seconds longer to reach its speed.
+ * the code of each function that reads them, and must compile it again.
  *
  * @internal
  */

@@ -41,11 +41,8 @@ export class EvenPlacement implements Placement {
     let ready = supply.readyCount(nowMs)
     const share = shareOf(ready, able.length, this.#minShareMs, supply.averageRunMs)
     for (const taker of able) {
-      for (
-        let room = Math.min(Math.max(share, this.#handfulOf(supply, taker)), ready, taker.room);
-        room > 0;
-        room--, ready--
-      ) {
+      const wanted = Math.max(share, this.#handfulOf(supply, taker))
+      for (let room = Math.min(wanted, ready, taker.room); room > 0; room--, ready--) {
         const index = supply.next()
         if (index === undefined || !taker.take(index)) return
       }

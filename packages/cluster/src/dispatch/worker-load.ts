@@ -195,7 +195,7 @@ export class WorkerLoad {
     return this.linked && this.openRecalls === 0 && this.node.exclusiveUntilMs <= nowMs
   }
 
-  /** Whether its tasks have probably ended, and wait only for its next lazy report. A late report ends that belief. */
+  /** Whether its tasks have probably ended, and wait only for its next lazy report. An overdue report means that it is busy. */
   seemsIdle(averageRunMs: number, nowMs: number): boolean {
     const count = this.#inFlightCount + 1
     if (!this.isLazy || 2 * count > this.slots || this.#inFlight.size > 1) return false

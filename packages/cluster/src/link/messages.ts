@@ -266,5 +266,5 @@ export interface JobName {
 
 export type HeldBacklogs = readonly (JobName & { readonly items: readonly HeldItem[] })[]
 
-/** Once this task has ended, later results may wait again. Nodes of release 0.4.0 hurry all tasks. */
+/** A `hurry` covers the tasks up to this task. Nodes of release 0.4.0 hurry all tasks. */
 export type AwaitedTask = readonly [jobId: string, index: number]

@@ -7,24 +7,10 @@ export class StatusCache {
   readonly #caches = new Map<string, TreeCache>()
 
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
-    const { election, agents, jobs, schedules, partitions, roster } = layout
-    const folders = [
-      election,
-      `${layout.root}/${WORKERS_SERVICE}`,
-      agents,
-      jobs,
-      schedules,
-      partitions,
-      roster,
-    ]
-    for (const path of [
-      ...folders,
-      layout.leaderToken,
-      layout.fleet,
-      layout.plan,
-      layout.unreachable,
-      layout.damage,
-    ])
+    const { election, agents, jobs, schedules, partitions, roster, leaderToken, fleet, plan } = layout
+    const folders = [election, `${layout.root}/${WORKERS_SERVICE}`, agents, jobs, schedules]
+    const records = [partitions, roster, leaderToken, fleet, plan, layout.unreachable, layout.damage]
+    for (const path of [...folders, ...records])
       this.#caches.set(path, new TreeCache(zk, path, { maxDepth: 1 }))
   }
 

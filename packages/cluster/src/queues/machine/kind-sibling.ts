@@ -37,7 +37,7 @@ export class KindSibling implements Sibling {
     // A full ledger has room for a shelf only after some of its own tasks have run.
     if (!this.hasStored || load.fill >= 1) return false
     const row = ready.turns.next(this.#kindQueue, ports.now())
-    // A flow that has begun cannot leave the ledger. Neither it nor its children may wait for millions of new flows.
+    // A flow that has begun cannot leave the ledger. So the flow and its children must not wait for millions of new flows.
     if (row === NONE || (tasks.details[row]?.parentId ?? tasks.details[row]?.journal) !== undefined)
       return false
     for (const { kind } of this.#kindQueue.gate.kindQueues) {
