@@ -38,8 +38,8 @@ test.each([
   expect([outcome, begunMs, open]).toEqual([expected, timesMs, expected === 'waits' ? 1 : 0])
 })
 
-test('liveness - a hub with peers is in doubt a second after an unanswered ping, until it speaks', () => {
-  const liveness = new Liveness(0, true)
+test('liveness - a hub is in doubt a second after an unanswered ping, until it speaks', () => {
+  const liveness = new Liveness(0)
   const ticks = ['sent', 'none', 'none', 'none', 'none', 'heard'] as const
   expect(ticks.map((traffic, n) => liveness.tick(traffic, 250 * n) ?? liveness.isInDoubt)).toEqual([
     'ping',

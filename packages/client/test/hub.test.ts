@@ -44,10 +44,10 @@ test.each([
 test('liveness - pings when idle or unanswered, and gives up after silence or a freeze', () => {
   const verdictsOf = (...ticks) => {
     const liveness = new Liveness(0)
-    return ticks.map((traffic, n) => liveness.tick(traffic, 1_000 * n) ?? '.').join('')
+    return ticks.map((traffic, n) => liveness.tick(traffic, 250 * n) ?? '.').join('')
   }
-  expect(verdictsOf('none', 'none', 'none', 'none', 'heard', 'none')).toBe('...ping..')
-  expect(verdictsOf('sent', 'sent', 'none', 'none', 'none', 'none')).toBe('ping....silent')
+  expect(verdictsOf('none', 'none', 'none', 'heard', 'none')).toBe('..ping..')
+  expect(verdictsOf('sent', 'sent', ...Array(19).fill('none'))).toBe(`ping${'.'.repeat(19)}silent`)
   expect([9_999, 10_000].map(ms => new Liveness(0).tick('heard', ms))).toEqual([undefined, 'frozen'])
 })
 

@@ -16,7 +16,7 @@ import {
 import { AuthFailedError } from '../server-errors.ts'
 import { HUB_VERSIONS, isHubMismatch, type HubAnswer, type HubGrant, type HubRefusal } from './handshake.ts'
 import { parseHubUrl, type HubAddress } from './hub-url.ts'
-import { Liveness } from './liveness.ts'
+import { Liveness, TICK_MS } from './liveness.ts'
 import { overlap, type OverlapRules } from './overlap.ts'
 import { PinnedTls } from './pinned-tls.ts'
 import { TunnelStream } from './tunnel-stream.ts'
@@ -24,8 +24,8 @@ import { Tunnel } from './tunnel.ts'
 
 /** After a restart, a hub may have a thousand handshakes before this one. */
 const DIAL_MS = 10_000
-/** The pauses between overlapping attempts: among peers, and before any hub has said whether it has peers. */
-const PAUSE_MS = { peers: 200, unknown: 750 }
+/** The pauses between overlapping attempts: among peers, and otherwise. */
+const PAUSE_MS = { peers: 200, other: 750 }
 const MAX_ATTEMPTS = 12
 
 /**
@@ -49,6 +49,8 @@ export class HubDialer implements Network {
   /** The number of the address that the next attempt takes. */
   #turn: number
   #hasPeers: boolean | undefined
+  /** Whether the last tunnel has left a ping unanswered. */
+  #isSilent = false
   #dialing: AbortController | undefined
   #tunnel: Tunnel | undefined
 
@@ -102,7 +104,9 @@ export class HubDialer implements Network {
     const common = { maxAttempts: MAX_ATTEMPTS, isFinal: isHubMismatch }
     if (this.#hasPeers === true)
       return { ...common, pauseMs: PAUSE_MS.peers, eagerAttempts: Math.max(length, 3), isPatient: true }
-    const pauseMs = this.#hasPeers === false && length === 1 ? undefined : PAUSE_MS.unknown
+    // A hub that has ended its connections restarts, and a crowd must not bury it under handshakes.
+    const isRestart = this.#hasPeers === false && length === 1 && !this.#isSilent
+    const pauseMs = isRestart ? undefined : PAUSE_MS.other
     return { ...common, pauseMs, eagerAttempts: length, isPatient: false }
   }
 
@@ -176,13 +180,14 @@ export class HubDialer implements Network {
     })
   }
 
-  /** A hub that is only slow keeps its tunnel, unless another hub answers first. */
+  /** A hub that is only slow keeps its tunnel, unless a new connection is answered first. */
   #watch(tunnel: Tunnel): () => void {
-    const liveness = new Liveness(nodeClock.wallMs(), this.#hasPeers)
-    const plan = (): Timer => realClock.setTimer(liveness.tickMs, tick, { unref: true })
+    const liveness = new Liveness(nodeClock.wallMs())
+    const plan = (): Timer => realClock.setTimer(TICK_MS, tick, { unref: true })
     const tick = (): void => {
       timer = plan()
       const verdict = liveness.tick(tunnel.takeTraffic(), nodeClock.wallMs())
+      this.#isSilent = liveness.isInDoubt
       if (verdict === 'ping') tunnel.ping()
       if (verdict === 'silent') tunnel.destroy(new Error('the hub has gone silent'))
       else if (verdict === 'frozen') tunnel.destroy(new Error('this process was frozen'))

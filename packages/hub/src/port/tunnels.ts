@@ -9,7 +9,7 @@ import type { HubSecret } from '../access/secrets.ts'
 import { admit } from './admission.ts'
 
 const TICK_MS = 500
-/** An application says something every five seconds. Ticks, not time, because the hub itself may stall. */
+/** An application of 0.5.0 says something every five seconds. Ticks, not time, because the hub itself may stall. */
 const MAX_SILENT_TICKS = 40
 /** What all slow applications together may cost. */
 export const MAX_QUEUED_BYTES = 128 * 1024 * 1024
