@@ -9,7 +9,7 @@ import type { BucketAccess } from './backups/backup-place.ts'
 import type { BackupRules } from './backups/backup-plan.ts'
 import type { HubEnsemble } from './ensemble/hub-ensemble.ts'
 
-/** A worker keeps its tasks through an outage of five sixths of this. That covers a restart of two minutes. */
+/** The timeout of a seat, and so the grace after a stop. Five sixths of it cover a restart of two minutes. */
 export const DEFAULT_WORKER_TIMEOUT_MS = 180_000
 export const MIN_WORKER_TIMEOUT_MS = 1_000
 const MAX_WORKER_TIMEOUT_MS = 86_400_000
@@ -33,7 +33,7 @@ export interface HubOptions extends Pick<
   readonly ensemble?: (() => Promise<HubEnsemble>) | undefined
   /** Default: the only cluster in the folder, or `default`. */
   readonly cluster?: string | undefined
-  /** How long a worker may be out of reach before it counts as dead. */
+  /** How long a worker may be out of reach before it counts as dead. Default: a short lease, and a longer grace after a stop. */
   readonly workerTimeoutMs?: number | undefined
   /** Default: the hub makes its own key, and has no secrets. */
   readonly presets?: Presets | undefined
@@ -49,6 +49,7 @@ export interface HubSettings extends HubOptions {
   readonly host: string
   readonly port: number
   readonly workerTimeoutMs: number
+  readonly leaseMs: number | undefined
   readonly logger: Logger
   readonly signal: AbortSignal
 }
@@ -69,6 +70,7 @@ export function resolveHub(options: HubOptions): HubSettings {
     host,
     port,
     workerTimeoutMs,
+    leaseMs: options.workerTimeoutMs,
     logger: adaptLogger(options.logger),
     signal: options.signal ?? new AbortController().signal,
   }

@@ -123,10 +123,12 @@ export class Hub {
     return formatHubUrl({ endpoints: endpointsOf(access), name: grant.name, secret, pins: pinsOf(access) })
   }
 
-  /** To the applications, this is an outage like any other: their sessions and tasks stay. */
+  /** The applications keep their sessions, and the workers their running tasks. */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
+      const wasOpen = this.#isOpen
       this.#isOpen = false
+      if (wasOpen) await this.service.announceStop()
       // In the same turn, so that the leader moves no task of a worker whose link has ended.
       this.#tunnels.close()
       const left = this.service?.close()

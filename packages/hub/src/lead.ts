@@ -33,6 +33,7 @@ export async function lead(
     {
       spoolFolder: fileOf(settings, 'spool'),
       seatTimeoutMs: settings.workerTimeoutMs,
+      leaseMs: settings.leaseMs,
       hasPeers: settings.ensemble !== undefined,
       limits: server.limits,
     },

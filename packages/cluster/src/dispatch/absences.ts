@@ -1,10 +1,11 @@
-// A broken link is no death. An absent worker keeps its exclusive tasks until it is gone, and its other tasks until another
-// worker can run them. A new leader does not know the tasks of an absent worker, so the queues reserve all that it may have.
+// A broken link is no death. An absent worker keeps its exclusive tasks until its lease ends or it is gone, and its other tasks
+// until another worker can run them. A new leader does not know the tasks of an absent worker, so the queues reserve all that it may have.
 
-import type { WorkerPayload } from '../members/worker-payload.ts'
+import { servesQueue, type WorkerPayload } from '../members/worker-payload.ts'
 import type { Loss } from '../tasks/retry-rules.ts'
 import type { Agenda } from './agenda.ts'
 import type { Backlog, BacklogSpec } from './backlog.ts'
+import type { Lapse } from './dispatch-events.ts'
 import { lossesOf, type HeldTask } from './held-tasks.ts'
 import type { WorkerLoad } from './worker-load.ts'
 import { FIRST_LINKS_MS, type WorkerTable } from './worker-table.ts'
@@ -17,11 +18,20 @@ export interface Absentee {
   readonly payload: WorkerPayload
   /** It is probably dead, so only exclusive tasks wait for it. */
   isSuspected: boolean
+  /** Set once its lease has ended: the queues whose longer leases still run. */
+  onlyQueues?: readonly string[]
+}
+
+/** Whether the absentee may have tasks of this queue. */
+export function mayHaveTasksOf({ payload, onlyQueues }: Absentee, queue: string): boolean {
+  return onlyQueues?.includes(queue) !== false && servesQueue(payload, queue)
 }
 
 export interface AbsencePorts {
   /** Replaces the reservations. This may change any backlog. */
   readonly reserveFor: (absentees: readonly Absentee[]) => void
+  /** The former leader may live. Leaders leave the registry, so a missing entry then proves no death. */
+  readonly isStandIn: boolean
   /** The worker has lost attempts that did not count. */
   readonly onSpared: (worker: WorkerLoad, backlog: Backlog) => void
 }
@@ -44,8 +54,12 @@ export class Absences {
     this.#ports = ports
   }
 
-  get hasAbsentees(): boolean {
-    return this.#absentees.size > 0
+  /** Whether a worker may have tasks of which the leader is unaware. Without a queue, tasks of any queue. */
+  mayHideTasks(queue?: string): boolean {
+    if (this.#table.isFinding) return true
+    for (const absentee of this.#absentees.values())
+      if (queue === undefined || mayHaveTasksOf(absentee, queue)) return true
+    return false
   }
 
   get needsCheck(): boolean {
@@ -61,6 +75,10 @@ export class Absences {
     this.#registered.add(nodeId)
   }
 
+  onAllFound(): void {
+    this.#reservations = 'due'
+  }
+
   /** The leader knows the tasks of this node, or that it has none. */
   onKnown(nodeId: string): void {
     if (!this.#absentees.delete(nodeId) || this.#reservations === 'due') return
@@ -73,6 +91,20 @@ export class Absences {
     const workers = this.#table.neighboursOf(nodeId).filter(({ linked }) => !linked)
     for (const worker of workers) worker.isAbsent = true
     this.#loseMovable(workers, spec => isSuspected || this.#hasTaker(spec, nowMs))
+  }
+
+  onLapsed(nodeId: string, { except, hasGrace }: Lapse, nowMs: number): void {
+    const absentee = this.#absentees.get(nodeId)
+    if (absentee !== undefined) [absentee.onlyQueues, this.#reservations] = [except, 'due']
+    if (except.length === 0) this.onKnown(nodeId)
+    this.#table.stopAwaiting(nodeId)
+    const isLost = ({ spec, item }: HeldTask): boolean => {
+      const backlog = this.#agenda.peek(spec.id)?.backlog
+      if (backlog?.isExclusive(item) !== true || backlog.outlastsLease(item[0])) return false
+      return spec.queue === undefined || (!hasGrace && !except.includes(spec.queue))
+    }
+    this.lose(this.#table.neighboursOf(nodeId), isLost, true)
+    this.onAbsent(nodeId, false, nowMs)
   }
 
   /** The pools of a node go with it. */
@@ -92,7 +124,9 @@ export class Absences {
     for (const worker of [...this.#table.workers.values()]) {
       const missingMs = nowMs - Math.max(worker.missingSinceMs ?? Infinity, this.#table.foundAtMs)
       if (worker.isAbsent) this.#loseMovable([worker], spec => this.#hasTaker(spec, nowMs))
-      else if (missingMs >= MISSING_MS && !this.#registered.has(worker.nodeId)) this.onGone(worker.workerId)
+      else if (missingMs < MISSING_MS || this.#registered.has(worker.nodeId)) continue
+      else if (this.#ports.isStandIn) this.onAbsent(worker.nodeId, true, nowMs)
+      else this.onGone(worker.workerId)
     }
   }
 
@@ -106,10 +140,17 @@ export class Absences {
   }
 
   /** The workers belong to one node. */
-  lose(workers: readonly WorkerLoad[], isLost: (task: HeldTask) => boolean = () => true): void {
+  lose(
+    workers: readonly WorkerLoad[],
+    isLost: (task: HeldTask) => boolean = () => true,
+    isLapse: boolean = false,
+  ): void {
     const hasSuspect = workers.some(({ suspects }) => suspects.size > 0)
+    const isAtMostOnce = ({ spec, item }: HeldTask): boolean =>
+      this.#agenda.peek(spec.id)?.backlog.isAtMostOnce(item[0]) === true
     for (const worker of workers)
-      if (!this.#losses.has(worker)) this.#losses.set(worker, lossesOf(worker, hasSuspect).reverse())
+      if (!this.#losses.has(worker))
+        this.#losses.set(worker, lossesOf(worker, hasSuspect, isAtMostOnce).reverse())
     for (const worker of workers) {
       const spared = new Set<Backlog>()
       for (const [task, loss] of this.#losses.get(worker)!) {
@@ -118,10 +159,10 @@ export class Absences {
         worker.remove(spec.id, item[0])
         const entry = this.#agenda.touch(spec.id)
         if (entry?.backlog.isAssigned(item[0]) !== true || this.#table.isInFlight(spec.id, item[0])) continue
-        entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion)
+        if (loss !== 'lostAlone' && !isAtMostOnce(task)) spared.add(entry.backlog)
+        entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion, isLapse)
         // The lost tasks come first, but other tasks may start while the loss is being recorded.
         entry.cautiousStarts += 2
-        if (loss !== 'lostAlone' && !spec.isAtMostOnce) spared.add(entry.backlog)
       }
       // An attempt that has not counted would be lost again under the next leader.
       for (const backlog of spared) this.#ports.onSpared(worker, backlog)

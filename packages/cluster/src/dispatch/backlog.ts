@@ -28,8 +28,8 @@ export interface BacklogSpec {
   readonly attempts?: number | undefined
   /** The labels that a worker needs. */
   readonly needs: readonly string[]
-  /** No task may begin twice. Each gets an idle slot, and only when a record of that is durable. */
-  readonly isAtMostOnce: boolean
+  /** See `Backlog.isAtMostOnce`. */
+  readonly hasOneAttempt: boolean
   /**
    * Among backlogs of one priority, the lowest comes first. It is absent for a backlog without an end. That takes turns with the
    * others, because it would starve them.
@@ -133,6 +133,12 @@ export interface Backlog extends Supply {
   readonly isLimited?: boolean
   /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
   isExclusive(item: Item): boolean
+  /** Whether the task must not begin twice. It gets an idle slot, and only when a record of that is durable. */
+  isAtMostOnce(index: number): boolean
+  /** Whether such a task is ready. */
+  readonly hasAtMostOnce: boolean
+  /** Whether the task stays with its worker when a lease ends, because an abort would fail it. */
+  outlastsLease(index: number): boolean
   /** Whether something may wait for the end of this task. Absent: always. */
   isAwaited?(index: number): boolean
   /** Higher than the token of each attempt that has failed. Absent: the leader's token is high enough. */
@@ -152,10 +158,10 @@ export interface Backlog extends Supply {
    * worker's tasks until then. `release`: the worker can delete the result.
    */
   settle(result: AttemptResult, from: Reporter, nowMs: number): 'keep' | 'hold' | 'release'
-  /** The worker has never received the task. The attempt does not count. */
+  /** The worker has linked again without this task. The attempt does not count. */
   takeBack(item: Item, workerId: string): void
-  /** The worker's process has died while it had this attempt. */
-  lose(item: Item, workerId: string, loss: Loss, codeVersion?: string): void
+  /** The worker's process has died while it had this attempt. With `isLapse`, only its lease has ended. */
+  lose(item: Item, workerId: string, loss: Loss, codeVersion?: string, isLapse?: boolean): void
   /** Fails all tasks that have no result. */
   refuse(error: TaskError): void
   progress(): { readonly pending: number; readonly recorded: number; readonly failed: number }
@@ -170,6 +176,8 @@ export interface Holder {
 
 /** The worker that reports results. */
 export interface Reporter extends Holder {
+  /** If `false`, the leader has only guessed which attempts have begun. */
+  readonly reportsStarts?: boolean | undefined
   /** Whether some worker still has the task. */
   isInFlight(index: number): boolean
 }

@@ -39,6 +39,8 @@ export class Batches {
   /** The last batch of each backlog on each worker. */
   readonly #open = new Map<Entry, Map<WorkerLoad, Batch>>()
   readonly #deliveries = new Map<WorkerLoad, Delivery>()
+  /** The workers that get a task of each backlog which must not begin twice. */
+  readonly #recorded = new Map<Entry, Set<WorkerLoad>>()
   readonly #nowMs: number
   /** The backlog of the last start, and the first batch that it has made since another backlog had a start. */
   #current: { readonly entry: Entry; readonly fromIndex: number } | undefined
@@ -54,6 +56,8 @@ export class Batches {
     if (worker.inFlightCount < worker.slots) worker.progressAtMs = this.#nowMs
     if (worker.inFlightCount === 0) worker.reportedAtMs = this.#nowMs
     worker.put(backlog.spec, item, priority, worker.inFlightCount < worker.slots || worker.isLending)
+    if (backlog.spec.hasOneAttempt && backlog.isAtMostOnce(index))
+      this.#recorded.set(entry, (this.#recorded.get(entry) ?? new Set<WorkerLoad>()).add(worker))
     if (entry.cautiousStarts > 0) entry.cautiousStarts--
     worker.assignedAtMs = this.#nowMs
     const batch = this.#batchFor(entry, worker, priority, timeoutMs)
@@ -73,7 +77,8 @@ export class Batches {
       const { spec, fencingToken } = entry.backlog
       const { workerId } = worker
       // A worker gets its messages in order, so its later batches wait for the same record.
-      const needsRecord = isFirst && (worker.isSelf || spec.isAtMostOnce) && !this.#isForeseen(entry, worker)
+      const isRecorded = worker.isSelf || this.#recorded.get(entry)?.has(worker) === true
+      const needsRecord = isFirst && isRecorded && !this.#isForeseen(entry, worker)
       const begun = needsRecord ? worker.begunOf(spec.id) : undefined
       worker.isLazy = mayReportLazily(entry.backlog, worker, items)
       const isLazy = worker.isLazy || undefined

@@ -27,6 +27,8 @@ export interface LinkedWorker {
   readonly hasHandlers?: boolean | undefined
   readonly helpsWith?: readonly string[] | undefined
   readonly isPaused?: boolean | undefined
+  /** A leader may have given the worker's tasks to others. */
+  readonly wasGivenUp?: boolean | undefined
   /** The worker belongs to the leader's own node. */
   readonly isSelf: boolean
   /** The leader prefers to only lead. Its node gets only tasks that no other worker has been able to run for a while. */
@@ -34,6 +36,14 @@ export interface LinkedWorker {
   /** All pools of a node. They link in the same step, so that none of the tasks that they hold is assigned again. */
   readonly pools?: readonly LinkedWorker[] | undefined
   readonly held: readonly { readonly backlogId: string; readonly items: readonly Item[] }[]
+}
+
+/** A node's lease has ended. */
+export interface Lapse {
+  /** The queues whose longer leases still run. */
+  readonly except: readonly string[]
+  /** The node keeps its recorded tasks until it is gone. */
+  readonly hasGrace: boolean
 }
 
 export type DispatchEvent<Write> =
@@ -58,6 +68,10 @@ export type DispatchEvent<Write> =
   /** The parent of these tasks knows their function under this name. */
   | { readonly type: 'backlogRenamed'; readonly backlogId: string; readonly task: string }
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
+  /** The leader assigns nothing until `registryRead`. Workers that it has not found yet may have tasks. */
+  | { readonly type: 'registryAwaited' }
+  /** `isRecorded`: the records name all queued tasks that workers have. */
+  | { readonly type: 'registryRead'; readonly isRecorded: boolean }
   /** The worker is in the registry, and the leader connects to it. With `payload`, it may have unrecorded tasks. */
   | { readonly type: 'workerFound'; readonly workerId: string; readonly payload?: WorkerPayload | undefined }
   /** An attempt to connect to the worker has failed. */
@@ -77,6 +91,10 @@ export type DispatchEvent<Write> =
   | { readonly type: 'workerUnlinked'; readonly workerId: string }
   /** The node stays unreachable, but may still run its tasks. `isSuspected`: it is probably dead. */
   | { readonly type: 'workerAbsent'; readonly workerId: string; readonly isSuspected: boolean }
+  /** The node has no link, and has aborted the exclusive attempts of this lapse. */
+  | { readonly type: 'workerLapsed'; readonly workerId: string; readonly lapse: Lapse }
+  /** The leader's hub stops, so no further task is assigned. */
+  | { readonly type: 'stopping' }
   /** The worker will not come back. The pools of a node go with it. */
   | { readonly type: 'workerGone'; readonly workerId: string }
   | {
@@ -131,6 +149,8 @@ export type DispatchEffect<Write> =
       readonly backlogId: string
       readonly indexes: readonly number[]
       readonly isLost?: true | undefined
+      /** The ends of these queued tasks may not be durable yet, and the worker must keep its results until then. */
+      readonly awaitsCommit?: true | undefined
     }
   | {
       readonly type: 'drop'

@@ -1,6 +1,7 @@
 import { assert, type Machine } from '@conclave/core'
-import type { BegunItem } from '../link/messages.ts'
+import { nodeIdOf, type BegunItem } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
+import { isInterrupted } from '../tasks/outcome.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
 import { Absences, type AbsencePorts } from './absences.ts'
 import { Agenda, type Entry } from './agenda.ts'
@@ -20,6 +21,10 @@ import { WorkerLoad } from './worker-load.ts'
 
 /** How often the leader checks timeouts such as `SELF_AFTER_MS`. */
 const WAKE_MS = SELF_AFTER_MS / 2
+
+export interface DispatchPorts extends Partial<Pick<AbsencePorts, 'reserveFor' | 'isStandIn'>> {
+  readonly needsOfTask?: NeedsOfTask
+}
 
 /** Plain data for reports and tests. */
 export interface DispatchState {
@@ -46,12 +51,14 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #checkedAtMs = -Infinity
   /** No timeout is running, so the leader can sleep. */
   #isIdle = false
+  #isStopping = false
   #nowMs = 0
   #effects: DispatchEffect<Write>[] = []
 
-  constructor(needsOfTask: NeedsOfTask = () => [], reserveFor: AbsencePorts['reserveFor'] = () => {}) {
+  constructor({ needsOfTask = () => [], reserveFor = () => {}, isStandIn = false }: DispatchPorts = {}) {
     this.#absences = new Absences(this.#agenda, this.#table, {
       reserveFor,
+      isStandIn,
       onSpared: (worker, backlog) => this.#shortenBegun(worker, backlog),
     })
     this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
@@ -82,7 +89,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   /** Assigns and recalls tasks. Its cost grows with the number of workers. */
   #visitWorkers(nowMs: number): void {
     const usable = this.#table.usable(nowMs)
-    const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested
+    const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested && !this.#isStopping
     if (canAssign) this.#absences.reserve(nowMs)
     if (canAssign && this.#agenda.ready.length > 0) {
       this.#effects = this.#effects.concat(assignTasks(this.#agenda, usable, nowMs))
@@ -102,8 +109,27 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#agenda.peek(backlogId)?.backlog.begin?.(index, agoMs)
   }
 
-  get hasAbsentees(): boolean {
-    return this.#absences.hasAbsentees
+  /** See `Absences.mayHideTasks`. */
+  get mayHideTasks(): boolean {
+    return this.#absences.mayHideTasks()
+  }
+
+  /** Whether an earlier leader has recorded a task with one attempt for this node. */
+  hasRecordOfOneAttempt(nodeId: string): boolean {
+    return this.#agenda
+      .all()
+      .some(
+        ({ backlog, begunBy }) => backlog.spec.hasOneAttempt && [...begunBy].map(nodeIdOf).includes(nodeId),
+      )
+  }
+
+  /** The queued tasks of all workers. */
+  queuedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
+    return [...this.#table.workers.values()].flatMap(worker =>
+      [...worker.inFlight].flatMap(({ spec }) =>
+        spec.queue === undefined ? [] : { backlogId: spec.id, begun: worker.begunOf(spec.id) },
+      ),
+    )
   }
 
   /** The workers that may have begun queued tasks since their last report. */
@@ -164,6 +190,17 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'backlogRemoved':
         this.#forget(event.backlogId)
         return this.#dropEverywhere(event.backlogId)
+      case 'registryAwaited':
+        this.#table.isFinding = true
+        return
+      case 'registryRead': {
+        const hasJobs = this.#agenda.all().some(({ backlog }) => backlog.spec.queue === undefined)
+        this.#table.foundAll(this.#nowMs, event.isRecorded && !hasJobs)
+        return this.#absences.onAllFound()
+      }
+      case 'stopping':
+        this.#isStopping = true
+        return
       case 'workerFound':
         this.#absences.onFound(event.workerId, event.payload)
         return this.#table.found(event.workerId, this.#nowMs)
@@ -187,6 +224,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         return
       case 'workerAbsent':
         return this.#absences.onAbsent(event.workerId, event.isSuspected, this.#nowMs)
+      case 'workerLapsed':
+        return this.#absences.onLapsed(event.workerId, event.lapse, this.#nowMs)
       case 'workerGone':
         return this.#absences.onGone(event.workerId)
       case 'results':
@@ -292,7 +331,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const heldIndexes = new Map(
       held.map(({ backlogId, items }) => [backlogId, new Set(items.map(([index]) => index))]),
     )
-    // Tasks that never arrived because the link broke have not begun.
+    // The worker has returned these tasks, or they never arrived because the link broke.
     const unsent = this.#takeInFlight(workers.get(workerId)).filter(
       ([backlog, [index]]) => heldIndexes.get(backlog.spec.id)?.has(index) !== true,
     )
@@ -309,13 +348,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (backlog === undefined) continue
       const unwanted: number[] = []
       for (const item of items) {
-        // Two attempts at a queued task would repeat each other's steps, and exceed the limits of its queue.
-        const isElsewhere =
-          backlog.spec.queue !== undefined && this.#table.isWithLinkedWorker(backlogId, item[0])
+        const isElsewhere = this.#mayBeElsewhere(backlog, item, linked.wasGivenUp === true)
         if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
         else unwanted.push(item[0])
       }
-      this.#release(workerId, backlogId, unwanted, true)
+      this.#release(workerId, backlogId, unwanted, { isLost: true, awaitsCommit: isQueued(backlog) })
       this.#recallIfPaused(backlog, [worker])
       // The next leader relies on the record of this node's tasks.
       if (worker.isSelf && backlog.spec.queue !== undefined) this.#shortenBegun(worker, backlog)
@@ -327,6 +364,15 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         if (!other.linked) this.#absences.onGone(other.workerId)
     }
     this.#forgetStalls()
+  }
+
+  /** Two attempts at a queued task would repeat each other's steps, and break the order or the limits of its queue. */
+  #mayBeElsewhere(backlog: Backlog, item: Item, wasGivenUp: boolean): boolean {
+    const { id, queue } = backlog.spec
+    if (queue === undefined) return false
+    if (!backlog.isExclusive(item)) return this.#table.isWithLinkedWorker(id, item[0])
+    if (this.#table.isInFlight(id, item[0])) return true
+    return wasGivenUp && !backlog.isAssigned(item[0]) && this.#absences.mayHideTasks(queue)
   }
 
   /** Returns the backlog if it still needs results. Otherwise, tells the worker to drop its tasks. */
@@ -358,17 +404,28 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const backlog = this.#wanted(backlogId, workerId)
     if (backlog === undefined) return
     const isInFlight = (index: number): boolean => this.#table.isInFlight(backlogId, index)
-    const from: Reporter = { workerId, codeVersion: worker?.codeVersion, isInFlight }
+    const from: Reporter = {
+      workerId,
+      codeVersion: worker?.codeVersion,
+      reportsStarts: worker?.reportsStarts,
+      isInFlight,
+    }
     const unneeded: number[] = []
+    let awaitsCommit: true | undefined
     const hasReturned = results.some(({ end }) => end === 'returned')
     // A backlog puts each returned task near its front, so the last must go first.
     for (const result of hasReturned ? results.toReversed() : results) {
       const { index, attempt, end } = result
-      worker?.remove(backlogId, index)
+      const isOwn = worker?.remove(backlogId, index) === true
       if (end === 'failed' && postponementOf(result) === undefined)
         health.failed(workerId, backlogId, index, this.#nowMs)
       else if (end === 'succeeded') health.succeeded(workerId, backlogId)
-      const fate = backlog.settle(result, from, this.#nowMs)
+      // A late result must free no key or limit while another worker may run the task.
+      const isLate =
+        !isOwn && isQueued(backlog) && end !== 'returned' && backlog.isExclusive([index, attempt])
+      const fate = isLate === true ? 'release' : backlog.settle(result, from, this.#nowMs)
+      if (fate === 'release' && (end !== 'returned' || isInterrupted(result)))
+        awaitsCommit = isQueued(backlog)
       if (fate === 'release') unneeded.push(index)
       else if (fate === 'hold' && worker !== undefined) hold(worker, backlog, [index, attempt])
     }
@@ -380,17 +437,23 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       else this.#shortenBegun(worker, backlog)
       if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
     }
-    this.#release(workerId, backlogId, unneeded)
+    this.#release(workerId, backlogId, unneeded, { awaitsCommit })
   }
 
   /** Otherwise the next leader could count tasks as lost that the worker no longer has. */
   #shortenBegun(worker: WorkerLoad, { spec }: Backlog): void {
-    if (worker.isSelf || spec.isAtMostOnce || this.#agenda.peek(spec.id)!.begunBy.has(worker.workerId))
+    if (worker.isSelf || spec.hasOneAttempt || this.#agenda.peek(spec.id)!.begunBy.has(worker.workerId))
       this.#effects.push({ type: 'keepBegun', backlogId: spec.id, begun: worker.begunOf(spec.id) })
   }
 
-  #release(workerId: string, backlogId: string, indexes: readonly number[], isLost?: true): void {
-    if (indexes.length > 0) this.#effects.push({ type: 'release', workerId, backlogId, indexes, isLost })
+  #release(
+    workerId: string,
+    backlogId: string,
+    indexes: readonly number[],
+    { isLost, awaitsCommit }: ReleaseOptions = {},
+  ): void {
+    if (indexes.length > 0)
+      this.#effects.push({ type: 'release', workerId, backlogId, indexes, isLost, awaitsCommit })
   }
 
   #record(): void {
@@ -422,7 +485,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       for (const { index, workerId } of results) {
         if (!worker.remove(backlogId, index) || worker.workerId === workerId) continue
         if (workerId === '') tell(worker.workerId, index)
-        else if (worker.linked) this.#release(worker.workerId, backlogId, [index], true)
+        else if (worker.linked) this.#release(worker.workerId, backlogId, [index], { isLost: true })
         if (workerId === '' && worker.linked && cancelling.at(-1) !== worker.workerId)
           cancelling.push(worker.workerId)
       }
@@ -474,6 +537,15 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       sickWorkers: [...workers.keys()].filter(workerId => health.isSick(workerId)),
     }
   }
+}
+
+type ReleaseOptions = Pick<
+  Extract<DispatchEffect<never>, { readonly type: 'release' }>,
+  'isLost' | 'awaitsCommit'
+>
+
+function isQueued({ spec }: Backlog): true | undefined {
+  return spec.queue !== undefined || undefined
 }
 
 /** The worker has this attempt, although this step has not assigned it. */

@@ -1,4 +1,4 @@
-import { mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
+import { deferred, mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
 import {
   nodeIdOf,
@@ -10,21 +10,20 @@ import {
 } from '../link/messages.ts'
 import type { RegisteredWorker } from '../members/presence.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
+import { servesQueue } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { TermTokens } from '../znodes/term-tokens.ts'
-import type { Assignment, DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
-import type { AbsencePorts } from './absences.ts'
+import type { Assignment, DispatchEffect, DispatchEvent, Lapse, LinkedWorker } from './dispatch-events.ts'
 import type { Holder } from './backlog.ts'
-import { DispatchMachine, type DispatchState } from './dispatch-machine.ts'
-import { linkedNodeOf, linkedPoolOf } from './introductions.ts'
+import { DispatchMachine, type DispatchPorts, type DispatchState } from './dispatch-machine.ts'
+import { linkedNodeOf, linkedPoolOf, type Standing } from './introductions.ts'
 import { JournalMail } from './journal-mail.ts'
+import type { Leases } from './leases.ts'
+import { OpenAborts, type AbortedAttempt } from './open-aborts.ts'
 import { OpenRecalls } from './open-recalls.ts'
-import type { NeedsOfTask } from './waits.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
 import { WorkerOutbox } from './worker-outbox.ts'
 
-/** No node has this id. */
-const UNKNOWN_WORKERS = ''
 /** A frozen worker delays one read by this long. Later reads do not wait for it. */
 const REPORT_MS = 1_000
 /** Up to this many workers, each result is followed by its own round of assignments. */
@@ -42,17 +41,16 @@ export interface BacklogStore<Write> {
   commit(writes: readonly Write[]): Promise<bigint | undefined>
 }
 
-export interface DispatcherOptions<Write> extends WorkerLinksOptions {
+export interface DispatcherOptions<Write> extends WorkerLinksOptions, DispatchPorts {
+  readonly leases: Leases
   readonly store: BacklogStore<Write>
   readonly tokens: TermTokens
   /** A running attempt has begun steps. `requests` is the JSON of its `StepRequests`. */
   readonly onSteps: (workerId: string, index: number, requests: string) => void
   /** `progress` is the JSON of an `AttemptLog.progress`. */
   readonly onProgress: (index: number, progress: string) => void
-  /** Resolves when `tellAttempt` has got the answers to all steps so far. */
-  readonly stepsAnswered: () => Promise<void>
-  readonly needsOfTask: NeedsOfTask
-  readonly reserveFor: AbsencePorts['reserveFor']
+  /** Resolves when the changes of the queues so far are durable, and `tellAttempt` has got the answers to all steps. */
+  readonly queuesCommitted: () => Promise<void>
   /** No node has the file of this backlog's task, but another file has such a function. */
   readonly askForName?: (backlogId: string) => void
   /** See `JoinOptions.workWhileLeading`. Default `false`. */
@@ -74,14 +72,19 @@ export class Dispatcher<Write> {
     this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
   )
 
+  readonly #aborts: OpenAborts
+  readonly #found = deferred<void>()
+  /** The nodes that were in the registry at the start of the term, and have not linked since. */
+  readonly #missing = new Map<string, RegisteredWorker>()
   /** The workers that are found now may have served an earlier leader. */
-  #isFindingWorkers = false
+  #isFindingWorkers = true
+  #isRecorded = false
   #round: Timer | undefined
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
     this.#recalls = new OpenRecalls(options.platform.clock)
-    this.#machine = new DispatchMachine(options.needsOfTask, options.reserveFor)
+    this.#machine = new DispatchMachine(options)
     this.#runner = new MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>(
       this.#machine,
       options.platform.clock,
@@ -96,9 +99,19 @@ export class Dispatcher<Write> {
       onLinked: (workerId, introduction) => this.#onLinked(workerId, introduction),
       onUnlinked: workerId => this.#lose('workerUnlinked', workerId),
       onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
-      onGone: workerId => this.#lose('workerGone', workerId),
+      onGone: workerId => this.#onGone(workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
       onUnreachable: options.onUnreachable,
+    })
+    this.#aborts = new OpenAborts({
+      missingNodes: async queue => {
+        await this.#found.promise
+        return [...this.#missing].flatMap(([nodeId, payload]) => (servesQueue(payload, queue) ? nodeId : []))
+      },
+      mayOutlastLease: nodeId => this.#machine.hasRecordOfOneAttempt(nodeId),
+      isGone: nodeId => this.#links.isGone(nodeId),
+      linkOf: nodeId => this.#linkIds.get(nodeId),
+      ask: (nodeId, holder) => this.#tellAbort(nodeId, holder),
     })
   }
 
@@ -106,25 +119,62 @@ export class Dispatcher<Write> {
     this.#runner.step(event)
   }
 
-  /** Add workers only after all stored backlogs, because a worker drops the tasks of unknown backlogs. */
+  /** The queues are loaded. `isRecorded`: the earlier leader has recorded all queued tasks that workers have. */
+  start(isRecorded: boolean): void {
+    this.#isRecorded = isRecorded
+    this.#options.leases.start()
+    this.step({ type: 'registryAwaited' })
+  }
+
+  /** Add workers only after `start`, because a worker drops the tasks of unknown backlogs. */
   addWorker(workerId: string, endpoint: Endpoint, registered?: RegisteredWorker): void {
-    const mayHaveTasks = this.#isFindingWorkers && registered?.presence.isLeader !== true
+    const { leases } = this.#options
+    const isInherited = this.#isFindingWorkers && registered !== undefined
+    if (isInherited) this.#missing.set(workerId, registered)
+    if (registered?.presence.holdsLease !== true) leases.step({ type: 'left', nodeId: workerId })
+    else if (isInherited) leases.step({ type: 'found', nodeId: workerId })
+    const mayHaveTasks = isInherited && !this.#isRecorded && registered.presence.isLeader !== true
     this.step({ type: 'workerFound', workerId, payload: mayHaveTasks ? registered : undefined })
     this.#links.add(workerId, endpoint, registered?.presence)
   }
 
-  /** Holds back all tasks until the returned function is called. Workers that are not found yet may have some of them. */
-  awaitWorkers(): () => void {
-    this.step({ type: 'workerFound', workerId: UNKNOWN_WORKERS })
-    this.#isFindingWorkers = true
-    return () => {
-      this.#isFindingWorkers = false
-      this.step({ type: 'connectFailed', workerId: UNKNOWN_WORKERS })
-    }
+  /** The workers of the registry are added. Until now, no task was assigned. */
+  foundAllWorkers(): void {
+    this.#isFindingWorkers = false
+    this.#options.leases.step({ type: 'allFound' })
+    this.step({ type: 'registryRead', isRecorded: this.#isRecorded })
+    this.#found.resolve()
   }
 
   removeWorker(workerId: string): void {
     this.#links.remove(workerId)
+  }
+
+  onLapse(nodeId: string, lapse: Lapse): void {
+    this.#options.logger.log('warn', 'the lease of a worker has ended', { workerId: nodeId, ...lapse })
+    this.#links.cut(nodeId)
+    this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
+    this.#aborts.onChange(nodeId, lapse)
+  }
+
+  /**
+   * Stops assigning, and records the queued tasks that each worker has begun. Resolves to the nodes that have such tasks and have
+   * answered, and to whether the records are complete.
+   */
+  async recordWorkers(): Promise<{ readonly nodeIds: string[]; readonly isComplete: boolean }> {
+    this.step({ type: 'stopping' })
+    this.step({
+      type: 'backlogsRestricted',
+      backlogIds: [...new Set(this.#machine.queuedTasks().map(each => each.backlogId))],
+    })
+    await this.#recalls.confirmed(REPORT_MS)
+    const lists = this.#machine.queuedTasks()
+    const isComplete = !this.#machine.mayHideTasks
+    const answering = lists.flatMap(({ begun: { workerId } }) =>
+      this.#linkIds.has(workerId) && !this.#recalls.isOpen(workerId) ? nodeIdOf(workerId) : [],
+    )
+    await Promise.all(lists.map(({ backlogId, begun }) => this.#options.store.keepBegun(backlogId, begun)))
+    return { nodeIds: [...new Set(answering)], isComplete }
   }
 
   /** Sends entries of its journal to a running attempt. */
@@ -153,9 +203,13 @@ export class Dispatcher<Write> {
     return this.#links.isLinked(workerId)
   }
 
-  /** Whether this worker may run tasks without a link. Without an id, whether any `Absentee` may. */
-  isAway(workerId: string | undefined): boolean {
-    return workerId === undefined ? this.#machine.hasAbsentees : this.#links.isAway(nodeIdOf(workerId))
+  get isFindingWorkers(): boolean {
+    return this.#isFindingWorkers
+  }
+
+  /** See `OpenAborts`. */
+  stopped(attempt: AbortedAttempt): Promise<unknown> {
+    return this.#aborts.stopped(attempt)
   }
 
   /** See `DispatchMachine.foresee`. */
@@ -176,6 +230,7 @@ export class Dispatcher<Write> {
     this.#runner.close()
     this.#recalls.close()
     this.#links.close()
+    this.#options.leases.close()
   }
 
   #lose(type: 'workerUnlinked' | 'workerGone', workerId: string): void {
@@ -186,9 +241,34 @@ export class Dispatcher<Write> {
     this.step({ type, workerId })
   }
 
-  #standingOf(nodeId: string): Pick<LinkedWorker, 'isSelf' | 'isReserve'> {
-    const isSelf = nodeId === this.#options.leaderId
-    return { isSelf, isReserve: isSelf && this.#options.workWhileLeading !== true }
+  #onGone(nodeId: string): void {
+    this.#missing.delete(nodeId)
+    this.#options.leases.step({ type: 'left', nodeId })
+    this.#lose('workerGone', nodeId)
+    this.#aborts.onChange(nodeId)
+  }
+
+  /** A node handles its messages in order, so its answer to the recall proves the abort. */
+  #tellAbort(nodeId: string, holder: AbortedAttempt['holder']): Promise<unknown> {
+    const workerIds = [...this.#linkIds.keys()].filter(
+      id => id === holder?.workerId || (holder === undefined && nodeIdOf(id) === nodeId),
+    )
+    return Promise.all(
+      workerIds.map(workerId => {
+        if (holder !== undefined)
+          this.#perform({ type: 'release', workerId, backlogId: holder.backlogId, indexes: [holder.index] })
+        this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
+        return this.#recalls.answerOf(workerId)
+      }),
+    )
+  }
+
+  #standingOf(nodeId: string): Standing {
+    const { leaderId, workWhileLeading, leases } = this.#options
+    const isSelf = nodeId === leaderId
+    // A node that has registered during this term had lost its session, if it has tasks.
+    const wasGivenUp = !isSelf && (!this.#missing.has(nodeId) || leases.holders.wasGivenUp(nodeId))
+    return { isSelf, isReserve: isSelf && workWhileLeading !== true, wasGivenUp }
   }
 
   #onLinked(nodeId: string, introduction: WorkerIntroduction): void {
@@ -204,7 +284,10 @@ export class Dispatcher<Write> {
       held: present(poolIdOf(nodeId, pool.name), pool.held),
     }))
     const node = linkedNodeOf(nodeId, { ...introduction, held, pools }, this.#standingOf(nodeId))
+    this.#missing.delete(nodeId)
+    this.#options.leases.step({ type: introduction.holdsLease === true ? 'linked' : 'left', nodeId })
     this.#link(node, node.pools!)
+    this.#aborts.onChange(nodeId)
   }
 
   #link(worker: LinkedWorker, pools: readonly LinkedWorker[]): void {
@@ -277,7 +360,7 @@ export class Dispatcher<Write> {
   /** A worker repeats its pings on each new link, so the answer must not go to a later link. */
   #answerPing(workerId: string): void {
     const link = this.#linkIds.get(workerId)
-    void this.#options.stepsAnswered().then(() => {
+    void this.#options.queuesCommitted().then(() => {
       this.#news.flush()
       if (this.#linkIds.get(workerId) === link) this.#send(workerId, { type: 'stepPong' })
     })
@@ -297,11 +380,14 @@ export class Dispatcher<Write> {
         )
       case 'release': {
         const { workerId, backlogId: jobId, indexes, isLost } = effect
+        if (effect.awaitsCommit) this.#awaitCommit(workerId)
         return this.#outbox.post(workerId, () =>
           this.#links.sendLazily(workerId, { type: 'release', jobId, indexes, isLost }),
         )
       }
       case 'drop':
+        // An unknown backlog may be a kind whose last task has just ended.
+        if (effect.isLost) this.#awaitCommit(effect.workerId)
         return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId, isLost: effect.isLost })
       case 'recall':
         if (effect.isStrict) this.#recalls.add(effect.workerId, effect.backlogIds.length > 0)
@@ -332,6 +418,11 @@ export class Dispatcher<Write> {
           () => {},
         )
     }
+  }
+
+  /** The next messages to this worker wait until the ends of queued tasks so far are durable. */
+  #awaitCommit(workerId: string): void {
+    this.#outbox.postWhen(workerId, this.#options.queuesCommitted(), () => {})
   }
 
   #send(workerId: string, message: LeaderMessage): void {
@@ -380,7 +471,7 @@ export class Dispatcher<Write> {
           isLent,
           isLazy,
           isPaced,
-          isAtMostOnce: spec.isAtMostOnce || undefined,
+          isAtMostOnce: spec.hasOneAttempt || undefined,
           isLimited: assignment.isLimited,
           interleaving: interleaving && {
             ...interleaving,

@@ -17,7 +17,7 @@ export function ownWorkerFor(
 ): WorkerLoad | undefined {
   const { spec, averageRunMs } = entry.backlog
   // A wrong record would cost such a task its only attempt.
-  if (spec.isAtMostOnce) return undefined
+  if (spec.hasOneAttempt) return undefined
   const able = usable.filter(worker => worker.canRun(spec))
   const own = able.find(({ isSelf }) => isSelf)
   if (own === undefined || own.isSick || !own.isFreeAt(nowMs) || !isSuitable(own, entry, nowMs))

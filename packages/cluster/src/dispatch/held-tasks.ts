@@ -15,10 +15,14 @@ export interface HeldTask {
 }
 
 /** Returns how each task of a worker is lost if its node dies now. One task per slot counts as begun. */
-export function lossesOf(worker: WorkerLoad, hasSuspect: boolean): [HeldTask, Loss][] {
+export function lossesOf(
+  worker: WorkerLoad,
+  hasSuspect: boolean,
+  isAtMostOnce: (task: HeldTask) => boolean,
+): [HeldTask, Loss][] {
   const isAlone = worker.node.inFlightCount === 1
   return inOrderOfStart(worker).map((task, at) => {
-    const hasBegun = task.rank <= IN_SLOT || worker.inFlightCount <= worker.slots || task.spec.isAtMostOnce
+    const hasBegun = task.rank <= IN_SLOT || worker.inFlightCount <= worker.slots || isAtMostOnce(task)
     if (!hasBegun) return [task, at < worker.slots ? 'lostInDoubt' : 'lostWaiting']
     return [task, isAlone ? 'lostAlone' : hasSuspect ? 'lostInDoubt' : 'lostAmongOthers']
   })

@@ -1,7 +1,7 @@
 import { CODE_VERSION, poolIdOf, type PoolIntroduction, type WorkerIntroduction } from '../link/messages.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
 
-type Standing = Pick<LinkedWorker, 'isSelf' | 'isReserve'>
+export type Standing = Pick<LinkedWorker, 'isSelf' | 'isReserve' | 'wasGivenUp'>
 
 /** Returns a node that has linked, with its pools. */
 export function linkedNodeOf(

@@ -32,6 +32,15 @@ export class OpenRecalls {
     return recall?.hasTasks === true
   }
 
+  isOpen(workerId: string): boolean {
+    return (this.#open.get(workerId)?.length ?? 0) > 0
+  }
+
+  /** Resolves when the worker has confirmed its recalls so far, or never will. */
+  async answerOf(workerId: string): Promise<void> {
+    await this.#open.get(workerId)?.at(-1)?.answer.promise
+  }
+
   /** For how long the worker has owed an answer. */
   silentMs(workerId: string): number {
     const [oldest] = this.#open.get(workerId) ?? []

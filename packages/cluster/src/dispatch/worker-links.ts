@@ -19,6 +19,7 @@ import {
 import type { OfferedLinks } from '../link/offered-links.ts'
 import { CUT_OFF_TIMEOUTS, type Presence } from '../members/presence.ts'
 import type { UnreachableWorker } from '../members/unreachable-workers.ts'
+import type { Leases } from './leases.ts'
 
 /** A worker that is registered but has no link for this long counts as unreachable. */
 export const LINK_GRACE_MS = 1_000
@@ -41,6 +42,7 @@ export interface WorkerLinksOptions {
   readonly fencingToken: bigint
   readonly deathWatch: DeathWatch
   readonly offers?: OfferedLinks | undefined
+  readonly leases?: Pick<Leases, 'offer' | 'withdraw'> | undefined
 }
 
 export interface WorkerLinksHandler {
@@ -66,6 +68,7 @@ interface WorkerPeer {
   process: MemberProcess | undefined
   link: LeaderLink | undefined
   isOpen: boolean
+  hasLinked: boolean
   /** Whether the worker has been reported as gone since its last link. */
   isGone: boolean
   /** Settles with the verdict on the present outage. */
@@ -109,6 +112,7 @@ export class WorkerLinks {
       process: presence && { nodeId: workerId, endpoint, ...presence },
       link: undefined,
       isOpen: false,
+      hasLinked: false,
       isGone: false,
       examined: undefined,
       reconnect: undefined,
@@ -126,7 +130,7 @@ export class WorkerLinks {
     const peer = this.#peers.get(workerId)
     if (peer === undefined) return
     this.#peers.delete(workerId)
-    this.#end(peer)
+    this.#end(workerId, peer)
     this.#forget(workerId, peer)
     if (peer.isUnreachable) this.#tellUnreachable()
   }
@@ -149,14 +153,21 @@ export class WorkerLinks {
     return this.#peers.get(workerId)?.isOpen === true
   }
 
-  /** Whether the worker has no link, but is not gone. */
-  isAway(workerId: string): boolean {
-    return this.#peers.get(workerId)?.isGone === false && !this.isLinked(workerId)
+  isGone(workerId: string): boolean {
+    return this.#peers.get(workerId)?.isGone !== false
+  }
+
+  /** The worker's lease has ended. Nothing on its link counts any more, so it must introduce itself again. */
+  cut(workerId: string): void {
+    const peer = this.#peers.get(workerId)
+    if (peer?.isOpen !== true) return
+    this.#unlink(workerId, peer)
+    peer.link!.close()
   }
 
   close(): void {
     this.#closed = true
-    for (const peer of this.#peers.values()) this.#end(peer)
+    for (const [workerId, peer] of this.#peers) this.#end(workerId, peer)
   }
 
   #linkTo(workerId: string): LeaderLink | undefined {
@@ -164,16 +175,19 @@ export class WorkerLinks {
     return peer?.isOpen === true ? peer.link : undefined
   }
 
-  #end(peer: WorkerPeer): void {
+  #end(workerId: string, peer: WorkerPeer): void {
+    this.#options.leases?.withdraw(workerId)
     peer.reconnect?.cancel()
     peer.grace?.cancel()
     peer.link?.close()
   }
 
   #connect(workerId: string, peer: WorkerPeer): void {
-    const { platform, network, offers, leaderId, fencingToken } = this.#options
+    const { platform, network, offers, leases, leaderId, fencingToken } = this.#options
+    const { endpoint } = peer
+    const lease = endpoint.port === 0 ? leases?.offer(workerId) : undefined
     const link = new LeaderLink(
-      { clock: platform.clock, network, offers, endpoint: peer.endpoint, leaderId, workerId, fencingToken },
+      { clock: platform.clock, network, offers, endpoint, leaderId, workerId, fencingToken, lease },
       {
         onOpen: introduction => this.#onOpen(workerId, peer, introduction),
         onMessage: (message, lines) => this.#onMessage(workerId, peer, message, lines),
@@ -188,7 +202,7 @@ export class WorkerLinks {
   }
 
   #onMessage(workerId: string, peer: WorkerPeer, message: WorkerMessage, lines: readonly string[]): void {
-    if (!this.#isPresent(workerId, peer)) return
+    if (!this.#isPresent(workerId, peer) || !peer.isOpen) return
     if (message.type === 'session') peer.process = { ...peer.process!, session: message.credentials }
     else if (message.type !== 'events') this.#handler.onMessage(workerId, message, lines)
   }
@@ -197,7 +211,7 @@ export class WorkerLinks {
     if (!this.#isPresent(workerId, peer)) return
     peer.grace?.cancel()
     peer.grace = undefined
-    peer.isOpen = true
+    peer.isOpen = peer.hasLinked = true
     peer.isGone = false
     peer.examined = undefined
     const { incarnation, hostProcess, credentials: session } = introduction
@@ -214,11 +228,7 @@ export class WorkerLinks {
     const { platform, logger } = this.#options
     logger.log('info', 'no link to a worker', { workerId, reason: error?.message })
     peer.failure = error?.message
-    if (peer.isOpen) {
-      peer.isOpen = false
-      this.#handler.onUnlinked(workerId)
-      this.#startGrace(workerId, peer)
-    }
+    this.#unlink(workerId, peer)
     // A new leader waits for the verdict, so that it reserves no task for a dead worker.
     if (peer.endpoint.port === 0) this.#handler.onConnectFailed(workerId)
     else
@@ -226,6 +236,14 @@ export class WorkerLinks {
         if (this.#isPresent(workerId, peer)) this.#handler.onConnectFailed(workerId)
       })
     peer.reconnect = platform.clock.setTimer(peer.backoff.nextDelayMs(), () => this.#connect(workerId, peer))
+  }
+
+  #unlink(workerId: string, peer: WorkerPeer): void {
+    this.#options.leases?.withdraw(workerId)
+    if (!peer.isOpen) return
+    peer.isOpen = false
+    this.#handler.onUnlinked(workerId)
+    this.#startGrace(workerId, peer)
   }
 
   async #examine(workerId: string, peer: WorkerPeer): Promise<void> {
@@ -252,7 +270,9 @@ export class WorkerLinks {
       peer.isUnreachable = true
       peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
       peer.examined ??= this.#examine(workerId, peer)
-      if (!peer.isGone) this.#handler.onAbsent(workerId, false)
+      // After a restart of their hub, workers return one by one. The first must not take the recorded tasks of the others.
+      const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
+      if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
       this.#tellUnreachable()
     })
   }

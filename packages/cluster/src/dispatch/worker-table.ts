@@ -13,7 +13,9 @@ export class WorkerTable {
   readonly health = new WorkerHealth()
   /** Nodes that get no more tasks. */
   drained: ReadonlySet<string> = new Set()
-  /** When the first worker was found. By then, all backlogs are loaded. */
+  /** Set until the leader has read the registry. */
+  isFinding = false
+  /** When all workers of earlier leaders were found. By then, all backlogs are loaded. */
   #foundAtMs: number | undefined
   /** Workers that were found at the beginning and are not linked yet. */
   readonly #awaited = new Set<string>()
@@ -24,7 +26,7 @@ export class WorkerTable {
     return this.#aloneSinceMs
   }
 
-  /** `Infinity` while the leader still loads its backlogs. */
+  /** `Infinity` while the leader still loads its backlogs, or reads the registry. */
   get foundAtMs(): number {
     return this.#foundAtMs ?? Infinity
   }
@@ -41,8 +43,15 @@ export class WorkerTable {
   }
 
   found(workerId: string, nowMs: number): void {
-    this.#foundAtMs ??= nowMs
+    if (!this.isFinding) this.#foundAtMs ??= nowMs
     if (this.isBeginning(nowMs) && this.workers.get(workerId)?.linked !== true) this.#awaited.add(workerId)
+  }
+
+  /** With `isKnown`, no worker can bring a task of which the leader is unaware. */
+  foundAll(nowMs: number, isKnown: boolean): void {
+    this.isFinding = false
+    this.#foundAtMs = nowMs
+    if (isKnown) this.#awaited.clear()
   }
 
   stopAwaiting(workerId: string): void {
@@ -50,12 +59,12 @@ export class WorkerTable {
   }
 
   isBeginning(nowMs: number): boolean {
-    return nowMs - (this.#foundAtMs ?? -Infinity) < FIRST_LINKS_MS
+    return this.isFinding || nowMs - (this.#foundAtMs ?? -Infinity) < FIRST_LINKS_MS
   }
 
   /** Whether a worker that has not linked yet may hold tasks of an earlier leader. */
   isIncomplete(nowMs: number): boolean {
-    return this.#awaited.size > 0 && this.isBeginning(nowMs)
+    return this.isFinding || (this.#awaited.size > 0 && this.isBeginning(nowMs))
   }
 
   /** Returns the workers of the node that this worker belongs to. */

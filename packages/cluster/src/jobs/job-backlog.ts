@@ -13,7 +13,7 @@ import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
 import { RateLimiter, type PastStarts } from '../dispatch/rate-limiter.ts'
 import type { Begun, RecordedResult } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
-import { isAtMostOnce, workerLostError, type Loss } from '../tasks/retry-rules.ts'
+import { hasOneAttempt, workerLostError, type Loss } from '../tasks/retry-rules.ts'
 import type { TaskError } from '../tasks/task-error.ts'
 import { checkpointOf } from './checkpoint.ts'
 import type { AttemptPage } from './failed-attempts.ts'
@@ -97,7 +97,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     const { jobId: id, task, handlerQueue, order, options, submittedAtMs } = job
     const { attempts, needs = [], priority = 0, distribution } = options
     // A static job hands out all of its tasks at once, and none again.
-    const isOnce = isAtMostOnce(options) && distribution !== 'static'
+    const isOnce = hasOneAttempt(options) && distribution !== 'static'
     this.spec = {
       id,
       logFields: { jobId: id },
@@ -105,7 +105,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
       handlerQueue,
       attempts,
       needs,
-      isAtMostOnce: isOnce,
+      hasOneAttempt: isOnce,
       order,
     }
     this.priority = priority
@@ -213,6 +213,18 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     return this.placement.isMovable && attempt >= this.#options.attempts
   }
 
+  get hasAtMostOnce(): boolean {
+    return this.spec.hasOneAttempt
+  }
+
+  isAtMostOnce(): boolean {
+    return this.spec.hasOneAttempt
+  }
+
+  outlastsLease(): boolean {
+    return this.spec.hasOneAttempt
+  }
+
   isRecorded(index: number): boolean {
     const state = this.states.of(index)
     return state === TaskState.succeeded || state === TaskState.failed
@@ -248,7 +260,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     if (end !== 'returned' && planned === undefined) {
       this.#gather({ index, end: end === 'succeeded' ? end : 'failed', attempt, workerId, json, codeVersion })
       // The next record of the worker's tasks could be durable before this result, so it must still name the task.
-      return this.spec.isAtMostOnce ? 'hold' : 'keep'
+      return this.spec.hasOneAttempt ? 'hold' : 'keep'
     }
     if (!isAssigned || from.isInFlight(index)) return 'release'
     if (planned === undefined) this.takeBack([index, attempt], workerId)
@@ -260,9 +272,9 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     this.#retries.add(index)
   }
 
-  lose(item: Item, workerId: string, loss: Loss): void {
-    const planned = this.#retries.plan(item, loss)
-    if (planned === undefined) this.fail(item, workerId, workerLostError(item[1]))
+  lose(item: Item, workerId: string, loss: Loss, _codeVersion?: string, isLapse?: boolean): void {
+    const planned = this.#retries.plan(item, loss, isLapse)
+    if (planned === undefined) this.fail(item, workerId, workerLostError(item[1], isLapse))
     else this.#retries.retry({ index: item[0], workerId: '' }, planned, 0)
   }
 

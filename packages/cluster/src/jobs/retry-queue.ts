@@ -4,6 +4,7 @@ import { TimeQueue } from '../dispatch/time-queue.ts'
 import { PAGE_TASKS, ROW_BYTES, type AttemptPage, type AttemptRow } from './failed-attempts.ts'
 import {
   isSuspect,
+  MAX_LAPSES,
   planRetry,
   type FailureCause,
   type PlannedRetry,
@@ -86,9 +87,11 @@ export class RetryQueue {
   }
 
   /** Returns what follows this attempt, or `undefined` if the task has failed for good. */
-  plan([index, attempt]: Item, cause: FailureCause): PlannedRetry | undefined {
+  plan([index, attempt]: Item, cause: FailureCause, isLapse: boolean = false): PlannedRetry | undefined {
     const history = { attempts: attempt - 1, doubts: this.#histories.get(index)?.doubts }
-    return planRetry(this.#policy, history, cause, () => this.#random.float())
+    // A job stores no count of losses. Only last attempts wait for the end of a lease, so their doubts are that count.
+    const isInDoubt = isLapse && cause !== 'lostWaiting' && (history.doubts ?? 0) < MAX_LAPSES
+    return planRetry(this.#policy, history, isInDoubt ? 'lostInDoubt' : cause, () => this.#random.float())
   }
 
   /** The task is tried again when its failure is durable, and its backoff has ended. */

@@ -1,5 +1,6 @@
 import { codeOf, formatEndpoint, type Clock, type Endpoint, type Network } from '@conclave/core'
 import { UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
+import type { LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type { OfferedLinks } from './offered-links.ts'
 import type {
@@ -25,6 +26,7 @@ export interface LeaderLinkOptions {
   /** The expected node. Another node may use that port by now. */
   readonly workerId: string
   readonly fencingToken: bigint
+  readonly lease?: LeaseOffer | undefined
 }
 
 export interface LeaderLinkHandler {
@@ -43,7 +45,7 @@ export class LeaderLink {
   constructor(options: LeaderLinkOptions, handler: LeaderLinkHandler) {
     this.#options = options
     this.#handler = handler
-    const { network, clock, endpoint, leaderId, workerId, fencingToken, offers } = options
+    const { network, clock, endpoint, leaderId, workerId, fencingToken, offers, lease } = options
     const hello: Greeting = {
       type: 'hello',
       leaderId,
@@ -51,6 +53,7 @@ export class LeaderLink {
       workerId,
       knowsPools: true,
       answersPings: true,
+      lease,
     }
     const events: LinkHandler = {
       onConnect: () => this.#link.send(hello),

@@ -3,6 +3,7 @@ import type { AttemptEnd } from '../tasks/outcome.ts'
 import type { AttemptLog, TaskEvent } from '../tasks/task-event.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
 import type { NodeReport } from '../members/node-report.ts'
+import type { LeaseOffer } from './lease-messages.ts'
 
 /** While tasks wait for other tasks, a worker has at most twice its slots in running attempts, plus this many for nested waits. */
 export const LENT_DEPTH = 16
@@ -141,6 +142,8 @@ export type Greeting =
       readonly knowsPools?: true | undefined
       /** Absent for leaders before 0.5.0, which do not know `stepPing`. */
       readonly answersPings?: true | undefined
+      /** For a node without a port. Absent for leaders before 0.6.0. */
+      readonly lease?: LeaseOffer | undefined
     }
   /** A node without a port opens the link itself. The other side says `hello` once it leads, and may `observe` at any time. */
   | { readonly type: 'offer'; readonly workerId: string }
@@ -202,6 +205,8 @@ export interface WorkerIntroduction {
   readonly runsQueues?: boolean | undefined
   /** The worker sends `begun`. Absent for nodes before 0.5.0. */
   readonly reportsStarts?: true | undefined
+  /** The worker has taken the leader's offer of a lease. */
+  readonly holdsLease?: true | undefined
   readonly codeVersion?: string | undefined
   readonly held: HeldBacklogs
   /** The only queues whose tasks the general slots run. Absent: all queues. */

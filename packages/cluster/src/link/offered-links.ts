@@ -34,8 +34,8 @@ export class OfferedLinks implements Forwarder {
   readonly #offers = new Map<string, Offer>()
   /** The claims that wait for an offer, by the id of the worker. */
   readonly #claims = new Map<string, (offer: Offer) => void>()
-  /** The callers that wait for a node to dial, by their tickets. */
-  readonly #callers = new Map<number, (callee: LinkEnd) => ServiceHandler>()
+  /** The callers and the leases that wait for a node to dial, by their tickets. */
+  readonly #expected = new Map<number, (callee: LinkEnd) => ServiceHandler>()
   #lastTicket = 0
   #isObserved = false
 
@@ -104,10 +104,8 @@ export class OfferedLinks implements Forwarder {
   forward(greeting: Greeting & { readonly type: 'use' }, caller: LinkEnd): ServiceHandler | undefined {
     const offer = this.#offers.get(greeting.nodeId)
     if (offer === undefined) return undefined
-    const ticket = ++this.#lastTicket
     let toCallee: ServiceHandler | undefined
-    this.#callers.set(ticket, callee => {
-      this.#callers.delete(ticket)
+    const { ticket, cancel } = this.expect(callee => {
       toCallee = passingTo(callee)
       callee.send(greeting)
       return passingTo(caller)
@@ -115,12 +113,24 @@ export class OfferedLinks implements Forwarder {
     offer.link.send({ type: 'dial', ticket } satisfies Greeting)
     return {
       onMessage: (header, lines) => toCallee?.onMessage(header, lines),
-      onClose: () => (this.#callers.delete(ticket), toCallee?.onClose()),
+      onClose: () => (cancel(), toCallee?.onClose()),
     }
   }
 
+  /** Returns a ticket with which a node can dial once. */
+  expect(onLink: (link: LinkEnd) => ServiceHandler): {
+    readonly ticket: number
+    readonly cancel: () => void
+  } {
+    const ticket = ++this.#lastTicket
+    this.#expected.set(ticket, onLink)
+    return { ticket, cancel: () => void this.#expected.delete(ticket) }
+  }
+
   join(ticket: number, callee: LinkEnd): ServiceHandler | undefined {
-    return this.#callers.get(ticket)?.(callee)
+    const onLink = this.#expected.get(ticket)
+    this.#expected.delete(ticket)
+    return onLink?.(callee)
   }
 
   /** The workers send reports only while somebody observes this node. */

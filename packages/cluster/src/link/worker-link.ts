@@ -1,6 +1,7 @@
 import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
+import type { LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 import type {
   Greeting,
@@ -52,6 +53,7 @@ export interface LeaderHello {
   readonly leaderId: string
   readonly fencingToken: bigint
   readonly knowsPools: boolean
+  readonly lease: LeaseOffer | undefined
 }
 
 export interface WorkerLinkHandler {
@@ -162,6 +164,7 @@ export class WorkerLink {
     workerId,
     knowsPools,
     answersPings,
+    lease,
   }: Greeting & { readonly type: 'hello' }): void {
     this.answersPings = answersPings === true
     try {
@@ -170,6 +173,7 @@ export class WorkerLink {
         leaderId,
         fencingToken: BigInt(fencingToken),
         knowsPools: knowsPools === true,
+        lease,
       })
       this.#answer({ type: 'welcome', ...introduction })
     } catch (error) {

@@ -9,6 +9,8 @@ export interface Presence {
   readonly hostProcess?: HostProcess | undefined
   /** A leader records its own tasks, so the next leader need not guess them. */
   readonly isLeader?: true | undefined
+  /** The worker of a hub aborts its exclusive tasks at the end of a lease. Absent: at the end of its session. */
+  readonly holdsLease?: true | undefined
   /** The name of the pool of each entry in `queues`. Callers address handlers by it. */
   readonly pools?: readonly string[] | undefined
 }

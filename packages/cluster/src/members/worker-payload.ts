@@ -22,6 +22,11 @@ export interface WorkerPayload {
   readonly host: string
 }
 
+/** Whether the worker takes tasks of this queue. */
+export function servesQueue({ tasks, queues }: WorkerPayload, queue: string): boolean {
+  return queues === undefined ? tasks.length > 0 : queues.some(pool => pool.queue === queue)
+}
+
 /** Whether `value` is a worker's registry payload. */
 export function isWorkerPayload(value: unknown): value is WorkerPayload {
   if (!isRecord(value)) return false

@@ -15,6 +15,7 @@ import type { Registration, ServiceDescription, ServiceRegistry } from '@conclav
 import type { Lease } from '@conclave/recipes'
 import { AuditDuty } from '../audit/audit-duty.ts'
 import type { DeathWatch } from '../death/death-watch.ts'
+import type { LeaseMemory } from '../dispatch/lease-machine.ts'
 import type { Candidates } from '../members/candidates.ts'
 import type { NodeRole, RoleReport } from '../members/node-report.ts'
 import { observeLeader } from '../members/observe-leader.ts'
@@ -75,6 +76,7 @@ export class Campaign {
   readonly #parts: CampaignParts
   readonly #logger: Logger
   readonly #resigning = new AbortController()
+  readonly #leaseMemory: LeaseMemory
   #running: Promise<void> | undefined
   #registration: Registration | undefined
   /** Whether the last term ended because the node is drained, or cannot use the store. */
@@ -90,6 +92,7 @@ export class Campaign {
   constructor(parts: CampaignParts) {
     this.#parts = parts
     this.#logger = withFields(parts.options.logger, { nodeId: parts.options.nodeId })
+    this.#leaseMemory = { id: parts.worker.incarnation, heardAtMs: new Map() }
     parts.health.on('problem', () => void this.publish())
   }
 
@@ -123,6 +126,11 @@ export class Campaign {
       sickWorkers: [],
       ...this.#leader?.report(),
     }
+  }
+
+  /** See `Leader.announceStop`. */
+  async announceStop(): Promise<void> {
+    await this.#leader?.announceStop()
   }
 
   /** Makes the node known as a worker. */
@@ -339,6 +347,9 @@ export class Campaign {
       self: endpoints.own,
       offers: this.#parts.worker.offers,
       workWhileLeading: this.#parts.options.workWhileLeading,
+      leaseMs: this.#parts.options.leaseMs,
+      leaseMemory: this.#leaseMemory,
+      isStandIn: !isElected,
       advertised: endpoints.advertised,
       deathWatch,
       duties: [

@@ -16,6 +16,7 @@ import { SESSION_MARGIN } from './node-session.ts'
 import { keepOffering, watchLink } from './offering.ts'
 import type { ResolvedJoin } from './options.ts'
 import { Watchdog } from './watchdog/watchdog.ts'
+import { WorkerLease } from './worker-lease.ts'
 import type { Worker } from './worker.ts'
 
 /** The end of the seat removes the registration too. */
@@ -36,6 +37,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
   cluster: Cluster<Tasks> | undefined
   readonly #home: MemberHome
   readonly #isShared: boolean
+  readonly #lease: WorkerLease
   readonly #closing = new AbortController()
   readonly #ends: (() => void)[] = []
   #hub: HubConnection | undefined
@@ -49,9 +51,21 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     this.#home = home
     this.#hub = shared
     this.#isShared = shared !== undefined
+    const { platform, nodeId } = home.options
+    this.#lease = new WorkerLease({
+      clock: platform.clock,
+      connect: () => this.#hub!.dialer.open('link'),
+      publish: () => this.publish(),
+    })
     this.watchdog =
       shared &&
-      new Watchdog({ hub: shared, nodeId: home.options.nodeId, logger: home.logger, onFailure: home.fail })
+      new Watchdog({
+        hub: shared,
+        nodeId,
+        lease: this.#lease.state,
+        logger: home.logger,
+        onFailure: home.fail,
+      })
   }
 
   get isConnected(): boolean {
@@ -87,6 +101,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
           Math.max(seat.leftMs, this.watchdog?.leftMs ?? -Infinity) - SESSION_MARGIN * timeoutMs(),
         onExpired: listener => seat.events.on('expired', listener),
       },
+      lease: this.#lease,
       officeToken: () => requests.ask('worker.officeToken', [], { signal: this.#closing.signal }),
       role: () => NO_OFFICE,
     }

@@ -2,6 +2,8 @@ import { isRecord, withFields, type Endpoint, type Network } from '@conclave/cor
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../death/death-watch.ts'
 import { Dispatcher } from '../dispatch/dispatcher.ts'
+import type { LeaseMemory } from '../dispatch/lease-machine.ts'
+import { Leases } from '../dispatch/leases.ts'
 import { Fleet, type FleetWork } from '../fleet/fleet.ts'
 import type { HandOver } from '../fleet/hand-overs.ts'
 import { JobKeeper } from '../jobs/job-keeper.ts'
@@ -37,6 +39,11 @@ export interface LeaderOptions
   readonly offers?: OfferedLinks | undefined
   readonly deathWatch: DeathWatch
   readonly workWhileLeading?: boolean | undefined
+  /** See `LeasesOptions`. */
+  readonly leaseMs?: number | undefined
+  readonly leaseMemory?: LeaseMemory | undefined
+  /** The node does the work of a leader that may still live. Default `false`. */
+  readonly isStandIn?: boolean
   readonly handOver: HandOver
   /** They start after the leader's own duties. No task is assigned until they have reported the present workers. */
   readonly duties?: readonly Duty[]
@@ -49,6 +56,7 @@ export class Leader {
   readonly #nodeId: string
   readonly #dispatcher: Dispatcher<JobWrite>
   readonly #queues: QueueLeader
+  readonly #leases: Leases
   readonly #fleet: Fleet
   /** In the order of their start. */
   readonly #duties: readonly Duty[]
@@ -81,7 +89,8 @@ export class Leader {
         askForStarts: () => dispatcher.askForStarts(),
         recalled: () => dispatcher.recalled(),
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
-        isAway: workerId => dispatcher.isAway(workerId),
+        isFindingWorkers: () => dispatcher.isFindingWorkers,
+        stopped: attempt => dispatcher.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
@@ -90,9 +99,14 @@ export class Leader {
       },
     })
     const unreachable = new FencedValue({ zk, logger, path: layout.unreachable, fence })
+    const leases: Leases = new Leases(
+      { ...options, logger, onFailure, queueLeases: () => queues.leases() },
+      { onLapse: (workerId, lapse) => dispatcher.onLapse(workerId, lapse), onSilence: () => {} },
+    )
     const dispatcher: Dispatcher<JobWrite> = new Dispatcher({
       ...options,
       logger,
+      leases,
       leaderId: nodeId,
       fencingToken,
       store: {
@@ -105,7 +119,7 @@ export class Leader {
       onSteps: (workerId, ticket, requests) =>
         queues.service?.recordSteps(workerId, ticket as Ticket, requests),
       onProgress: (ticket, progress) => queues.service?.machine.noteProgress(ticket as Ticket, progress),
-      stepsAnswered: async () => queues.service?.durable(),
+      queuesCommitted: async () => queues.service?.durable(),
       askForName: backlogId => queues.service?.askParents(backlogId),
       needsOfTask: task => queues.service?.machine.needsOf(task as TaskId) ?? [{ type: 'outside' }],
       reserveFor: absentees => queues.service?.machine.reservations.update(absentees),
@@ -123,17 +137,17 @@ export class Leader {
     this.#nodeId = nodeId
     this.#dispatcher = dispatcher
     this.#queues = queues
+    this.#leases = leases
     this.#fleet = fleet
-    let onWorkersFound: () => void
     this.#duties = [
       { start: () => awaitRestore({ zk, layout, logger }, lease.signal), close: () => {} },
       {
-        start: () => Promise.all([jobs.start(), queues.start()]),
+        start: () => Promise.all([jobs.start(), queues.start(), leases.load()]),
         close: () => (jobs.close(), queues.close()),
       },
       {
         start: () => {
-          onWorkersFound = dispatcher.awaitWorkers()
+          dispatcher.start(leases.recordedTerm !== undefined && leases.recordedTerm === queues.termNumber(-1))
           dispatcher.addWorker(nodeId, options.self)
         },
         close: () => dispatcher.close(),
@@ -141,7 +155,7 @@ export class Leader {
       // No task waits for the fleet.
       { start: () => void fleet.start(), close: () => fleet.close() },
       ...(options.duties ?? []),
-      { start: () => onWorkersFound(), close: () => {} },
+      { start: () => dispatcher.foundAllWorkers(), close: () => {} },
     ]
   }
 
@@ -152,6 +166,13 @@ export class Leader {
 
   async start(): Promise<void> {
     for (const duty of this.#duties) if (this.#closing === undefined) await duty.start()
+  }
+
+  /** Records the tasks of all workers, and lets them keep those through a restart of the only hub. No further task is assigned. */
+  async announceStop(): Promise<void> {
+    if (this.#dispatcher.isFindingWorkers || this.queues === undefined) return
+    const { nodeIds, isComplete } = await this.#dispatcher.recordWorkers()
+    await this.#leases.announceStop(nodeIds, isComplete ? this.#queues.termNumber() : undefined)
   }
 
   /** Ends the term at once. */

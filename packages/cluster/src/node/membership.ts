@@ -37,6 +37,7 @@ export type WorkerPorts = Pick<
   | 'queues'
   | 'session'
   | 'nodeSession'
+  | 'lease'
   | 'officeToken'
   | 'role'
 >

@@ -239,6 +239,11 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
     await this.#dialer.start()
   }
 
+  /** See `Leader.announceStop`. */
+  async announceStop(): Promise<void> {
+    await this.#campaign?.announceStop()
+  }
+
   async publish(): Promise<void> {
     await this.#campaign?.publish()
   }

@@ -111,6 +111,8 @@ export interface ResolvedJoin extends ResolvedConnection {
   readonly onLeaderless?: ((reason: string | undefined) => void) | undefined
   /** Set for the node of a hub with peers. It runs no task that could block it, so its silence means something. */
   readonly maxSilenceMs?: number | undefined
+  /** Set for the node of a hub. See `HubServiceOptions`. */
+  readonly leaseMs?: number | undefined
   /** Asked at the start of each term. */
   readonly foldLimits?: (() => FoldLimits) | undefined
   readonly maxTaskHeapMb: number | undefined

@@ -181,10 +181,13 @@ export class Pool {
 
   /** Stops at once. */
   close(): Promise<void> {
-    this.#send({ type: 'poolClosed' })
+    const { leader } = this.assignments
     this.onUnlinked()
     this.assignments.close()
-    return this.#runner.close()
+    // The signals abort before the leader can move the tasks.
+    const closed = this.#runner.close()
+    leader?.send({ type: 'poolClosed' })
+    return closed
   }
 
   get #lanes(): Record<Lane, number> {

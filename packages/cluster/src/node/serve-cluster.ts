@@ -1,4 +1,5 @@
 import { HubService, type HubNode, type HubServiceOptions } from '../hub/service/hub-service.ts'
+import { DEFAULT_LEASE_MS } from '../link/lease-messages.ts'
 import { FOLD_LIMITS } from '../queues/machine/queue-machine.ts'
 import { CAPACITY, type Capacity } from '../queues/model/limits.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
@@ -14,7 +15,7 @@ const MAX_SILENCE_MS = 1_500
 
 /** Starts the node of a hub, which only leads, and the service for its applications. */
 export async function startService(join: JoinOptions, options: HubServiceOptions): Promise<HubService> {
-  const { hasPeers, limits } = options
+  const { hasPeers, limits, leaseMs = DEFAULT_LEASE_MS } = options
   const resolved = resolveJoin({
     nodeId: HUB_NODE_ID,
     ...join,
@@ -25,6 +26,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
   const node = await startMember<AnyTaskModule, PeerMembership<AnyTaskModule>>(
     {
       ...resolved,
+      leaseMs,
       maxSilenceMs: hasPeers === true ? MAX_SILENCE_MS : undefined,
       foldLimits: limits && (() => ({ ...FOLD_LIMITS, capacity: capacityOf(limits().queueBytes) })),
     },
@@ -39,6 +41,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
       return membership.hasOffice
     },
     accept: link => node.worker.accept(link),
+    announceStop: () => membership.announceStop(),
     close: () => node.close(),
   }
   const service = new HubService(leading, { ...resolved, ...options })

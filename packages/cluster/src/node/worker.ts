@@ -39,6 +39,7 @@ import { CutOffWatch } from './cut-off-watch.ts'
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
 import { openLinkPort } from './link-port.ts'
+import type { WorkerLease } from './worker-lease.ts'
 
 export interface WorkerOptions {
   readonly platform: Platform
@@ -65,6 +66,8 @@ export interface WorkerOptions {
   /** The node's present session. The leader or the next candidate ends it when the death of this process is proven. */
   readonly session: () => SharedSession
   readonly nodeSession: NodeSession
+  /** Present for the worker of a hub. */
+  readonly lease?: WorkerLease | undefined
   /** Asks the servers for the fencing token of the present leader. */
   readonly officeToken: () => Promise<bigint | undefined>
   /** Present while this node serves the queues. */
@@ -120,7 +123,13 @@ export class Worker {
       threads,
     }
     this.#runner = new TaskRunner(
-      { ...options, logger: this.#logger, jobs: options.newJobResponder(), limits },
+      {
+        ...options,
+        nodeSession: this.#permission,
+        logger: this.#logger,
+        jobs: options.newJobResponder(),
+        limits,
+      },
       {
         onEnded: (outcomes, place) => this.#onEnded(outcomes, place, this.#assignments),
         onEvents: events => this.#onEvents(events),
@@ -160,6 +169,16 @@ export class Worker {
       officeToken: options.officeToken,
       onCutOff: () => this.#allAssignments.forEach(each => each.abortExclusive()),
     })
+    if (options.lease !== undefined)
+      options.lease.onLapse = mustStop => this.#allAssignments.forEach(each => each.abortExclusive(mustStop))
+  }
+
+  /** Tasks and steps begin only while both the session and the lease are valid. */
+  get #permission(): NodeSession {
+    const { nodeSession, lease } = this.#options
+    return lease === undefined
+      ? nodeSession
+      : { ...nodeSession, leftMs: () => Math.min(nodeSession.leftMs(), lease.leftMs) }
   }
 
   #newPools(): Pools {
@@ -172,7 +191,14 @@ export class Worker {
         const workerId = poolIdOf(options.workerId, pool)
         const logger = withFields(options.logger, { workerId })
         return new TaskRunner(
-          { ...options, ...own, workerId, logger, jobs: options.newJobResponder() },
+          {
+            ...options,
+            ...own,
+            nodeSession: this.#permission,
+            workerId,
+            logger,
+            jobs: options.newJobResponder(),
+          },
           { ...handler, onEvents: events => this.#onEvents(events) },
         )
       },
@@ -235,7 +261,9 @@ export class Worker {
   get presence(): Presence {
     const { incarnation, hostProcess } = this
     const pools = this.#options.queueSlots && this.pools.all.map(({ name }) => name)
-    return { sessionTimeoutMs: this.#options.nodeSession.timeoutMs(), incarnation, hostProcess, pools }
+    const { nodeSession, lease } = this.#options
+    const holdsLease = lease?.isOffered === true || undefined
+    return { sessionTimeoutMs: nodeSession.timeoutMs(), incarnation, hostProcess, holdsLease, pools }
   }
 
   get isLinked(): boolean {
@@ -308,6 +336,7 @@ export class Worker {
   forgetLeaders(): void {
     this.#logger.log('warn', 'the servers have lost data, so the node drops its tasks')
     this.pools.onUnlinked()
+    this.#options.lease?.state.dropGrace()
     for (const each of this.#allAssignments) each.forgetLeaders()
   }
 
@@ -339,6 +368,7 @@ export class Worker {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cutOff.close()
+    this.#options.lease?.close()
     for (const link of this.#links) link.close()
     this.#assignments.close()
     await Promise.all([
@@ -408,11 +438,12 @@ export class Worker {
     return link
   }
 
-  #onLeader(link: WorkerLink, { knowsPools, ...leader }: LeaderHello): WorkerIntroduction {
+  #onLeader(link: WorkerLink, { knowsPools, lease: offer, ...leader }: LeaderHello): WorkerIntroduction {
     if (leader.fencingToken < this.#assignments.leaderToken) void this.#checkDeposed(leader.fencingToken)
     const held = this.#assignments.onLeader(link, leader.fencingToken)
     this.#logger.log('info', 'linked to the leader', leader)
-    const { slots, labels, session, health, queueSlots } = this.#options
+    const { slots, labels, session, health, queueSlots, lease } = this.#options
+    lease?.onLeader(link, leader.fencingToken, offer)
     this.pools.onUnlinked()
     if (!knowsPools && queueSlots !== undefined)
       this.#logger.log(
@@ -426,6 +457,7 @@ export class Worker {
       hostProcess: this.hostProcess,
       credentials: session(),
       reportsStarts: true,
+      holdsLease: lease && offer && true,
       runsQueues: knowsPools || queueSlots === undefined,
       queues: queueSlots && [CALLS_QUEUE],
       pools: knowsPools ? this.pools.onLeader(link, leader.fencingToken) : undefined,
@@ -449,6 +481,7 @@ export class Worker {
     // Observers and callers end without waiting for what is on its way to them.
     const level = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE' ? 'info' : 'warn'
     if (error !== undefined) this.#logger.log(level, 'a link has ended', { reason: error.message })
+    this.#options.lease?.onClose(link)
     this.#assignments.onClose(link)
     this.pools.onUnlinked(link)
   }

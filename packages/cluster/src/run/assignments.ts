@@ -205,8 +205,9 @@ export class Assignments {
     }
   }
 
-  abortExclusive(): void {
-    if (this.isHolding) this.#runner.step({ type: 'cutOff' })
+  /** Default: the attempts that must not outlast the session. */
+  abortExclusive(mustStop?: (attempt: Attempt) => boolean): void {
+    if (this.isHolding) this.#runner.step({ type: 'cutOff', mustStop })
   }
 
   /** Gives the tasks that wait for a slot back to the leader. */

@@ -18,7 +18,14 @@ export function mayBeginAgain({ spec, input }: Pick<Attempt, 'spec' | 'input'>):
   return spec.queue !== undefined && decodeQueuedInput(input).extras?.mayBeLost === true
 }
 
-/** Whether the attempt must have stopped before the leader gives it up. */
+/** Whether the attempt must have stopped before the worker's lease ends. */
+export function isExclusive({ spec, input }: Attempt): boolean {
+  if (spec.queue === undefined) return false
+  const { orderKey, debounceKey, isLast } = decodeQueuedInput(input).extras ?? {}
+  return (spec.isLimited ?? isLast ?? orderKey ?? debounceKey) !== undefined
+}
+
+/** Whether the attempt must have stopped before the worker's session ends. */
 export function mustStopInTime({ spec, input }: Attempt): boolean {
   if (spec.queue === undefined) return false
   const { orderKey, debounceKey } = decodeQueuedInput(input).extras ?? {}

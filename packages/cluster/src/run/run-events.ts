@@ -119,9 +119,9 @@ export type RunEvent =
   | { readonly type: 'session'; readonly isValid: boolean }
   /** The assigned attempts that have not begun return to the leader. An invalid `session` comes first. */
   | { readonly type: 'sessionExpired' }
-  /** The leader may soon give the node's tasks to others. Abort the exclusive attempts. */
-  | { readonly type: 'cutOff' }
-  /** End all threads. */
+  /** The leader may soon give the node's tasks to others. Abort the attempts that must not run twice at once. */
+  | { readonly type: 'cutOff'; readonly mustStop?: ((attempt: Attempt) => boolean) | undefined }
+  /** Abort all attempts, and end all threads. */
   | { readonly type: 'close' }
   | { readonly type: 'threadLoaded'; readonly thread: number }
   | ({ readonly type: 'threadSeen'; readonly thread: number } & ThreadNews)

@@ -1,7 +1,7 @@
 import { assert, type Machine } from '@conclave/core'
 import { RETURNED, type Ending } from '../tasks/outcome.ts'
 import { holdsOthers } from '../tasks/retry-later.ts'
-import { endOfAborted, type AbortReason } from '../tasks/task-abort.ts'
+import { endOfAborted, interruptionOf, type AbortReason } from '../tasks/task-abort.ts'
 import { AttemptQueue } from './attempt-queue.ts'
 import { blame } from './blame.ts'
 import { INTERRUPTED, mayBeginAgain, mustStopInTime } from './interruptions.ts'
@@ -116,12 +116,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       case 'sessionExpired':
         return this.#finish([...this.#queues.assigned.remove(), ...this.#queues.lent.remove()], RETURNED)
       case 'cutOff':
-        for (const thread of this.#threads.all.values()) {
-          this.#withdraw(thread)
-          for (const [id, { attempt }] of thread.runs)
-            if (mustStopInTime(attempt)) this.#abort(thread, id, 'cutOff')
-        }
-        return
+        return this.#cutOff(event.mustStop ?? mustStopInTime)
       case 'leave':
         if (this.#state === 'leaving')
           this.#abortAtMs = Math.min(this.#abortAtMs, this.#nowMs + event.withinMs)
@@ -133,7 +128,10 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       case 'close':
         if (this.#state !== 'closed') this.#state = 'closing'
         this.#abortAtMs = Infinity
-        for (const thread of this.#threads.all.values()) this.#end(thread, 'closing')
+        for (const thread of this.#threads.all.values()) {
+          for (const id of thread.runs.keys()) this.#abort(thread, id, 'leaving')
+          this.#end(thread, 'closing')
+        }
         return
       case 'woke':
         return this.#woke()
@@ -171,6 +169,14 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       if (isAborting) for (const id of thread.runs.keys()) this.#abort(thread, id, 'leaving')
       if (this.#nowMs >= thread.checkAtMs)
         this.#effects.push({ type: 'look', thread: thread.id, withdraw: false })
+    }
+  }
+
+  #cutOff(mustStop: (attempt: Attempt) => boolean): void {
+    for (const thread of this.#threads.all.values()) {
+      this.#withdraw(thread)
+      for (const [id, { attempt, aborted }] of thread.runs)
+        if (aborted === undefined && mustStop(attempt)) this.#abort(thread, id, 'cutOff')
     }
   }
 
@@ -274,7 +280,11 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   #abort(thread: ThreadLoad, id: number, reason: AbortReason, ending?: Ending): void {
     const run = thread.runs.get(id)
     if (run === undefined || run.aborted !== undefined) return
-    run.aborted = { ending: ending ?? endOfAborted(reason, run.attempt.spec.timeoutMs), atMs: this.#nowMs }
+    run.aborted = {
+      ending: ending ?? endOfAborted(reason, run.attempt.spec.timeoutMs),
+      reason,
+      atMs: this.#nowMs,
+    }
     if (thread.state === 'ready') this.#effects.push({ type: 'abort', thread: thread.id, id, reason })
     this.#endPrograms(run, false)
   }
@@ -425,5 +435,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
 }
 
 function abortedEndOf({ aborted, isBegun, attempt }: Run): Ending | undefined {
-  return aborted?.ending === RETURNED && isBegun && !mayBeginAgain(attempt) ? INTERRUPTED : aborted?.ending
+  if (aborted?.ending !== RETURNED || !isBegun) return aborted?.ending
+  if (!mayBeginAgain(attempt)) return INTERRUPTED
+  return attempt.spec.queue === undefined ? RETURNED : interruptionOf(aborted.reason)
 }

@@ -1,6 +1,6 @@
 import { YoungMap } from '@conclave/core'
 import type { Ending } from '../tasks/outcome.ts'
-import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
+import { ABORT_GRACE_MS, type AbortReason } from '../tasks/task-abort.ts'
 import {
   IDLE,
   type Attempt,
@@ -35,7 +35,7 @@ export interface Run {
   /** Never earlier than the true timeout. */
   timeoutAtMs: number
   /** Set once its signal is aborted. What the task returns afterwards does not matter. */
-  aborted: { readonly ending: Ending; readonly atMs: number } | undefined
+  aborted: { readonly ending: Ending; readonly reason: AbortReason; readonly atMs: number } | undefined
   hasPrograms: boolean
   /** If the thread gives the attempt back, it returns to the leader. */
   isRecalled?: true

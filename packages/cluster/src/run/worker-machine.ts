@@ -1,7 +1,7 @@
 import { assert, type Machine, YoungMap } from '@conclave/core'
 import type { BegunItem } from '../link/messages.ts'
 import { isLogWanted } from '../tasks/attempt-log.ts'
-import type { AttemptResult } from '../tasks/outcome.ts'
+import { isInterrupted, type AttemptResult } from '../tasks/outcome.ts'
 import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
 import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
@@ -161,7 +161,9 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
         held.result = { ...held.result, log: attempt.recorder.toLog() }
       this.#unfinished--
       // The next leader takes back all tasks that the worker does not name, before it assigns any.
-      if (end === 'returned' && held.isQueued && !this.#linked) this.#release(spec.ownerId, [index])
+      // An interrupted attempt waits for that leader, which must record it.
+      const isKept = this.#linked || (isInterrupted(held.result) && !this.isLeaving)
+      if (end === 'returned' && held.isQueued && !isKept) this.#release(spec.ownerId, [index])
       const results = byBacklog.get(spec.ownerId)
       if (results === undefined) byBacklog.set(spec.ownerId, [held.result])
       else results.push(held.result)

@@ -27,6 +27,11 @@ export interface AttemptResult extends Ending {
 
 export const RETURNED: Ending = { end: 'returned', json: 'null' }
 
+/** Whether the worker has aborted a running attempt, and returns its task. The JSON is the reason, as a `TaskError`. */
+export function isInterrupted({ end, json }: Ending): boolean {
+  return end === 'returned' && json !== RETURNED.json
+}
+
 export function hasFailed(end: AttemptEnd): boolean {
   return end === 'failed' || end === 'unrecoverable'
 }

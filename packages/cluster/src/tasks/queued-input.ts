@@ -22,6 +22,8 @@ export interface QueuedExtras {
   readonly keepsLog?: true | undefined
   /** The task has `maxLosses`, so it may begin again even if it has one attempt. */
   readonly mayBeLost?: true | undefined
+  /** Earlier attempts and losses have left the task no further attempt. Leaders before 0.6.0 do not send it. */
+  readonly isLast?: true | undefined
 }
 
 /** The line that a leader sends for a task of a queue. */

@@ -8,6 +8,9 @@ const DEFAULT_MAX_DELAY_MS = 3_600_000
 /** Half of the latest time that a `Date` can have. */
 const MAX_WAIT_MS = 4.32e15
 
+/** How often a task may lose its worker's lease without using an attempt. A task that kills each worker must fail in the end. */
+export const MAX_LAPSES = 5
+
 /** The options that decide about further attempts. */
 export interface RetryPolicy {
   readonly attempts: number
@@ -20,7 +23,7 @@ export interface AttemptHistory {
   readonly attempts?: number | undefined
   /** Set once the task was lost with a worker, which it may have killed: how many of these losses did not count. */
   readonly doubts?: number | undefined
-  /** The option of a queued task, and how many losses it has excused. */
+  /** The option of a queued task, and how many of its losses have used no attempt. */
   readonly maxLosses?: number | undefined
   readonly losses?: number | undefined
 }
@@ -43,23 +46,28 @@ export type FailureCause = 'thrown' | 'final' | Loss
 export interface PlannedRetry {
   readonly attempts: number
   readonly doubts: number | undefined
-  /** Present if `maxLosses` has excused this loss. */
+  /** Present if this loss uses no attempt. */
   readonly losses?: number
   /** A whole number. */
   readonly waitMs: number
 }
 
-/** Returns `undefined` if the task has failed for good. `random` returns a number from 0 to 1. */
+/**
+ * Returns `undefined` if the task has failed for good. `random` returns a number from 0 to 1. With `isLapse`, the task was lost
+ * because a lease has ended, which proves no death.
+ */
 export function planRetry(
   policy: RetryPolicy,
   history: AttemptHistory,
   cause: FailureCause,
   random: () => number,
+  isLapse: boolean = false,
 ): PlannedRetry | undefined {
   const { attempts = 0, doubts, losses = 0 } = history
   const isLost = cause !== 'final' && cause !== 'thrown' && cause !== 'lostWaiting'
-  if (isLost && mayBeLost(history)) return { attempts, doubts, losses: losses + 1, waitMs: 0 }
-  if (cause === 'final' || isAtMostOnce(policy)) return undefined
+  const isExcused = mayBeLost(history) || (isLapse && !hasOneAttempt(policy) && losses < MAX_LAPSES)
+  if (isLost && isExcused) return { attempts, doubts, losses: losses + 1, waitMs: 0 }
+  if (cause === 'final' || hasOneAttempt(policy)) return undefined
   if (cause === 'lostWaiting') return { attempts, doubts, waitMs: 0 }
   const attempt = attempts + 1
   if (attempt < policy.attempts) {
@@ -73,13 +81,22 @@ export function planRetry(
 }
 
 /** Whether the next loss of the task uses no attempt. */
-export function mayBeLost({ losses = 0, maxLosses = 0 }: AttemptHistory): boolean {
+function mayBeLost({ losses = 0, maxLosses = 0 }: AttemptHistory): boolean {
   return losses < maxLosses
 }
 
-/** Such a task must not begin again, even if nobody knows whether a lost attempt had begun. */
-export function isAtMostOnce({ attempts }: RetryPolicy): boolean {
+/** Whether the task may run again if its worker dies during the present attempt. */
+export function mayRunAgain(policy: RetryPolicy, history: AttemptHistory = {}): boolean {
+  return (history.attempts ?? 0) + 1 < policy.attempts || mayBeLost(history)
+}
+
+export function hasOneAttempt({ attempts }: RetryPolicy): boolean {
   return attempts === 1
+}
+
+/** Such a task must not begin again, even if nobody knows whether a lost attempt had begun. */
+export function isAtMostOnce(policy: RetryPolicy, history?: AttemptHistory): boolean {
+  return hasOneAttempt(policy) && !mayRunAgain(policy, history)
 }
 
 /** A suspect may have killed a worker, and has one attempt left. Only a loss without any other task proves its guilt. */
@@ -87,8 +104,9 @@ export function isSuspect(policy: RetryPolicy, { attempts = 0, doubts }: Attempt
   return doubts !== undefined && attempts + 1 >= policy.attempts
 }
 
-export function workerLostError(attempt: number): TaskError {
-  return { name: 'WorkerLostError', message: `the worker process died in attempt ${attempt} at this task` }
+export function workerLostError(attempt: number, isLapse: boolean = false): TaskError {
+  const what = isLapse ? 'the worker stayed away beyond its lease' : 'the worker process died'
+  return { name: 'WorkerLostError', message: `${what} in attempt ${attempt} at this task` }
 }
 
 /** How long a task waits after this many failed attempts. `random` is from 0 to 1. */

@@ -68,6 +68,12 @@ export function endOfAborted(reason: AbortReason, timeoutMs: number): Ending {
   return failureOf({ name, message })
 }
 
+/** Returns the end of an attempt that had begun, and whose task runs again. See `isInterrupted`. */
+export function interruptionOf(reason: AbortReason): Ending {
+  const { name, message, code } = abortErrorOf(reason, 0)
+  return { end: 'returned', json: JSON.stringify({ name, message, code }) }
+}
+
 /** Returns how an attempt ends whose code has thrown an error that nothing caught. */
 export function crashOf(cause: TaskError): Ending {
   return failureOf({

@@ -56,6 +56,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /roster              the jobs and schedules that are missing; its two folders name those that should exist
  *                        /set-aside/<name>    a copy of a damaged znode
  *                        /unreachable         the workers that the leader cannot connect to
+ *                        /leases              what the next leader must know about the leases of a hub's workers
  *                        /schedules/<name>    a schedule
  *                        /partitions          the owner of each partition
  *                        /fleet               how many nodes people want, and which ones are drained
@@ -100,6 +101,7 @@ export class ClusterLayout {
   readonly roster: string
   readonly setAside: string
   readonly unreachable: string
+  readonly leases: string
   readonly schedules: string
   readonly partitions: string
   readonly fleet: string
@@ -142,6 +144,7 @@ export class ClusterLayout {
     this.roster = `${this.root}/roster`
     this.setAside = `${this.root}/set-aside`
     this.unreachable = `${this.root}/unreachable`
+    this.leases = `${this.root}/leases`
     this.partitions = `${this.root}/partitions`
     this.schedules = `${this.root}/schedules`
     this.fleet = `${this.root}/fleet`

@@ -2,7 +2,7 @@
 // each application, `LeaderLinks` pass workers and producers on to the leader, and the handlers answer all other requests.
 
 import type { TunnelStream } from '@conclave/client'
-import { isRecord, parseJson } from '@conclave/core'
+import { abortAfter, isRecord, messageOf, orAborted, parseJson } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import type { BackupOptions } from '../../backup/back-up.ts'
 import type { BackupInfo } from '../../backup/backup-records.ts'
@@ -22,12 +22,17 @@ import { Spool } from './spool.ts'
 import { checkValueBytes, valueHandlers } from './value-handlers.ts'
 import { workHandlers } from './work-handlers.ts'
 
+/** Platforms kill a process as early as five seconds after SIGTERM. */
+const ANNOUNCE_MS = 3_500
+
 /** @internal */
 export interface HubServiceOptions {
   /** A folder that only this process uses. */
   readonly spoolFolder: string
   /** The timeout of a seat's session. */
   readonly seatTimeoutMs: number
+  /** How long a worker keeps its exclusive tasks without an answer from a leader. Default 15 s. */
+  readonly leaseMs?: number | undefined
   /** Whether other hubs can take over. */
   readonly hasPeers?: boolean | undefined
   /** The most that all queues hold outside the store, and the largest value. Default: the limits of any cluster. */
@@ -40,6 +45,7 @@ export interface HubNode extends LeadingNode {
   readonly hasOffice: boolean
   readonly cluster: ConnectedCluster<AnyTaskModule>
   readonly closed: Promise<void>
+  announceStop(): Promise<void>
   close(): Promise<void>
 }
 
@@ -124,6 +130,22 @@ export class HubService {
   /** Like `Cluster.restore`, with the hub's folder of values. */
   restore(file: string, options: RestoreOptions = {}): Promise<RestoreInfo> {
     return this.cluster.restore(file, { ...options, valuesFolder: this.#options.valuesFolder })
+  }
+
+  /** Gives the workers a grace, unless other hubs go on. Call this before the tunnels and the service close. Never rejects. */
+  async announceStop(): Promise<void> {
+    const { hasPeers, platform, logger } = this.#options
+    if (hasPeers === true) return
+    await orAborted(this.#node.announceStop(), abortAfter(platform.clock, ANNOUNCE_MS)).catch(
+      (error: unknown) =>
+        logger.log(
+          'warn',
+          'the hub could not record the tasks of its workers, so they keep them only for a lease',
+          {
+            reason: messageOf(error),
+          },
+        ),
+    )
   }
 
   /** The sessions of the applications stay, for the next start. */

@@ -167,6 +167,7 @@ export class HandlerWorker implements QueueWorker {
     // A node that has failed has no pools left.
     const left = node.call('leave', [name, timeoutMs]).catch(() => {})
     return (this.#closing ??= left.then(() => {
+      this.#host?.abortAll()
       this.#port?.close()
       this.#port = undefined
       return onClosed()

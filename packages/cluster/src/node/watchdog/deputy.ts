@@ -1,6 +1,7 @@
 import { HubDialer } from '@conclave/client'
 import { nodeClock, nodePlatform } from '@conclave/core'
 import { Seat } from '../../hub/application/seat.ts'
+import { LeaseLink } from '../../link/lease-link.ts'
 import { Link } from '../../link/link.ts'
 import type {
   BegunItem,
@@ -12,18 +13,21 @@ import type {
   PoolIntroduction,
   WorkerMessage,
 } from '../../link/messages.ts'
+import { LeaseState } from '../../run/lease-state.ts'
 import { processMs } from '../../run/thread/permit.ts'
 import { ROW_CELLS, type SharedState } from './shared-state.ts'
 import type { ClaimedBacklog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'
 
-/** Speaks for a worker whose thread is blocked: it keeps the seat, and shows the leader paused pools with their begun tasks. */
+/** Speaks for a worker whose thread is blocked: it keeps the seat and the lease, and shows the leader paused pools with their begun tasks. */
 export class Deputy {
   readonly #data: WatchdogData
   readonly #state: SharedState
   readonly #notes: WorkerNotes
   readonly #dialer: HubDialer
+  readonly #lease: LeaseState
   #seat: Seat | undefined
   #link: Link | undefined
+  #renewals: LeaseLink | undefined
   /** How many pools had lost their tasks when the link opened. */
   #overduePools = 0
 
@@ -32,6 +36,7 @@ export class Deputy {
     this.#state = state
     this.#notes = notes
     this.#dialer = new HubDialer(data.url)
+    this.#lease = new LeaseState(data.lease)
   }
 
   /** The watchdog has taken the gate. A link of an earlier block has named other tasks. */
@@ -61,11 +66,11 @@ export class Deputy {
     const overduePools = introduction.pools!.filter(pool => this.#isOverdue(pool)).length
     if (this.#link !== undefined && overduePools === this.#overduePools) return
     this.#overduePools = overduePools
-    this.#link?.destroy()
+    this.#endLink()
     const link: Link = new Link(this.#dialer.open('link'), nodeClock, {
       onConnect: () => link.send({ type: 'offer', workerId: this.#data.nodeId } satisfies Greeting),
       onMessage: header => this.#onMessage(link, header as Greeting | LeaderMessage),
-      onClose: () => this.#link === link && (this.#link = undefined),
+      onClose: () => this.#link === link && this.#endLink(),
     })
     this.#link = link
     link.start()
@@ -73,8 +78,14 @@ export class Deputy {
 
   #end(): void {
     void this.#seat?.close()
+    this.#seat = undefined
+    this.#endLink()
+  }
+
+  #endLink(): void {
+    this.#renewals?.close()
     this.#link?.destroy()
-    this.#seat = this.#link = undefined
+    this.#link = this.#renewals = undefined
   }
 
   #isOverdue({ name }: PoolIntroduction): boolean {
@@ -83,12 +94,12 @@ export class Deputy {
 
   /** The worker learns of releases and aborts from its next link. */
   #onMessage(link: Link, message: Greeting | LeaderMessage): void {
-    if (message.type === 'hello') this.#welcome(link)
+    if (message.type === 'hello') this.#welcome(link, message)
     else if (message.type === 'recall' && message.isStrict === true)
       link.send({ pool: message.pool, type: 'recalled' } satisfies WorkerMessage)
   }
 
-  #welcome(link: Link): void {
+  #welcome(link: Link, { lease, fencingToken }: Greeting & { readonly type: 'hello' }): void {
     const introduction = this.#notes.introduction!
     const pools = introduction.pools!.map(pool =>
       // Another incarnation tells the leader that the attempts are lost.
@@ -97,7 +108,13 @@ export class Deputy {
         : { ...pool, ...begunIn(pool.name, this.#notes) },
     )
     // Only now, because a worker that has woken may have begun further tasks.
-    if (!this.#state.isTaken) return link.destroy()
+    if (!this.#state.isTaken || link !== this.#link) return link.destroy()
+    if (lease !== undefined && introduction.holdsLease === true)
+      this.#renewals = new LeaseLink(this.#dialer.open('link'), nodeClock, lease, {
+        hasGrace: () => this.#lease.hasGrace,
+        onAnswer: answer => this.#lease.onAnswer(answer, BigInt(fencingToken)),
+        onClose: () => link.destroy(),
+      })
     const paused = pools.map(({ begun: _begun, ...pool }) => ({ ...pool, isPaused: true }))
     link.send({ ...introduction, type: 'welcome', pools: paused } satisfies GreetingAnswer)
     for (const { name, begun } of pools)

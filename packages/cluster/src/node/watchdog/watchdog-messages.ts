@@ -8,6 +8,8 @@ export interface WatchdogData {
   readonly cluster: string
   readonly nodeId: string
   readonly state: SharedArrayBuffer
+  /** The buffer of the worker's `LeaseState`. */
+  readonly lease: SharedArrayBuffer
   /** A message is in this port as soon as it is posted, even if its sender blocks right then. */
   readonly port: MessagePort
 }

@@ -25,6 +25,7 @@ import type {
   WorkerIntroduction,
   WorkerMessage,
 } from '../../link/messages.ts'
+import type { LeaseState } from '../../run/lease-state.ts'
 import type { StartGate } from '../../run/thread/attempt-host.ts'
 import { receiveError, type SentError } from '../handlers/port-calls.ts'
 import { Claims } from './claims.ts'
@@ -36,6 +37,7 @@ const BEAT_MS = 100
 export interface WatchdogOptions {
   readonly hub: HubConnection
   readonly nodeId: string
+  readonly lease: LeaseState
   readonly logger: Logger
   readonly onFailure: (error: Error) => void
 }
@@ -69,6 +71,7 @@ export class Watchdog {
       cluster: hub.options.layout.cluster,
       nodeId,
       state: this.#state.buffer,
+      lease: options.lease.buffer,
       port,
     }
     this.#options = options

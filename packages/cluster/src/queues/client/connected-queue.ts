@@ -58,6 +58,7 @@ const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } = {
   rateLimit: RATE_LIMIT,
   keyConcurrency: AMOUNT,
   keyRateLimit: RATE_LIMIT,
+  leaseMs: AMOUNT,
   maxBytes: AMOUNT,
   retentionMs: QUEUED_TASK_RULES.retentionMs,
   deadLetterMs: DELAY,

@@ -50,6 +50,8 @@ export class QueueLeader implements Duty {
   readonly #oldNodes: OldNodeWatch
   #service: QueueService | undefined
   #isLoading = false
+  /** The znode of the log, as this term's first write has left it. Each term writes it once. */
+  #log: { readonly czxid: bigint; readonly version: number } | undefined
   /** Resolves when the term serves the queues, or knows that it does not. */
   readonly #started = deferred()
   /** The parents of the jobs that were found before the queues were loaded, by the id of the job. */
@@ -69,6 +71,19 @@ export class QueueLeader implements Duty {
   /** Absent while the cluster has no queues, and while they load. */
   get service(): QueueService | undefined {
     return this.#closing.signal.aborted ? undefined : this.#service
+  }
+
+  /** Names this term among those that have served the queues, in any release. With `-1`, it names the term before. */
+  termNumber(offset: 0 | -1 = 0): string | undefined {
+    return this.#log && `${this.#log.czxid}.${this.#log.version + offset}`
+  }
+
+  /** The queues whose settings have a lease. */
+  leases(): [queue: string, leaseMs: number][] {
+    const leases: [string, number][] = []
+    for (const { name, settings } of this.#service?.ledger.catalogue.queues.values() ?? [])
+      if (settings.leaseMs !== undefined) leases.push([name, settings.leaseMs])
+    return leases
   }
 
   /** Resolves when the dispatcher knows all stored tasks. */
@@ -155,6 +170,7 @@ export class QueueLeader implements Duty {
     }
     // A damaged record may name further objects.
     if (loaded.damage.length === 0 && !hasOldDamage) void this.#sweep(loaded.ledger)
+    this.#log = written!.stat
     const offsetMs = written!.stat.mtime - writtenAtMs
     const census = new ObjectCensus({
       ledger: loaded.ledger,

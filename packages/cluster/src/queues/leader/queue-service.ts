@@ -1,6 +1,7 @@
 import { logAudit, MAX_TIMER_MS, type Timer } from '@conclave/core'
 import type { Holder } from '../../dispatch/backlog.ts'
 import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
+import type { AbortedAttempt } from '../../dispatch/open-aborts.ts'
 import { endingOfJob } from '../../jobs/job-ending.ts'
 import { beginRemoval } from '../../jobs/job-removal.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
@@ -49,8 +50,10 @@ export interface QueueDispatch {
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
-  /** See `Dispatcher.isAway`. */
-  isAway?(workerId: string | undefined): boolean
+  /** Whether the leader has yet to read the registry. `Reservations.update` follows. */
+  isFindingWorkers(): boolean
+  /** See `OpenAborts`. */
+  stopped(attempt: AbortedAttempt): Promise<unknown>
   /** See `DispatchMachine.foresee`. */
   foresee?(backlogId: string, tickets: readonly Ticket[]): Begun | undefined
   tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
@@ -108,7 +111,9 @@ export class QueueService {
       random: () => random.float(),
       stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
-      isAway: (workerId: string | undefined) => dispatch.isAway?.(workerId) === true,
+      awaitsRegistry: dispatch.isFindingWorkers(),
+      whenStopped: (attempt: AbortedAttempt, then: () => void) =>
+        void dispatch.stopped(attempt).then(() => (then(), onChange())),
       hasOwnServer: term.nodeId === HUB_NODE_ID,
       foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
       onChange,

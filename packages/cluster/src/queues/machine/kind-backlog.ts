@@ -12,8 +12,14 @@ import type {
 import { EvenPlacement, MIN_QUEUE_SHARE_MS } from '../../dispatch/even-placement.ts'
 import { assert } from '@conclave/core'
 import { splitCauses } from '../../tasks/failure-causes.ts'
-import type { AttemptResult } from '../../tasks/outcome.ts'
-import { isAtMostOnce, workerLostError, type Loss } from '../../tasks/retry-rules.ts'
+import { isInterrupted, type AttemptResult } from '../../tasks/outcome.ts'
+import {
+  hasOneAttempt,
+  isAtMostOnce,
+  mayRunAgain,
+  workerLostError,
+  type Loss,
+} from '../../tasks/retry-rules.ts'
 import { postponementOf } from '../../tasks/retry-later.ts'
 import type { StepRequests } from '../../tasks/step-request.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
@@ -21,7 +27,7 @@ import type { Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import { Phase, type Track } from '../ready/ready-tasks.ts'
-import { noteAttempt } from '../rules/tasks/attempt-notes.ts'
+import { noteAttempt, type AttemptReport } from '../rules/tasks/attempt-notes.ts'
 import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
 import { Durations } from '../admin/durations.ts'
 import { endTask, failTask, isAwaited } from '../rules/tasks/endings.ts'
@@ -62,7 +68,7 @@ export class KindBacklog implements Backlog {
       queue,
       task,
       needs,
-      isAtMostOnce: isAtMostOnce(entry.kind),
+      hasOneAttempt: hasOneAttempt(entry.kind),
       order: undefined,
     }
     this.#state = state
@@ -149,8 +155,24 @@ export class KindBacklog implements Backlog {
     const { tasks } = this.#state
     const row = this.#rowOf(ticket)
     if (row === NONE) return false
-    const isLast = (tasks.details[row]?.attempts ?? 0) + 1 >= tasks.optionsOf(row).attempts
-    return isLast || this.isLimited || tasks.isSerial(row)
+    const hasOwnLease = this.#track.kindQueue.kind.queue.settings.leaseMs !== undefined
+    const isLast = !mayRunAgain(tasks.optionsOf(row), tasks.details[row])
+    return isLast || hasOwnLease || this.isLimited || tasks.isSerial(row)
+  }
+
+  get hasAtMostOnce(): boolean {
+    return this.#track.atMostOnce > 0
+  }
+
+  isAtMostOnce(ticket: number): boolean {
+    const { tasks } = this.#state
+    const row = this.#rowOf(ticket)
+    return row !== NONE && isAtMostOnce(tasks.optionsOf(row), tasks.details[row])
+  }
+
+  outlastsLease(ticket: number): boolean {
+    const row = this.#rowOf(ticket)
+    return row !== NONE && this.#state.running.outlastsLease(row)
   }
 
   isAwaited(ticket: Ticket): boolean {
@@ -198,13 +220,19 @@ export class KindBacklog implements Backlog {
 
   settle(
     { index: ticket, end, runMs, json, log }: AttemptResult,
-    { workerId, codeVersion, isInFlight }: Reporter,
+    { workerId, codeVersion, reportsStarts, isInFlight }: Reporter,
   ): 'keep' | 'release' {
     const state = this.#state
     const row = this.#rowOf(ticket)
     if (row === NONE) return 'release'
     if (end === 'returned') {
-      if (!isInFlight(ticket)) this.takeBack([ticket, 0])
+      if (isInFlight(ticket) || !state.ready.isAssigned(row)) return 'release'
+      if (isInterrupted({ end, json })) {
+        this.#begin(row, runMs)
+        this.#giveUp(row, { workerId, codeVersion, log }, json)
+      } else if (reportsStarts === true && state.ready.phaseOf(row) === Phase.running)
+        this.#giveUp(row, { workerId, codeVersion })
+      else this.#putBack(row)
       return 'release'
     }
     this.#begin(row, runMs)
@@ -232,34 +260,23 @@ export class KindBacklog implements Backlog {
     return 'keep'
   }
 
-  takeBack([ticket]: Item): void {
-    if (!this.isAssigned(ticket)) return
-    const { ready, running, ports } = this.#state
-    const row = this.#rowOf(ticket)
-    running.listeners.delete(ticket as Ticket)
-    running.progress.delete(ticket as Ticket)
-    running.loggedStarts.delete(ticket)
-    ready.withdraw(row)
-    ready.place(row, ports.now())
-    ready.putBack(row)
+  /** A worker of 0.5.0 also drops the attempts that it has aborted without a link. */
+  takeBack([ticket]: Item, workerId: string): void {
+    if (this.isAssigned(ticket)) this.#giveUp(this.#rowOf(ticket), { workerId })
   }
 
-  lose([ticket]: Item, workerId: string, cause: Loss, codeVersion?: string): void {
+  lose([ticket]: Item, workerId: string, cause: Loss, codeVersion?: string, isLapse?: boolean): void {
     const row = this.#rowOf(ticket)
     if (row === NONE) return
+    if (cause === 'lostWaiting') return this.#giveUp(row, { workerId, codeVersion })
     const state = this.#state
     const { tasks, ready, log, effects } = state
     const [id, resume] = [tasks.ids[row]!, ready.turns.suspend(tasks.kinds[row]!.queue)]
     log.beginGroup()
-    if (cause === 'lostWaiting') {
-      this.takeBack([ticket, 0])
-      log.raiseFencingToken()
-    } else {
-      this.#begin(row, 0)
-      const error = JSON.stringify(workerLostError((tasks.details[row]?.attempts ?? 0) + 1))
-      failTask(state, row, { error, workerId, codeVersion, cause })
-      effects.whenDurable({ type: 'durable', resolve: () => tasks.rowOf(id) === row && ready.putBack(row) })
-    }
+    this.#begin(row, 0)
+    const error = JSON.stringify(workerLostError((tasks.details[row]?.attempts ?? 0) + 1, isLapse))
+    failTask(state, row, { error, workerId, codeVersion, cause, isLapse })
+    effects.whenDurable({ type: 'durable', resolve: () => tasks.rowOf(id) === row && ready.putBack(row) })
     // Later tasks must not overtake the lost tasks, and these need the higher fencing token.
     effects.whenDurable({ type: 'durable', resolve: resume })
   }
@@ -299,6 +316,29 @@ export class KindBacklog implements Backlog {
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++)
       if (tasks.kinds[row] === kind && ready.isAssigned(row))
         assert(isInFlight(tasks.tickets[row]!), `each running task of ${kind.id} is with a worker`)
+  }
+
+  /** The task may have begun, and runs again without using an attempt. `error` is JSON. */
+  #giveUp(row: Row, report: AttemptReport, error?: string): void {
+    const { tasks, ready, log, effects } = this.#state
+    const resume = ready.turns.suspend(tasks.kinds[row]!.queue)
+    log.beginGroup()
+    if (ready.phaseOf(row) === Phase.running) noteAttempt(this.#state, row, 'interrupted', report, error)
+    this.#putBack(row)
+    log.raiseFencingToken()
+    // Later tasks must not overtake this task, which needs the higher fencing token.
+    effects.whenDurable({ type: 'durable', resolve: resume })
+  }
+
+  #putBack(row: Row): void {
+    const { tasks, ready, running, ports } = this.#state
+    const ticket = tasks.tickets[row] as Ticket
+    running.listeners.delete(ticket)
+    running.progress.delete(ticket)
+    running.loggedStarts.delete(ticket)
+    ready.withdraw(row)
+    ready.place(row, ports.now())
+    ready.putBack(row)
   }
 
   #begin(row: Row, agoMs: number): void {

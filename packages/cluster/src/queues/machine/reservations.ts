@@ -1,11 +1,11 @@
-import type { Absentee } from '../../dispatch/absences.ts'
+import { mayHaveTasksOf, type Absentee } from '../../dispatch/absences.ts'
 import type { WorkerPayload } from '../../members/worker-payload.ts'
 import { isAtMostOnce } from '../../tasks/retry-rules.ts'
 import type { TaskKind } from '../../tasks/step-request.ts'
 import type { Ticket } from '../../tasks/task-id.ts'
 import { handlerNameOf } from '../../tasks/task-names.ts'
 import { isTaskNamed } from '../../tasks/task.ts'
-import type { KindEntry } from '../ledger/catalogue.ts'
+import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { WaitState } from '../state/queue-state.ts'
@@ -20,30 +20,32 @@ interface Slots {
 }
 
 /**
- * Holds back the tasks that absent workers may have from an earlier leader. Leaders hand out the tasks of each key in order, so
- * these are the first few of each key. Recording each assignment instead would cost each task a commit.
+ * Holds back the tasks that absent workers may have from an earlier leader. Recording each assignment instead would cost each
+ * task a commit. Every inherited key waits, and so does every queue with a limit. Other tasks may run twice at once, so only the
+ * first few of them wait.
  */
 export class Reservations {
   readonly #state: WaitState
-  /** The functions that free the limits of concurrency. */
-  readonly #occupied: (() => void)[] = []
-  #absentees = 0
+  /** The function that lets each reserved queue go on. */
+  readonly #resumes = new Map<QueueEntry, () => void>()
+  #isFirst = true
 
   constructor(state: WaitState) {
     this.#state = state
   }
 
+  /** The first call names all absentees. Later calls only free tasks. */
   update(absentees: readonly Absentee[]): void {
-    const { tasks, ready, ports } = this.#state
-    const hasGrown = absentees.length > this.#absentees
-    this.#absentees = absentees.length
-    if (!hasGrown && ready.reserved.size === 0) return
+    const { tasks, ready, running, ports } = this.#state
+    const isFirst = this.#isFirst && absentees.length > 0
+    this.#isFirst = false
+    running.areWorkersFound = true
+    if (!isFirst && ready.reserved.size + this.#resumes.size === 0) return
     const slots = new Map([...ready.tracks.keys()].map(kind => [kind, slotsOf(absentees, kind.kind)]))
     const before = [...ready.reserved]
       .map(ticket => tasks.rowOfTicket(ticket))
       .filter(row => row !== NONE && ready.phaseOf(row) === Phase.behind)
-    for (const free of this.#occupied.splice(0)) free()
-    const candidates = hasGrown ? this.#inheritedRows(slots) : before
+    const candidates = isFirst ? this.#inheritedRows(slots) : before
     ready.reserved.clear()
     this.#reserve(candidates, slots)
     for (const row of before.toReversed()) {
@@ -51,15 +53,18 @@ export class Reservations {
       ready.place(row, ports.now())
       ready.putBack(row)
     }
+    this.#freeQueues(slots)
     ports.onChange()
   }
 
+  /** The log names the worker of each task that runs at most once. */
   #inheritedRows(slots: ReadonlyMap<KindEntry, Slots>): Row[] {
     const { tasks, running } = this.#state
     const rows: Row[] = []
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
       const kind = tasks.kinds[row]
-      if (kind !== undefined && slots.get(kind)!.all > 0 && running.wasOnOffer(row)) rows.push(row)
+      if (kind === undefined || slots.get(kind)!.all === 0 || !running.wasOnOffer(row)) continue
+      if (!isAtMostOnce(tasks.optionsOf(row), tasks.details[row])) rows.push(row)
     }
     return rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
   }
@@ -71,15 +76,31 @@ export class Reservations {
     for (const row of rows) {
       const kind = tasks.kinds[row]!
       const { all, unsuspected } = slots.get(kind)!
-      const { concurrency, keyConcurrency } = kind.queue.settings
-      const isExclusive = tasks.isSerial(row) || (concurrency ?? keyConcurrency) !== undefined
+      const { concurrency, keyConcurrency, leaseMs } = kind.queue.settings
+      const isLimited = (concurrency ?? keyConcurrency) !== undefined
+      if (isLimited && all > 0) this.#reserveQueue(kind.queue)
+      const isExclusive = tasks.isSerial(row) || isLimited || leaseMs !== undefined
       if (count(this.#groupOf(row)) > TASKS_PER_SLOT * (isExclusive ? all : unsuspected)) continue
       ready.reserved.add(tasks.tickets[row] as Ticket)
       ready.withdraw(row)
       ready.place(row, ports.now())
-      const limit = keyConcurrency === undefined ? kind.queue : `${kind.queue.name}/${ready.keyOf(row)}`
-      if ((concurrency ?? keyConcurrency) !== undefined && count(limit) <= all)
-        this.#occupied.push(ready.occupy(row))
+    }
+  }
+
+  #reserveQueue(queue: QueueEntry): void {
+    const { ready } = this.#state
+    if (this.#resumes.has(queue)) return
+    this.#resumes.set(queue, ready.turns.suspend(queue))
+    ready.reservedQueues.add(queue)
+  }
+
+  #freeQueues(slots: ReadonlyMap<KindEntry, Slots>): void {
+    const needed = new Set([...slots].flatMap(([kind, { all }]) => (all > 0 ? kind.queue : [])))
+    for (const [queue, resume] of this.#resumes) {
+      if (needed.has(queue)) continue
+      this.#resumes.delete(queue)
+      this.#state.ready.reservedQueues.delete(queue)
+      resume()
     }
   }
 
@@ -97,9 +118,8 @@ export class Reservations {
 function slotsOf(absentees: readonly Absentee[], kind: TaskKind): Slots {
   const sum = (list: readonly Absentee[]): number =>
     list.reduce((slots, { payload }) => slots + slotsFor(payload, kind), 0)
-  // The log names the worker of each task with one attempt.
-  const unknown = isAtMostOnce(kind) ? [] : absentees
-  return { all: sum(unknown), unsuspected: sum(unknown.filter(({ isSuspected }) => !isSuspected)) }
+  const serving = absentees.filter(absentee => mayHaveTasksOf(absentee, kind.queue))
+  return { all: sum(serving), unsuspected: sum(serving.filter(({ isSuspected }) => !isSuspected)) }
 }
 
 function slotsFor({ slots, tasks, queues }: WorkerPayload, { queue, task }: TaskKind): number {

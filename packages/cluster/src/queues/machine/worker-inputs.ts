@@ -1,5 +1,6 @@
 import { mapPacked } from '@conclave/core'
 import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
+import { mayRunAgain } from '../../tasks/retry-rules.ts'
 import { formatTaskId, type Ticket } from '../../tasks/task-id.ts'
 import { inlineBytesForChild } from '../rules/journals/journal-news.ts'
 import type { AdmissionState } from '../state/queue-state.ts'
@@ -45,6 +46,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       inlineBytes,
       keepsLog,
       mayBeLost: (tasks.details[row]?.maxLosses ?? 0) > 0 || undefined,
+      isLast: !mayRunAgain(tasks.optionsOf(row), tasks.details[row]) || undefined,
     }
     return encodeQueuedInput({ taskId, input, extras })
   })

@@ -13,8 +13,10 @@ export interface AttemptInfo {
   readonly type: 'attempt'
   /** The `attempt` of its context. The count restarts after a recorded step or a dead letter's retry. */
   readonly attempt: number
-  /** `lost`: its worker died. `postponed`: it threw `RetryLaterError`. `parked`: the flow began to wait. */
+  /** `lost`: its worker died, closed or was cut off. `postponed`: it threw `RetryLaterError`. `parked`: the flow began to wait. */
   readonly state: 'running' | 'succeeded' | 'failed' | 'lost' | 'postponed' | 'parked' | 'cancelled'
+  /** Set if a lost attempt was aborted by its worker, as in a deployment. It has not counted. */
+  readonly isInterrupted?: true | undefined
   /** Absent, like the worker, if the first attempt has succeeded in a queue without `keepDetails`. */
   readonly startedAtMs?: number | undefined
   readonly endedAtMs?: number | undefined

@@ -12,6 +12,11 @@ export interface QueueSettings {
   readonly keyConcurrency?: number | undefined
   /** How many tasks with the same `key` may start in a period. Default: no limit. */
   readonly keyRateLimit?: RateLimit | undefined
+  /**
+   * For how many milliseconds an absent worker of a hub keeps the queue's running tasks, if the hub's lease is shorter. Choose it
+   * for long and costly tasks. Default: the hub's lease, and only for exclusive tasks.
+   */
+  readonly leaseMs?: number | undefined
   /** The limit for the size of the queue's tasks, dead letters and remembered keys. Default 256 MiB. */
   readonly maxBytes: number
   /**

@@ -123,3 +123,8 @@ export class OrderKeys {
     return debounceKey === undefined ? names : [...names, `/${name}/${debounceKey}`]
   }
 }
+
+/** Returns the queue of a result of `namesOf`. */
+export function queueOfKey(name: string): string {
+  return name.split('/', 2).find(part => part !== '')!
+}

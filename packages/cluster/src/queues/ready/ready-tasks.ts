@@ -4,7 +4,7 @@
 // task.
 
 import { assert } from '@conclave/core'
-import { isSuspect } from '../../tasks/retry-rules.ts'
+import { hasOneAttempt, isAtMostOnce, isSuspect } from '../../tasks/retry-rules.ts'
 import type { Ticket } from '../../tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Row } from '../ledger/columns.ts'
@@ -52,6 +52,8 @@ export interface Track {
   /** How many tasks are in each phase. */
   readonly phases: Int32Array
   readonly suspects: Set<Row>
+  /** How many ready tasks must not begin twice. */
+  atMostOnce: number
   /** Some tasks wait for the first read of their loan. */
   awaitsInputs: boolean
 }
@@ -65,6 +67,8 @@ export class ReadyTasks {
   readonly tracks = new Map<KindEntry, Track>()
   /** These tasks wait in the phase `behind`, because an absent worker may have them. See `Reservations`. */
   readonly reserved = new Set<Ticket>()
+  /** No task of these queues starts, because an absent worker may use their limits. */
+  readonly reservedQueues = new Set<QueueEntry>()
   /** See `QueuePorts.leadMs`. */
   readonly leadMs: () => number
   /** By this time, the workers have said which tasks they hold from earlier leaders. */
@@ -74,6 +78,8 @@ export class ReadyTasks {
   readonly #withKeyLimits = new WeakSet<QueueEntry>()
   #phases: Uint8Array = new Uint8Array(0)
   #sharing: Uint8Array = new Uint8Array(0)
+  /** 1 for each row that `Track.atMostOnce` counts. */
+  #atMostOnce: Uint8Array = new Uint8Array(0)
   /** Grows on demand, because most rows of a large backlog have never run. */
   #startedAtMs: Float64Array = new Float64Array(0)
   /** The turn that each held task has used up. */
@@ -191,6 +197,7 @@ export class ReadyTasks {
       kindQueue: this.turns.openKind(kind),
       phases: new Int32Array(Phase.shelved + 1),
       suspects: new Set<Row>(),
+      atMostOnce: 0,
       awaitsInputs: false,
     }
     this.tracks.set(kind, track)
@@ -461,6 +468,7 @@ export class ReadyTasks {
     if (this.#phases.length >= capacity) return
     this.#phases = grown(this.#phases, capacity)
     this.#sharing = grown(this.#sharing, capacity)
+    this.#atMostOnce = grown(this.#atMostOnce, capacity)
     for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
   }
 
@@ -483,12 +491,21 @@ export class ReadyTasks {
   }
 
   #set(row: Row, phase: Phase): void {
-    const { phases } = this.#trackOf(row)
+    const track = this.#trackOf(row)
+    const { phases } = track
+    if (hasOneAttempt(track.kindQueue.kind.kind)) this.#countAtMostOnce(track, row, phase)
     const before = this.#phases[row]!
     if (before !== Phase.none) phases[before]!--
     if (phase !== Phase.none) phases[phase]!++
     this.#phases[row] = phase
     if (this.#tasks.kinds[row]!.queue.shelvedBytes > 0) this.shelfWaits.touch(row, phase === Phase.held)
+  }
+
+  #countAtMostOnce(track: Track, row: Row, phase: Phase): void {
+    const tasks = this.#tasks
+    const count = Number(phase === Phase.ready && isAtMostOnce(tasks.optionsOf(row), tasks.details[row]))
+    track.atMostOnce += count - this.#atMostOnce[row]!
+    this.#atMostOnce[row] = count
   }
 
   #trackOf(row: Row): Track {

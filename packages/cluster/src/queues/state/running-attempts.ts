@@ -1,23 +1,33 @@
 import type { Holder } from '../../dispatch/backlog.ts'
+import type { AbortedAttempt } from '../../dispatch/open-aborts.ts'
 import { isLongLimit } from '../../dispatch/rate-limiter.ts'
+import { isAtMostOnce } from '../../tasks/retry-rules.ts'
 import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { AttemptLog } from '../../tasks/task-event.ts'
 import type { Ticket } from '../../tasks/task-id.ts'
 import type { Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
+import { queueOfKey } from '../ready/order-keys.ts'
 import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { CommitLog, PendingCommit } from './commit-log.ts'
+
+/** How often the queues ask whether the dispatcher knows more about the workers. */
+const ASK_MS = 250
 
 /** What the dispatcher knows about the workers. */
 export interface WorkerPorts {
   readonly holderOf?: (backlogId: string, ticket: Ticket) => Holder | undefined
-  /** See `Dispatcher.isAway`. */
-  readonly isAway?: (workerId: string | undefined) => boolean
+  /** The dispatcher will set `areWorkersFound`. */
+  readonly awaitsRegistry?: boolean
+  /** Calls `then` when the attempt has stopped: see `OpenAborts`. Default: at once. */
+  readonly whenStopped?: (attempt: AbortedAttempt, then: () => void) => void
 }
 
 /** Knows which tasks a worker may be running, also from an earlier leader, and gives up such attempts safely. */
 export class RunningAttempts {
+  /** Whether the reservations cover all workers of earlier leaders. */
+  areWorkersFound: boolean
   /** The zxid of the last commit that gave up an attempt. */
   fencingToken: bigint | undefined
   /** The attempts that follow their journals. `told` counts the ended entries that the worker has got. */
@@ -31,8 +41,8 @@ export class RunningAttempts {
   /** The order keys whose `keep` record is not durable yet, with the serial of its commit. */
   readonly #keeping = new Map<string, number>()
   readonly #workers: WorkerPorts
-  /** For each kept key, the worker that must hear of the abort, if it is known. */
-  readonly #holders = new Map<string, { readonly workerId: string | undefined; readonly wasAway?: boolean }>()
+  /** For each kept key, how many of its aborted attempts may still run. `isLate`: the key's first wait has passed. */
+  readonly #unstopped = new Map<string, { count: number; isLate: boolean }>()
   /** All lower tickets come from earlier leaders. */
   readonly #firstTicket: number
   /** The adopted attempts whose starts are in the log already. */
@@ -50,13 +60,35 @@ export class RunningAttempts {
     this.#now = ports.now
     this.#workers = ports
     this.#firstTicket = ledger.nextTicket
-    for (const name of ledger.keptKeys) this.#keep(name)
+    this.areWorkersFound = ports.awaitsRegistry !== true
+    for (const name of ledger.keptKeys) {
+      this.#keep(name)
+      this.#whenStopped({ queue: queueOfKey(name) }, this.#awaitStop(name))
+    }
+  }
+
+  /** When the tasks that workers may have from earlier leaders are reported or reserved. */
+  get foundAtMs(): number {
+    return this.areWorkersFound ? this.#ready.reportedAtMs : this.knownAtMs
+  }
+
+  /** When to ask `mayRun` again. */
+  get knownAtMs(): number {
+    const [nowMs, { reportedAtMs }] = [this.#now(), this.#ready]
+    return nowMs < reportedAtMs ? reportedAtMs : nowMs + ASK_MS
+  }
+
+  /** A task that no `maxLosses` lets begin again stays with its worker beyond the lease. The worker follows the same rule. */
+  outlastsLease(row: Row): boolean {
+    return isAtMostOnce(this.#tasks.optionsOf(row), { maxLosses: this.#tasks.details[row]?.maxLosses })
   }
 
   /** Whether a worker has the task, or may have it from an earlier leader. */
   mayRun(row: Row): boolean {
     if (this.#ready.isAssigned(row) || this.#ready.isReserved(row)) return true
-    return this.wasOnOffer(row) && this.#now() < this.#ready.reportedAtMs
+    if (!this.wasOnOffer(row)) return false
+    if (this.#now() < this.#ready.reportedAtMs || !this.areWorkersFound) return true
+    return this.#ready.reservedQueues.has(this.#tasks.kinds[row]!.queue)
   }
 
   /** Whether an earlier leader may have handed out this task, which no worker has reported. */
@@ -87,27 +119,38 @@ export class RunningAttempts {
     return this.#tasks.tickets[row]! < this.#firstTicket
   }
 
-  /** Blocks the order key and the debounce key of an aborted attempt for a while, because no worker reports when it has stopped. */
-  keepKey(row: Row): void {
-    for (const name of this.#ready.order.namesOf(row)) {
+  /** The leader ends a task that may run. Its attempt keeps its keys and its share of the limits until it has stopped. */
+  abort(row: Row): void {
+    const [{ id: backlogId, queue }, index] = [this.#tasks.kinds[row]!, this.#tasks.tickets[row] as Ticket]
+    const names = this.#ready.order.namesOf(row)
+    const ends = [this.#ready.occupy(row), ...names.map(name => this.#awaitStop(name))]
+    const resolve = (): void => ends.forEach(end => end())
+    for (const name of names) {
       this.#log.write(['keep', name])
       this.#keeping.set(name, this.#log.open.serial)
-      const holder = this.#workers.holderOf?.(this.#tasks.kinds[row]!.id, this.#tasks.tickets[row]!)
-      if (!this.#holders.has(name)) this.#holders.set(name, { workerId: holder?.workerId })
     }
+    if (names.length === 0 && (queue.settings.concurrency ?? queue.settings.keyConcurrency) === undefined)
+      return void this.#log.open.effects.push({ type: 'durable', resolve })
+    const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId
+    const attempt: AbortedAttempt =
+      workerId === undefined
+        ? { queue: queue.name }
+        : {
+            queue: queue.name,
+            holder: { workerId, backlogId, index, outlastsLease: this.outlastsLease(row) },
+          }
+    this.#log.open.effects.push({ type: 'durable', resolve: () => this.#whenStopped(attempt, resolve) })
   }
 
-  /** Logs which order keys have waited for long enough. The wait begins again while the worker cannot hear of the abort. */
+  /** Logs which order keys have waited for long enough. The wait begins again while the worker has not heard of the abort. */
   passKeys(nowMs: number): void {
     for (const name of this.#ready.order.pass(nowMs)) {
-      const { workerId, wasAway } = this.#holders.get(name) ?? {}
-      const isAway = this.#workers.isAway?.(workerId) === true
-      if (isAway || wasAway === true) {
-        this.#holders.set(name, { workerId, wasAway: isAway })
+      const unstopped = this.#unstopped.get(name)
+      if (unstopped !== undefined) {
+        unstopped.isLate = true
         this.#keep(name)
         continue
       }
-      this.#holders.delete(name)
       this.#log.beginGroup()
       if (!this.#keeping.has(name)) this.#log.write(['pass', name])
     }
@@ -137,6 +180,23 @@ export class RunningAttempts {
     attempts.workerIds.push(workerId)
     if (this.listeners.size > 0) this.listeners.delete(ticket)
     if (this.progress.size > 0) this.progress.delete(ticket)
+  }
+
+  #whenStopped(attempt: AbortedAttempt, then: () => void): void {
+    if (this.#workers.whenStopped === undefined) then()
+    else this.#workers.whenStopped(attempt, then)
+  }
+
+  /** Returns the function to call when the attempt has stopped. */
+  #awaitStop(name: string): () => void {
+    const unstopped = this.#unstopped.get(name) ?? { count: 0, isLate: false }
+    this.#unstopped.set(name, unstopped)
+    unstopped.count++
+    return () => {
+      if (--unstopped.count > 0) return
+      this.#unstopped.delete(name)
+      if (unstopped.isLate) this.#keep(name)
+    }
   }
 
   /** The block counts from the abort: when the commit is durable, or when the worker links to this leader. */

@@ -114,6 +114,12 @@ export class AttemptHost {
     return [...this.#waiting.values()].filter(({ isAborted }) => !isAborted)
   }
 
+  /** The node has ended, so the leader will move all attempts that still run. */
+  abortAll(): void {
+    this.#isClosed = true
+    for (const { id } of this.running) this.#abort(id, 'leaving')
+  }
+
   /** Lets the node see which attempt blocks a shared thread. This slows down each callback of the thread. */
   showHolders(): void {
     this.#holders = new HolderDisplay(this.#memory, () => currentAttempt()?.id)

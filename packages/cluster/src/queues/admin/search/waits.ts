@@ -27,7 +27,10 @@ const ABSENT: QueueWait = {
 export interface WaitsState {
   readonly ledger: Pick<Ledger, 'shelves'>
   readonly tasks: Pick<TaskTable, 'ids' | 'placeOf'>
-  readonly ready: Pick<ReadyTasks, 'leadMs' | 'phaseOf' | 'isReserved' | 'turns' | 'order' | 'shelfWaits'>
+  readonly ready: Pick<
+    ReadyTasks,
+    'leadMs' | 'phaseOf' | 'isReserved' | 'reservedQueues' | 'turns' | 'order' | 'shelfWaits'
+  >
   readonly ports: Pick<QueuePorts, 'now' | 'stallOf'>
 }
 
@@ -53,7 +56,7 @@ export function waitsOfTask(state: WaitsState, task: TaskFields, row: Row, dueAt
   const stall = ports.stallOf?.(kind.id)
   if (stall !== undefined) waits.push({ reason: 'noWorker', message: stall })
   if (phase === Phase.roomless) waits.push(ROOM)
-  if (row !== NONE && ready.isReserved(row)) waits.push(ABSENT)
+  if (ready.reservedQueues.has(kind.queue) || (row !== NONE && ready.isReserved(row))) waits.push(ABSENT)
   return waits.length === 0 ? [TURN] : waits
 }
 

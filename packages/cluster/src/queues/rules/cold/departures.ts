@@ -57,7 +57,7 @@ export class Departures {
   /** When `advance` must be called. No task leaves before the workers have reported what they hold. */
   get wakeAtMs(): number {
     return this.#writes === 0 && (this.roomBytes < 0 || this.#hasLongTail)
-      ? this.#state.ready.reportedAtMs
+      ? this.#state.running.foundAtMs
       : Infinity
   }
 

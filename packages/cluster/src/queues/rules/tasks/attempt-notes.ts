@@ -36,7 +36,7 @@ export function runningAttemptOf(state: EndingState, row: Row): AttemptNote | un
 export function noteAttempt(
   state: EndingState,
   row: Row,
-  end: AttemptInfo['state'],
+  end: AttemptInfo['state'] | 'interrupted',
   { workerId, codeVersion, runMs, log }: AttemptReport,
   error?: string,
 ): void {
@@ -46,7 +46,8 @@ export function noteAttempt(
   const note: AttemptNote = {
     type: 'attempt',
     attempt: numberOf(state, row),
-    state: end,
+    state: end === 'interrupted' ? 'lost' : end,
+    isInterrupted: end === 'interrupted' || undefined,
     startedAtMs: runMs === undefined ? running?.startedAtMs : endedAtMs - Math.round(runMs),
     endedAtMs,
     workerId: workerId || running?.workerId,

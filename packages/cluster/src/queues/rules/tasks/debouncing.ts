@@ -21,7 +21,7 @@ export function replacedBy(state: EndingState, queue: QueueEntry, debounceKey: s
   // A task that was not due at `atMs` has not begun: a leader reads the inbox before it starts such a task.
   if (ready.dueAtMsOf(row) > atMs || !state.running.mayRun(row)) return row
   // A worker may have the task from an earlier leader. If no worker reports it, `replaceIfOutdated` ends it.
-  if (ready.phaseOf(row) === Phase.ready) ready.timers.set(row, state.ready.reportedAtMs)
+  if (ready.phaseOf(row) === Phase.ready) ready.timers.set(row, state.running.knownAtMs)
   return NONE
 }
 

@@ -1,5 +1,5 @@
 import { splitCauses } from '../../../tasks/failure-causes.ts'
-import { planRetry, type FailureCause } from '../../../tasks/retry-rules.ts'
+import { mayRunAgain, planRetry, type FailureCause } from '../../../tasks/retry-rules.ts'
 import type { TaskError } from '../../../tasks/task-error.ts'
 import { formatTaskId, type TaskId } from '../../../tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
@@ -24,6 +24,8 @@ export interface Failure extends AttemptReport {
   /** The `TaskError` as JSON. */
   readonly error: string
   readonly cause: FailureCause
+  /** See `planRetry`. */
+  readonly isLapse?: boolean | undefined
 }
 
 /** Gives a live task its outcome. `workerId` has reported it, and is empty if the leader ends the task. */
@@ -73,7 +75,7 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
-  const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random)
+  const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
   state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {
     const retry = {
@@ -122,9 +124,7 @@ export function leave(state: EndingState, row: Row, workerId: string): void {
   const { ready } = state
   if (workerId === '' && state.running.mayRun(row)) {
     state.log.open.needsZxid = true
-    // The attempt is aborted only when its end is durable. Until then it counts towards the limits.
-    state.log.open.effects.push({ type: 'durable', resolve: ready.occupy(row) })
-    state.running.keepKey(row)
+    state.running.abort(row)
   }
   state.running.release(row, workerId)
   const next = ready.leave(row)
@@ -171,7 +171,7 @@ export function isAwaited({ tasks, subscribers, ready }: EndingState, row: Row):
   if (ready.hasFollower(row)) return true
   // Without retention, the end frees the own id for the next add.
   if (own?.ownId !== undefined && (own.retentionMs ?? settings.retentionMs) === 0) return true
-  return (own?.attempts ?? 0) + 1 >= tasks.optionsOf(row).attempts || subscribers.isWatched(ids[row]!)
+  return !mayRunAgain(tasks.optionsOf(row), own) || subscribers.isWatched(ids[row]!)
 }
 
 function outcomeForParent(

@@ -1,4 +1,4 @@
-import { DEFAULT_ATTEMPTS, isAtMostOnce } from '../../../tasks/retry-rules.ts'
+import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../tasks/retry-rules.ts'
 import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
 import type { Catalogue, KindEntry } from '../../ledger/catalogue.ts'
 import { kindIdOf } from '../../model/kind-id.ts'
@@ -22,7 +22,7 @@ function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
   const isPlain = attempts === DEFAULT_ATTEMPTS && (priority ?? timeoutMs ?? backoff) === undefined
   if (isPlain || catalogue.variantsOf(given) < (catalogue.kinds.size < MANY_KINDS ? MAX_VARIANTS : 1))
     return given
-  return { queue, task, needs, attempts: isAtMostOnce(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
+  return { queue, task, needs, attempts: hasOneAttempt(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
 }
 
 /** A mixed kind needs format version 2. It is only an optimisation, so it must not lock out an old node. */

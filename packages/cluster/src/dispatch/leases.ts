@@ -1,0 +1,195 @@
+import { deferred, MachineRunner, orAborted, abortAfter, type Deferred } from '@conclave/core'
+import {
+  DEFAULT_LEASE_MS,
+  leaseMsOf,
+  type LeaseAnswer,
+  type LeaseOffer,
+  type LeaseRequest,
+  type LeaseTerms,
+} from '../link/lease-messages.ts'
+import { LinkError, type LinkEnd } from '../link/link.ts'
+import type { OfferedLinks } from '../link/offered-links.ts'
+import { applyFenced } from '../znodes/apply-fenced.ts'
+import type { Term } from '../znodes/duty.ts'
+import { ignoring } from '../znodes/ignoring.ts'
+import { HUB_NODE_ID } from '../znodes/layout.ts'
+import { encodeRecord } from '../znodes/record-format.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
+import type { Lapse } from './dispatch-events.ts'
+import { LeaseMachine, type LeaseEffect, type LeaseEvent, type LeaseMemory } from './lease-machine.ts'
+import { decodeLeaseRecord, type LeaseRecord } from './lease-record.ts'
+
+/** A worker that has not confirmed its grace after this time may still get it. */
+const CONFIRM_MS = 1_000
+
+export interface LeasesOptions extends Term {
+  readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
+  /** Default: that of the earlier leader. Only a hub has this setting. */
+  readonly leaseMs?: number | undefined
+  readonly leaseMemory?: LeaseMemory | undefined
+  /** The queues whose settings have a lease. */
+  readonly queueLeases: () => LeaseTerms['queues']
+}
+
+export interface LeasesHandler {
+  onLapse(nodeId: string, lapse: Lapse): void
+  /** `isSilent` has changed. */
+  onSilence(nodeId: string): void
+}
+
+interface Renewals {
+  /** Refuses a link that has not come yet. */
+  readonly cancel: () => void
+  link?: LinkEnd
+  /** Resolves when the worker has its grace. */
+  confirmed?: Deferred<void>
+}
+
+/** Gives leases to the workers of a hub, as the `LeaseMachine` decides. Call `load` and `start` before all other methods. */
+export class Leases {
+  readonly #options: LeasesOptions
+  readonly #handler: LeasesHandler
+  readonly #officeAtMs: number
+  readonly #renewals = new Map<string, Renewals>()
+  readonly #announced = deferred<void>()
+  #record: LeaseRecord | undefined
+  #hasZnode = false
+  #machine!: LeaseMachine
+  #runner: MachineRunner<LeaseEvent, LeaseEffect> | undefined
+
+  constructor(options: LeasesOptions, handler: LeasesHandler) {
+    this.#options = options
+    this.#handler = handler
+    this.#officeAtMs = options.platform.clock.nowMs()
+  }
+
+  /** See `LeaseRecord.recordedTerm`. */
+  get recordedTerm(): string | undefined {
+    return this.#record?.recordedTerm
+  }
+
+  async load(): Promise<void> {
+    const { zk, layout, lease } = this.#options
+    const znode = await untilAnswered(zk, () => zk.getData(layout.leases), lease.signal).catch(
+      ignoring('NO_NODE'),
+    )
+    this.#hasZnode = znode !== undefined
+    this.#record = znode && decodeLeaseRecord(znode.data, layout.leases)
+  }
+
+  /** Call this when the queues are loaded. */
+  start(): void {
+    const { platform, lease, nodeId, queueLeases, leaseMemory } = this.#options
+    const leaseMs = this.#options.leaseMs ?? this.#record?.terms.leaseMs ?? DEFAULT_LEASE_MS
+    this.#machine = new LeaseMachine({
+      record: this.#record,
+      memory: leaseMemory ?? { id: String(lease.fencingToken), heardAtMs: new Map() },
+      officeAtMs: this.#officeAtMs,
+      wanted: () => ({ leaseMs, queues: queueLeases().map(([queue, ms]) => [queue, Math.max(ms, leaseMs)]) }),
+      isInOffice: () => nodeId === HUB_NODE_ID && lease.isHeld(),
+    })
+    this.#runner = new MachineRunner(this.#machine, platform.clock, {
+      run: effect => this.#perform(effect),
+      wakeEvent: () => ({ type: 'woke' }),
+    })
+  }
+
+  step(event: LeaseEvent & { readonly type: 'found' | 'allFound' | 'linked' | 'left' }): void {
+    this.#runner?.step(event)
+  }
+
+  /** What the machine knows about each worker. */
+  get holders(): Pick<LeaseMachine, 'heardAtMsOf' | 'isSilent' | 'hasGrace' | 'wasGivenUp'> {
+    return this.#machine
+  }
+
+  /** When the worker loses the tasks of this queue unless it renews its lease. Absent for a worker without a lease. */
+  endsAtMsOf(nodeId: string, queue: string | undefined): number | undefined {
+    const heardAtMs = this.#machine.heardAtMsOf(nodeId)
+    if (heardAtMs === undefined) return undefined
+    return heardAtMs + leaseMsOf(this.#machine.termsAt(this.#options.platform.clock.nowMs()), queue)
+  }
+
+  /** For the next link to a worker without a port. Call `withdraw` when that link ends. */
+  offer(nodeId: string): LeaseOffer | undefined {
+    const { offers } = this.#options
+    this.withdraw(nodeId)
+    const expected = offers?.expect(link => {
+      renewals.link = link
+      return {
+        onMessage: header => this.#renewals.get(nodeId) === renewals && this.#onRequest(nodeId, header),
+        onClose: () => renewals.confirmed?.resolve(),
+      }
+    })
+    if (expected === undefined) return undefined
+    const renewals: Renewals = { cancel: expected.cancel }
+    this.#renewals.set(nodeId, renewals)
+    return { ticket: expected.ticket, leaseMs: this.#machine.offeredMs }
+  }
+
+  withdraw(nodeId: string): void {
+    const renewals = this.#renewals.get(nodeId)
+    if (renewals === undefined) return
+    this.#renewals.delete(nodeId)
+    renewals.cancel()
+    renewals.link?.destroy()
+    if (renewals.link !== undefined) this.#runner!.step({ type: 'unlinked', nodeId })
+  }
+
+  /** Lets these workers keep their recorded tasks beyond the lease. Resolves when they know. */
+  async announceStop(nodeIds: readonly string[], recordedTerm: string | undefined): Promise<void> {
+    const graced = nodeIds.filter(nodeId => this.#renewals.get(nodeId)?.link !== undefined)
+    this.#runner!.step({ type: 'stopping', graced, recordedTerm })
+    await this.#announced.promise
+    const confirmed = graced.map(async nodeId => this.#renewals.get(nodeId)?.confirmed?.promise)
+    const patience = abortAfter(this.#options.platform.clock, CONFIRM_MS)
+    await orAborted(Promise.all(confirmed), patience).catch(() => {})
+  }
+
+  close(): void {
+    if (this.#runner === undefined) return
+    this.#runner.close()
+    this.#machine.remember()
+    for (const nodeId of this.#renewals.keys()) this.withdraw(nodeId)
+  }
+
+  #onRequest(nodeId: string, header: unknown): void {
+    const { type, sentAt, hasGrace } = header as LeaseRequest
+    if (type !== 'renew' || sentAt.length !== 2 || !sentAt.every(Number.isFinite))
+      throw new LinkError('a malformed renewal of a lease')
+    if (hasGrace) this.#renewals.get(nodeId)!.confirmed?.resolve()
+    this.#runner!.step({ type: 'asked', nodeId, request: { type, sentAt, hasGrace } })
+  }
+
+  #perform(effect: LeaseEffect): void {
+    switch (effect.type) {
+      case 'write':
+        return void this.#write(effect.record).catch(this.#options.onFailure)
+      case 'answer':
+        return this.#send(effect.nodeId, { type: 'renewed', sentAt: effect.sentAt, ...effect.terms })
+      case 'grace':
+        for (const nodeId of effect.nodeIds) {
+          const renewals = this.#renewals.get(nodeId)
+          if (renewals?.link !== undefined) renewals.confirmed = deferred()
+          this.#send(nodeId, { type: 'grace' })
+        }
+        return this.#announced.resolve()
+      case 'lapse':
+        return this.#handler.onLapse(effect.nodeId, effect.lapse)
+      case 'silence':
+        return this.#handler.onSilence(effect.nodeId)
+    }
+  }
+
+  #send(nodeId: string, answer: LeaseAnswer): void {
+    this.#renewals.get(nodeId)?.link?.send(answer)
+  }
+
+  async #write(record: LeaseRecord): Promise<void> {
+    const { zk, layout, lease } = this.#options
+    const op = this.#hasZnode ? 'setData' : 'create'
+    await applyFenced(zk, lease.check, [{ op, path: layout.leases, data: encodeRecord(record) }])
+    this.#hasZnode = true
+    this.#runner!.step({ type: 'written' })
+  }
+}

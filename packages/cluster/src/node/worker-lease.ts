@@ -1,0 +1,128 @@
+import type { Clock, Connection, Timer } from '@conclave/core'
+import { LeaseLink } from '../link/lease-link.ts'
+import type { LeaseOffer, Moment } from '../link/lease-messages.ts'
+import { isExclusive, mayBeginAgain } from '../run/interruptions.ts'
+import { LeaseState } from '../run/lease-state.ts'
+import type { Attempt } from '../run/run-events.ts'
+
+/** The monotonic clock can miss a suspension, so no timer runs for longer. */
+const MAX_LOOK_MS = 1_000
+/** How often a worker without a lease looks for longer leases that have ended too. */
+const LAPSED_LOOK_MS = 100
+
+export interface WorkerLeasePorts {
+  readonly clock: Clock
+  /** Opens a further link to the leader. */
+  readonly connect: () => Connection
+  /** Resolves when the registry shows `isOffered`. */
+  readonly publish: () => Promise<void>
+}
+
+/** A worker's link to its leader. */
+interface Linked {
+  readonly link: { close(): void }
+  readonly renewals: LeaseLink | undefined
+}
+
+/**
+ * The lease of a hub's worker. The worker aborts its exclusive attempts before the lease ends, and `Leases` moves them after that.
+ * A leader of 0.5.0 gives no lease, so the worker then follows only its seat.
+ */
+export class WorkerLease {
+  readonly state: LeaseState = new LeaseState()
+  /** Gets the attempts that must stop. It is called repeatedly while the worker has no lease. */
+  onLapse: ((mustStop: (attempt: Attempt) => boolean) => void) | undefined
+  /** Whether the registry may tell leaders that this worker obeys a lease. */
+  isOffered = true
+  readonly #ports: WorkerLeasePorts
+  /** It becomes `false` only after the registry has stopped showing `isOffered`. */
+  #isBinding = true
+  #wasValid = false
+  #linked: Linked | undefined
+  #timer: Timer | undefined
+
+  constructor(ports: WorkerLeasePorts) {
+    this.#ports = ports
+  }
+
+  /** For how long tasks and steps may begin. */
+  get leftMs(): number {
+    return this.#isBinding ? this.state.leftMs(this.#now) : Infinity
+  }
+
+  onLeader(link: Linked['link'], leaderToken: bigint, offer: LeaseOffer | undefined): void {
+    const { clock, connect } = this.#ports
+    this.#linked?.renewals?.close()
+    const renewals =
+      offer &&
+      new LeaseLink(connect(), clock, offer, {
+        hasGrace: () => this.state.hasGrace,
+        onAnswer: answer => {
+          // The process may have been frozen beyond its lease, and a late answer must not hide that.
+          this.#look()
+          if (this.#linked !== linked) return
+          this.state.onAnswer(answer, leaderToken)
+          this.#look()
+        },
+        onClose: () => link.close(),
+      })
+    const linked = (this.#linked = { link, renewals })
+    if (offer === undefined) void this.#followSeat(linked)
+    else if (!this.isOffered) this.#followLease(offer, leaderToken)
+  }
+
+  onClose(link: Linked['link']): void {
+    if (link !== this.#linked?.link) return
+    this.#linked.renewals?.close()
+    this.#linked = undefined
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#linked?.renewals?.close()
+  }
+
+  get #now(): Moment {
+    const { clock } = this.#ports
+    return [clock.nowMs(), clock.wallMs()]
+  }
+
+  async #followSeat(linked: Linked): Promise<void> {
+    if (!this.#isBinding) return
+    this.isOffered = false
+    await this.#ports.publish()
+    if (this.#linked === linked) this.#isBinding = false
+  }
+
+  /** Until now, every leader has waited for the seat. So the first lease needs no answer. */
+  #followLease({ leaseMs }: LeaseOffer, leaderToken: bigint): void {
+    if (!this.#isBinding)
+      this.state.onAnswer({ type: 'renewed', sentAt: this.#now, leaseMs, queues: [] }, leaderToken)
+    this.#isBinding = this.isOffered = true
+    this.#look()
+    void this.#ports.publish()
+  }
+
+  #look(): void {
+    const { leftMs } = this
+    const hasEnded = this.#wasValid && leftMs <= 0
+    this.#wasValid = leftMs > 0
+    this.#timer?.cancel()
+    const delayMs = leftMs > 0 ? Math.min(Math.ceil(leftMs), MAX_LOOK_MS) : LAPSED_LOOK_MS
+    this.#timer = this.#ports.clock.setTimer(delayMs, () => this.#look(), { unref: true })
+    if (leftMs <= 0) this.onLapse?.(attempt => this.#mustStop(attempt))
+    if (!hasEnded || this.#linked?.renewals === undefined) return
+    // The link may still deliver tasks that the leader has given to others since.
+    const { link } = this.#linked
+    this.onClose(link)
+    link.close()
+  }
+
+  /** The leader has recorded the tasks of a grace and those that run at most once, so they stay until the seat ends. */
+  #mustStop(attempt: Attempt): boolean {
+    const { queue, leaderToken } = attempt.spec
+    const { state } = this
+    if (state.isInGrace(leaderToken) || state.leftMs(this.#now, queue) > 0) return false
+    return mayBeginAgain(attempt) && (isExclusive(attempt) || state.hasOwnLease(queue))
+  }
+}

@@ -1,0 +1,65 @@
+import { leaseMsOf, type LeaseAnswer, type LeaseTerms, type Moment } from '../link/lease-messages.ts'
+
+/** This part of a lease remains for aborted attempts to stop, and for the drift of the clocks. */
+const LEASE_MARGIN = 0.1
+const NO_GRACE = -1n
+
+/**
+ * What a worker knows about its lease. A watchdog renews the lease while the worker's thread is blocked. So each of the two
+ * threads has a `LeaseState`, and they share one buffer.
+ */
+export class LeaseState {
+  readonly buffer: SharedArrayBuffer
+  /** The token of the leader that has announced a grace. */
+  readonly #graceToken: BigInt64Array
+  /** Until when the watchdog has renewed the shortest lease, by the wall clock. */
+  readonly #watchdogUntilMs: Float64Array
+  readonly #isWatchdog: boolean
+  #terms: LeaseTerms = { leaseMs: 0, queues: [] }
+  #sentAt: Moment = [-Infinity, -Infinity]
+
+  /** The watchdog passes the buffer of the worker. */
+  constructor(buffer?: SharedArrayBuffer) {
+    this.buffer = buffer ?? new SharedArrayBuffer(16)
+    this.#graceToken = new BigInt64Array(this.buffer, 0, 1)
+    this.#watchdogUntilMs = new Float64Array(this.buffer, 8, 1)
+    this.#isWatchdog = buffer !== undefined
+    if (buffer === undefined) this.dropGrace()
+  }
+
+  get hasGrace(): boolean {
+    return Atomics.load(this.#graceToken, 0) !== NO_GRACE
+  }
+
+  /** Whether the grace covers the tasks that this leader has assigned. A hub assigns nothing after it has recorded them. */
+  isInGrace(leaderToken: bigint): boolean {
+    return leaderToken <= Atomics.load(this.#graceToken, 0)
+  }
+
+  hasOwnLease(queue: string | undefined): boolean {
+    return this.#terms.queues.some(([name]) => name === queue)
+  }
+
+  /** For how long the worker may rely on the lease of this queue. Without a queue, on the shortest lease. */
+  leftMs([nowMs, wallMs]: Moment, queue?: string): number {
+    const ageMs = Math.max(nowMs - this.#sentAt[0], wallMs - this.#sentAt[1])
+    return Math.max(usableMs(leaseMsOf(this.#terms, queue)) - ageMs, this.#watchdogUntilMs[0]! - wallMs)
+  }
+
+  onAnswer(answer: LeaseAnswer, leaderToken: bigint): void {
+    if (answer.type === 'grace') return void Atomics.store(this.#graceToken, 0, leaderToken)
+    this.#terms = answer
+    this.#sentAt = answer.sentAt
+    this.#watchdogUntilMs[0] = this.#isWatchdog ? answer.sentAt[1] + usableMs(answer.leaseMs) : 0
+    // The hub that stops may still answer an earlier request.
+    if (!this.isInGrace(leaderToken)) this.dropGrace()
+  }
+
+  dropGrace(): void {
+    Atomics.store(this.#graceToken, 0, NO_GRACE)
+  }
+}
+
+function usableMs(leaseMs: number): number {
+  return (1 - LEASE_MARGIN) * leaseMs
+}
