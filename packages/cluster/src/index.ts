@@ -80,6 +80,7 @@ export type { HubService, HubServiceOptions } from './hub/service/hub-service.ts
 export type { HubVisitor } from './hub/service/seats.ts'
 export { sessionsOfNode } from './members/candidates.ts'
 export { isUnreadable, type Damage } from './znodes/damage.ts'
+export type { WorkerAbsence } from './members/unreachable-workers.ts'
 export type { AgentInfo, ClusterStatus, JobInfo, WorkerInfo } from './observe/status.ts'
 export {
   isTaskNamed,

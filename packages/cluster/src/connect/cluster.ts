@@ -110,6 +110,13 @@ export interface Cluster<Tasks = AnyTaskModule> {
   /** Lets a drained node or host work again. */
   undrain(name: string): Promise<void>
   /**
+   * Gives the tasks of an absent worker to others at once, as if its death were proven. **Stop its process first.** Otherwise its
+   * exclusive tasks may run twice at once. Throws `UsageError` unless `status` shows the worker as unreachable.
+   *
+   * @example await cluster.declareDead('web-3-4711')
+   */
+  declareDead(nodeId: string): Promise<void>
+  /**
    * Replaces the copies of all agents, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` at the first
    * new copy that fails, and if another restart is running.
    */

@@ -138,6 +138,10 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     return this.#fleet.undrain(name)
   }
 
+  async declareDead(nodeId: string): Promise<void> {
+    await this.#fleet.declareDead(nodeId, (await this.status()).workers)
+  }
+
   restart(options: ClusterRestartOptions = {}): Promise<void> {
     return this.#fleet.restart(options)
   }

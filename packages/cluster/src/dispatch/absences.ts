@@ -54,6 +54,10 @@ export class Absences {
     this.#ports = ports
   }
 
+  get absentees(): ReadonlyMap<string, Absentee> {
+    return this.#absentees
+  }
+
   /** Whether a worker may have tasks of which the leader is unaware. Without a queue, tasks of any queue. */
   mayHideTasks(queue?: string): boolean {
     if (this.#table.isFinding) return true

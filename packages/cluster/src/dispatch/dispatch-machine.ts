@@ -3,7 +3,8 @@ import { nodeIdOf, type BegunItem } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
 import { isInterrupted } from '../tasks/outcome.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
-import { Absences, type AbsencePorts } from './absences.ts'
+import type { Tenure } from './absence-view.ts'
+import { Absences, mayHaveTasksOf, type AbsencePorts } from './absences.ts'
 import { Agenda, type Entry } from './agenda.ts'
 import { SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Holder, Item, Reporter } from './backlog.ts'
@@ -518,6 +519,38 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
   }
 
+  /** The nodes that may have tasks of this queue from an earlier leader. */
+  hidersOf(queue: string): string[] {
+    return [...this.#absences.absentees].flatMap(([nodeId, each]) =>
+      mayHaveTasksOf(each, queue) ? nodeId : [],
+    )
+  }
+
+  tenureOfTask(
+    backlogId: string,
+    index: number,
+  ): { readonly workerId: string; readonly tenure: Tenure } | undefined {
+    const { workerId } = this.holderOf(backlogId, index) ?? {}
+    const backlog = this.#agenda.peek(backlogId)?.backlog
+    return workerId === undefined || backlog === undefined
+      ? undefined
+      : { workerId, tenure: tenureOf(backlog, [index, 1]) }
+  }
+
+  tenuresOf(nodeId: string): Tenure[] {
+    const known = this.#table.neighboursOf(nodeId).flatMap(({ inFlight }) =>
+      [...inFlight].flatMap(({ spec, attempts }) => {
+        const backlog = this.#agenda.peek(spec.id)?.backlog
+        return backlog === undefined ? [] : attempts.items().map(item => tenureOf(backlog, item))
+      }),
+    )
+    const absentee = this.#absences.absentees.get(nodeId)
+    const queues = absentee === undefined ? [] : (absentee.onlyQueues ?? [undefined])
+    return known.concat(
+      queues.map(queue => ({ queue, isExclusive: true, outlastsLease: false, isKnown: false })),
+    )
+  }
+
   /** With `ready`, the state leaves out the backlogs whose tasks cannot start now, and they cost nothing. */
   inspect(which: 'all' | 'ready' = 'all'): DispatchState {
     const { workers, health } = this.#table
@@ -543,6 +576,11 @@ type ReleaseOptions = Pick<
   Extract<DispatchEffect<never>, { readonly type: 'release' }>,
   'isLost' | 'awaitsCommit'
 >
+
+function tenureOf(backlog: Backlog, item: Item): Tenure {
+  const [isExclusive, outlastsLease] = [backlog.isExclusive(item), backlog.outlastsLease(item[0])]
+  return { queue: backlog.spec.queue, isExclusive, outlastsLease, isKnown: true }
+}
 
 function isQueued({ spec }: Backlog): true | undefined {
   return spec.queue !== undefined || undefined

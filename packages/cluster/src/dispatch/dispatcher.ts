@@ -1,4 +1,4 @@
-import { deferred, mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
+import { deferred, formatEndpoint, mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
 import { batchesOf, LinkError } from '../link/link.ts'
 import {
   nodeIdOf,
@@ -9,11 +9,12 @@ import {
   type WorkerIntroduction,
 } from '../link/messages.ts'
 import type { RegisteredWorker } from '../members/presence.ts'
-import type { UnreachableWorker } from '../members/unreachable-workers.ts'
+import { absenceAt, type UnreachableWorker, type WorkerAbsence } from '../members/unreachable-workers.ts'
 import { servesQueue } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { TermTokens } from '../znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, Lapse, LinkedWorker } from './dispatch-events.ts'
+import { AbsenceView, type Absence } from './absence-view.ts'
 import type { Holder } from './backlog.ts'
 import { DispatchMachine, type DispatchPorts, type DispatchState } from './dispatch-machine.ts'
 import { linkedNodeOf, linkedPoolOf, type Standing } from './introductions.ts'
@@ -55,11 +56,12 @@ export interface DispatcherOptions<Write> extends WorkerLinksOptions, DispatchPo
   readonly askForName?: (backlogId: string) => void
   /** See `JoinOptions.workWhileLeading`. Default `false`. */
   readonly workWhileLeading?: boolean | undefined
-  readonly onUnreachable: (workers: readonly UnreachableWorker[]) => void
+  readonly onUnreachable: (workers: readonly UnreachableWorker[], absences: readonly WorkerAbsence[]) => void
 }
 
 /** Hands the tasks of backlogs to workers and has their results recorded, as the `DispatchMachine` decides. */
 export class Dispatcher<Write> {
+  readonly absences: AbsenceView
   readonly #options: DispatcherOptions<Write>
   readonly #machine: DispatchMachine<Write>
   readonly #runner: MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>
@@ -79,6 +81,7 @@ export class Dispatcher<Write> {
   /** The workers that are found now may have served an earlier leader. */
   #isFindingWorkers = true
   #isRecorded = false
+  #unreachable: ReadonlySet<string> = new Set()
   #round: Timer | undefined
 
   constructor(options: DispatcherOptions<Write>) {
@@ -101,7 +104,13 @@ export class Dispatcher<Write> {
       onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
       onGone: workerId => this.#onGone(workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
-      onUnreachable: options.onUnreachable,
+      onUnreachable: workers => this.#onUnreachable(workers),
+    })
+    this.absences = new AbsenceView({
+      clock: options.platform.clock,
+      machine: this.#machine,
+      links: this.#links,
+      leases: options.leases,
     })
     this.#aborts = new OpenAborts({
       missingNodes: async queue => {
@@ -155,6 +164,20 @@ export class Dispatcher<Write> {
     this.#links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
     this.#aborts.onChange(nodeId, lapse)
+    this.#links.tellUnreachable()
+  }
+
+  onSilence(): void {
+    this.#links.tellUnreachable()
+  }
+
+  get hasAbsences(): boolean {
+    return this.#unreachable.size > 0
+  }
+
+  /** The absent workers that have tasks of this queue. */
+  absencesIn(queue: string): Absence[] {
+    return [...this.#unreachable].flatMap(nodeId => this.absences.inQueue(nodeId, queue) ?? [])
   }
 
   /**
@@ -239,6 +262,24 @@ export class Dispatcher<Write> {
     this.#outbox.drop(workerId)
     this.#recalls.drop(workerId)
     this.step({ type, workerId })
+  }
+
+  #onUnreachable(workers: readonly UnreachableWorker[]): void {
+    const { platform, logger, onUnreachable } = this.#options
+    const wallMs = platform.clock.wallMs()
+    const absences = workers.map(({ workerId }) => absenceAt(wallMs, this.absences.ofNode(workerId)!))
+    for (const [at, { workerId, endpoint, reason }] of workers.entries()) {
+      if (this.#unreachable.has(workerId)) continue
+      const { sinceMs, movesAtMs } = absences[at]!
+      const [since, workMovesAt] = [sinceMs, movesAtMs].map(ms =>
+        ms === undefined ? ms : new Date(ms).toISOString(),
+      )
+      const fields = { workerId, reason, since, workMovesAt }
+      if (endpoint.port === 0) logger.log('warn', 'a worker is absent', fields)
+      else logger.log('warn', 'a worker cannot be reached', { ...fields, address: formatEndpoint(endpoint) })
+    }
+    this.#unreachable = new Set(workers.map(({ workerId }) => workerId))
+    onUnreachable(workers, absences)
   }
 
   #onGone(nodeId: string): void {

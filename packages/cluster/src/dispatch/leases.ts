@@ -26,6 +26,8 @@ export interface LeasesOptions extends Term {
   readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
   /** Default: that of the earlier leader. Only a hub has this setting. */
   readonly leaseMs?: number | undefined
+  /** No lease outlasts the seat of its worker. */
+  readonly seatTimeoutMs?: number | undefined
   readonly leaseMemory?: LeaseMemory | undefined
   /** The queues whose settings have a lease. */
   readonly queueLeases: () => LeaseTerms['queues']
@@ -52,6 +54,8 @@ export class Leases {
   readonly #officeAtMs: number
   readonly #renewals = new Map<string, Renewals>()
   readonly #announced = deferred<void>()
+  /** The queues whose lease is too long, with that lease. */
+  readonly #warned = new Map<string, number>()
   #record: LeaseRecord | undefined
   #hasZnode = false
   #machine!: LeaseMachine
@@ -79,13 +83,13 @@ export class Leases {
 
   /** Call this when the queues are loaded. */
   start(): void {
-    const { platform, lease, nodeId, queueLeases, leaseMemory } = this.#options
+    const { platform, lease, nodeId, leaseMemory } = this.#options
     const leaseMs = this.#options.leaseMs ?? this.#record?.terms.leaseMs ?? DEFAULT_LEASE_MS
     this.#machine = new LeaseMachine({
       record: this.#record,
       memory: leaseMemory ?? { id: String(lease.fencingToken), heardAtMs: new Map() },
       officeAtMs: this.#officeAtMs,
-      wanted: () => ({ leaseMs, queues: queueLeases().map(([queue, ms]) => [queue, Math.max(ms, leaseMs)]) }),
+      wanted: () => this.#termsOf(leaseMs),
       isInOffice: () => nodeId === HUB_NODE_ID && lease.isHeld(),
     })
     this.#runner = new MachineRunner(this.#machine, platform.clock, {
@@ -151,6 +155,21 @@ export class Leases {
     this.#runner.close()
     this.#machine.remember()
     for (const nodeId of this.#renewals.keys()) this.withdraw(nodeId)
+  }
+
+  #termsOf(leaseMs: number): LeaseTerms {
+    const { queueLeases, seatTimeoutMs = Infinity, logger } = this.#options
+    const queues = queueLeases()
+    for (const [queue, ms] of queues) {
+      if (ms <= seatTimeoutMs || this.#warned.get(queue) === ms) continue
+      this.#warned.set(queue, ms)
+      logger.log('warn', "a queue's lease is cut to the hub's --worker-timeout", {
+        queue,
+        leaseMs: ms,
+        seatTimeoutMs,
+      })
+    }
+    return { leaseMs, queues: queues.map(([queue, ms]) => [queue, Math.max(ms, leaseMs)]) }
   }
 
   #onRequest(nodeId: string, header: unknown): void {

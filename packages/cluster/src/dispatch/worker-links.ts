@@ -42,7 +42,7 @@ export interface WorkerLinksOptions {
   readonly fencingToken: bigint
   readonly deathWatch: DeathWatch
   readonly offers?: OfferedLinks | undefined
-  readonly leases?: Pick<Leases, 'offer' | 'withdraw'> | undefined
+  readonly leases?: Pick<Leases, 'offer' | 'withdraw' | 'holders'> | undefined
 }
 
 export interface WorkerLinksHandler {
@@ -62,6 +62,9 @@ export interface WorkerLinksHandler {
 interface WorkerPeer {
   readonly endpoint: Endpoint
   readonly backoff: Backoff
+  readonly sessionTimeoutMs: number
+  /** When its last link has ended, or when the leader has found it. */
+  unlinkedAtMs: number
   /** After this time without a link, the worker is gone. See `CutOffWatch`. */
   readonly patienceMs: number
   /** The process at the other end of the last link, or else the process in the registry. */
@@ -104,11 +107,13 @@ export class WorkerLinks {
       this.remove(workerId)
     }
     const backoff = new Backoff(this.#options.platform.random, RECONNECT_BACKOFF)
+    const sessionTimeoutMs = presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS
     const peer: WorkerPeer = {
       endpoint,
       backoff,
-      patienceMs:
-        (CUT_OFF_TIMEOUTS + 1) * (presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS) + NOTICE_MS,
+      sessionTimeoutMs,
+      unlinkedAtMs: 0,
+      patienceMs: (CUT_OFF_TIMEOUTS + 1) * sessionTimeoutMs + NOTICE_MS,
       process: presence && { nodeId: workerId, endpoint, ...presence },
       link: undefined,
       isOpen: false,
@@ -129,10 +134,11 @@ export class WorkerLinks {
   remove(workerId: string): void {
     const peer = this.#peers.get(workerId)
     if (peer === undefined) return
+    const wasListed = this.#isListed(workerId, peer)
     this.#peers.delete(workerId)
     this.#end(workerId, peer)
     this.#forget(workerId, peer)
-    if (peer.isUnreachable) this.#tellUnreachable()
+    if (wasListed) this.tellUnreachable()
   }
 
   send(workerId: string, message: LeaderMessage, lines: readonly string[] = []): void {
@@ -151,6 +157,20 @@ export class WorkerLinks {
 
   isLinked(workerId: string): boolean {
     return this.#peers.get(workerId)?.isOpen === true
+  }
+
+  /** Absent unless the worker is unreachable or silent, or has not linked yet. */
+  outageOf(workerId: string): { readonly sinceMs: number; readonly sessionTimeoutMs: number } | undefined {
+    const peer = this.#peers.get(workerId)
+    if (peer === undefined || (peer.hasLinked && !this.#isListed(workerId, peer))) return undefined
+    return { sinceMs: peer.unlinkedAtMs, sessionTimeoutMs: peer.sessionTimeoutMs }
+  }
+
+  tellUnreachable(): void {
+    const unreachable = [...this.#peers].filter(([workerId, peer]) => this.#isListed(workerId, peer))
+    this.#handler.onUnreachable(
+      unreachable.map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) })),
+    )
   }
 
   isGone(workerId: string): boolean {
@@ -220,7 +240,7 @@ export class WorkerLinks {
     this.#handler.onLinked(workerId, introduction)
     if (!peer.isUnreachable) return
     peer.isUnreachable = false
-    this.#tellUnreachable()
+    this.tellUnreachable()
   }
 
   #onClose(workerId: string, peer: WorkerPeer, error: Error | undefined): void {
@@ -260,20 +280,15 @@ export class WorkerLinks {
 
   #startGrace(workerId: string, peer: WorkerPeer): void {
     const { clock } = this.#options.platform
+    peer.unlinkedAtMs = clock.nowMs()
     peer.grace = clock.setTimer(LINK_GRACE_MS, () => {
-      const address = formatEndpoint(peer.endpoint)
-      this.#options.logger.log('warn', 'a worker cannot be reached', {
-        workerId,
-        address,
-        reason: reasonOf(peer),
-      })
       peer.isUnreachable = true
       peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
       peer.examined ??= this.#examine(workerId, peer)
       // After a restart of their hub, workers return one by one. The first must not take the recorded tasks of the others.
       const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
       if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
-      this.#tellUnreachable()
+      this.tellUnreachable()
     })
   }
 
@@ -283,11 +298,8 @@ export class WorkerLinks {
     peer.isGone = true
   }
 
-  #tellUnreachable(): void {
-    const unreachable = [...this.#peers].filter(([, peer]) => peer.isUnreachable)
-    this.#handler.onUnreachable(
-      unreachable.map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) })),
-    )
+  #isListed(workerId: string, peer: WorkerPeer): boolean {
+    return peer.isUnreachable || this.#options.leases?.holders.isSilent(workerId) === true
   }
 }
 
@@ -296,9 +308,8 @@ function addressed(message: LeaderMessage, workerId: string): LeaderMessage {
   return at < 0 ? message : { pool: workerId.slice(at + 1), ...message }
 }
 
-function reasonOf({ failure, endpoint }: WorkerPeer): string {
-  return (
-    failure ??
-    (endpoint.port === 0 ? 'it has no port, and has not connected to the leader' : 'it does not answer')
-  )
+function reasonOf({ failure, endpoint, isOpen, hasLinked }: WorkerPeer): string {
+  if (isOpen) return 'it has gone silent'
+  if (endpoint.port !== 0) return failure ?? 'it does not answer'
+  return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'
 }

@@ -2,6 +2,8 @@ import type { ZooKeeper } from '@conclave/client'
 import { deferred, orAborted, UsageError, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
+import { nodeIdOf } from '../link/messages.ts'
+import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { encodeRecord } from '../znodes/record-format.ts'
 import { decodeSettings, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
@@ -71,6 +73,23 @@ export class FleetControl {
       drained: drained.filter(each => each !== name),
     }))
     await this.#trail.record('node.undrain', name)
+  }
+
+  /** Every leader gives up a worker that has left the registry. The id may be that of a pool, as in the history of a task. */
+  async declareDead(
+    workerId: string,
+    workers: readonly { readonly nodeId: string; readonly unreachable?: string | undefined }[],
+  ): Promise<void> {
+    if (typeof workerId !== 'string') throw new UsageError('name the worker that is dead')
+    const nodeId = nodeIdOf(workerId)
+    const worker = workers.find(each => each.nodeId === nodeId)
+    if (worker === undefined) throw new UsageError(`the cluster has no worker '${nodeId}'`)
+    if (worker.unreachable === undefined)
+      throw new UsageError(
+        `the leader does not miss the worker '${nodeId}', so it may still run its tasks; stop it first`,
+      )
+    await this.#zk.delete(`${this.#layout.workers}/${nodeId}`).catch(ignoring('NO_NODE'))
+    await this.#trail.record('node.declareDead', nodeId)
   }
 
   #update(change: (settings: FleetSettings) => FleetSettings): Promise<void> {

@@ -1,30 +1,74 @@
-import { isRecord, parseJson, type Endpoint } from '@conclave/core'
+import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 
-/** A registered worker that the leader cannot connect to. */
+/** A worker from which the leader does not hear. It may be dead, frozen or cut off. Times are in milliseconds since 1970. */
+export interface WorkerAbsence {
+  readonly workerId: string
+  /** When the leader last heard from the worker. After a change of leader, it may be the time of that change. */
+  readonly sinceMs: number
+  /**
+   * About when the work goes to other workers, unless this worker returns. Absent if nothing waits for a time: the worker has no
+   * work, or the work moves as soon as another worker can run it.
+   */
+  readonly movesAtMs?: number | undefined
+}
+
+/** A registered worker that the leader cannot connect to, or does not hear. */
 export interface UnreachableWorker {
   readonly workerId: string
   readonly endpoint: Endpoint
   readonly reason: string
 }
 
+/** What the leader has published about an unreachable worker. Leaders before 0.6.0 publish no absence. */
+export interface Unreachability {
+  readonly unreachable: string
+  readonly absence?: WorkerAbsence
+}
+
+/** `nowMs` is the time since 1970 at which the durations were taken. */
+export function absenceAt(
+  nowMs: number,
+  { workerId, agoMs, movesInMs }: { workerId: string; agoMs: number; movesInMs: number | undefined },
+): WorkerAbsence {
+  const sinceMs = Math.round(nowMs - agoMs)
+  return movesInMs === undefined
+    ? { workerId, sinceMs }
+    : { workerId, sinceMs, movesAtMs: Math.round(nowMs + movesInMs) }
+}
+
 /**
  * Returns what the leader publishes, so that every process can show the workers that it cannot reach. The list belongs to one
  * term: readers ignore the list of an earlier leader, so nobody has to remove it.
  */
-export function unreachableList(fencingToken: bigint, workers: readonly UnreachableWorker[]): unknown {
+export function unreachableList(
+  fencingToken: bigint,
+  workers: readonly UnreachableWorker[],
+  absences: readonly WorkerAbsence[],
+): unknown {
   const reasons = Object.fromEntries(workers.map(({ workerId, reason }) => [workerId, reason]))
-  return { fencingToken: String(fencingToken), reasons }
+  return { fencingToken: String(fencingToken), reasons, absences }
 }
 
-/** Returns why the leader of this term cannot reach a worker, by the worker's id. `data` is the published list. */
-export function reasonsOf(
+/** Returns the workers that the leader of this term cannot reach, by their ids. `data` is the published list. */
+export function unreachableIn(
   data: Uint8Array | null,
   fencingToken: bigint | undefined,
-): ReadonlyMap<string, string> {
+): ReadonlyMap<string, Unreachability> {
   const list = parseJson(data)
   if (!isRecord(list) || !isRecord(list['reasons']) || fencingToken === undefined) return new Map()
   // A stand-in, and a leader that has taken its office back, have a higher token than the election shows.
   const token = String(list['fencingToken'])
   if (!/^\d+$/.test(token) || BigInt(token) < fencingToken) return new Map()
-  return new Map(Object.entries(list['reasons']).map(([workerId, reason]) => [workerId, String(reason)]))
+  const listed: unknown[] = Array.isArray(list['absences']) ? list['absences'] : []
+  const absences = new Map(listed.filter(isAbsence).map(absence => [absence.workerId, absence]))
+  return new Map(
+    Object.entries(list['reasons']).map(([workerId, reason]) => {
+      const absence = absences.get(workerId)
+      return [workerId, { unreachable: String(reason), ...(absence && { absence }) }]
+    }),
+  )
+}
+
+function isAbsence(value: unknown): value is WorkerAbsence {
+  return isRecord(value) && isCount(value['sinceMs']) && isCount(value['movesAtMs'] ?? 0)
 }

@@ -348,6 +348,7 @@ export class Campaign {
       offers: this.#parts.worker.offers,
       workWhileLeading: this.#parts.options.workWhileLeading,
       leaseMs: this.#parts.options.leaseMs,
+      seatTimeoutMs: this.#parts.options.seatTimeoutMs,
       leaseMemory: this.#leaseMemory,
       isStandIn: !isElected,
       advertised: endpoints.advertised,

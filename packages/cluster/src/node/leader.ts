@@ -41,6 +41,7 @@ export interface LeaderOptions
   readonly workWhileLeading?: boolean | undefined
   /** See `LeasesOptions`. */
   readonly leaseMs?: number | undefined
+  readonly seatTimeoutMs?: number | undefined
   readonly leaseMemory?: LeaseMemory | undefined
   /** The node does the work of a leader that may still live. Default `false`. */
   readonly isStandIn?: boolean
@@ -90,6 +91,12 @@ export class Leader {
         recalled: () => dispatcher.recalled(),
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
         isFindingWorkers: () => dispatcher.isFindingWorkers,
+        absences: {
+          exist: () => dispatcher.hasAbsences,
+          ofTask: (backlogId, ticket) => dispatcher.absences.ofTask(backlogId, ticket),
+          ofReservations: queue => dispatcher.absences.ofReservations(queue),
+          ofQueue: queue => dispatcher.absencesIn(queue),
+        },
         stopped: attempt => dispatcher.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         stalls: () =>
@@ -101,7 +108,10 @@ export class Leader {
     const unreachable = new FencedValue({ zk, logger, path: layout.unreachable, fence })
     const leases: Leases = new Leases(
       { ...options, logger, onFailure, queueLeases: () => queues.leases() },
-      { onLapse: (workerId, lapse) => dispatcher.onLapse(workerId, lapse), onSilence: () => {} },
+      {
+        onLapse: (workerId, lapse) => dispatcher.onLapse(workerId, lapse),
+        onSilence: () => dispatcher.onSilence(),
+      },
     )
     const dispatcher: Dispatcher<JobWrite> = new Dispatcher({
       ...options,
@@ -123,7 +133,7 @@ export class Leader {
       askForName: backlogId => queues.service?.askParents(backlogId),
       needsOfTask: task => queues.service?.machine.needsOf(task as TaskId) ?? [{ type: 'outside' }],
       reserveFor: absentees => queues.service?.machine.reservations.update(absentees),
-      onUnreachable: workers => unreachable.publish(unreachableList(fencingToken, workers)),
+      onUnreachable: (...lists) => unreachable.publish(unreachableList(fencingToken, ...lists)),
     })
     const fleet = new Fleet({
       ...options,

@@ -113,6 +113,7 @@ export interface ResolvedJoin extends ResolvedConnection {
   readonly maxSilenceMs?: number | undefined
   /** Set for the node of a hub. See `HubServiceOptions`. */
   readonly leaseMs?: number | undefined
+  readonly seatTimeoutMs?: number | undefined
   /** Asked at the start of each term. */
   readonly foldLimits?: (() => FoldLimits) | undefined
   readonly maxTaskHeapMb: number | undefined

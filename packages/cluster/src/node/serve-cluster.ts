@@ -27,6 +27,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
     {
       ...resolved,
       leaseMs,
+      seatTimeoutMs: options.seatTimeoutMs,
       maxSilenceMs: hasPeers === true ? MAX_SILENCE_MS : undefined,
       foldLimits: limits && (() => ({ ...FOLD_LIMITS, capacity: capacityOf(limits().queueBytes) })),
     },

@@ -22,7 +22,7 @@ import {
   isUnencryptedWorker,
   UNENCRYPTED_NODE,
 } from '../members/unencrypted-nodes.ts'
-import { reasonsOf } from '../members/unreachable-workers.ts'
+import { unreachableIn, type WorkerAbsence } from '../members/unreachable-workers.ts'
 import { candidateOf, withToken, type LeaderInfo } from '../members/observe-leader.ts'
 import { decodeOwners } from '../partitions/node-partitions.ts'
 import { isWorkerPayload, type WorkerPayload } from '../members/worker-payload.ts'
@@ -35,6 +35,8 @@ export interface WorkerInfo extends WorkerPayload {
   readonly port: number
   /** Why the leader cannot connect to this worker. Absent if it can. */
   readonly unreachable?: string | undefined
+  /** Since when it is unreachable, and when its last task moves. Absent under a leader before 0.6.0. */
+  readonly absence?: WorkerAbsence | undefined
 }
 
 /** An agent: a process that keeps the nodes of one host alive. */
@@ -121,7 +123,7 @@ export function statusOf(
   const leader = leaderOf(candidates[0], cache.get(layout.election), cache.get(layout.leaderToken))
   const { target, drained } = settingsOf(cache.get(layout.fleet), refuse)
   const plan = decodePlan(cache.get(layout.plan)?.data ?? null)
-  const reasons = reasonsOf(cache.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
+  const unreachable = unreachableIn(cache.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
   const damage = [
     ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.get(path)?.data ?? null)),
     ...childrenOf(layout.schedules).flatMap(({ path, data }) => scheduleDamage(path, data)),
@@ -144,7 +146,9 @@ export function statusOf(
     workers: childrenOf(`${layout.root}/${WORKERS_SERVICE}`)
       .flatMap(znode => {
         const worker = workerOf(znode)
-        return worker === undefined ? leaveOut('a worker', znode) : [withReason(worker, reasons)]
+        return worker === undefined
+          ? leaveOut('a worker', znode)
+          : [{ ...unreachable.get(worker.nodeId), ...worker }]
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
     agents,
@@ -212,9 +216,4 @@ function workerOf({ path, data }: CachedZnode): WorkerInfo | undefined {
   if (!isWorkerPayload(payload)) return undefined
   const { presence: _forLeaders, ...shown }: WorkerPayload & { presence?: unknown } = payload
   return { ...shown, nodeId: id, address, port: port ?? 0 }
-}
-
-function withReason(worker: WorkerInfo, reasons: ReadonlyMap<string, string>): WorkerInfo {
-  const unreachable = worker.unreachable ?? reasons.get(worker.nodeId)
-  return unreachable === undefined ? worker : { ...worker, unreachable }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { reasonsOf } from '../../src/members/unreachable-workers.ts'
+import { unreachableIn } from '../../src/members/unreachable-workers.ts'
 import { electLeader } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'
@@ -9,16 +9,18 @@ test('unreachable workers - are published until they link or the leader is depos
   const { layout } = coordination
   const { leader, lease } = await electLeader(coordination)
   const { zk } = await coordination.connect()
-  const read = async (term: bigint): Promise<ReadonlyMap<string, string>> => {
+  const read = async (term: bigint) => {
     const znodeExists = (await zk.exists(layout.unreachable)) !== null
-    return reasonsOf(znodeExists ? (await zk.getData(layout.unreachable)).data : null, term)
+    return unreachableIn(znodeExists ? (await zk.getData(layout.unreachable)).data : null, term)
   }
   expect(await read(lease.fencingToken)).toEqual(new Map())
   await leader.start()
   const worker = new ScriptedWorker('w')
   leader.workerAdded(worker.instance)
   await coordination.until(async () => (await read(lease.fencingToken)).size > 0, 'the list')
-  expect(await read(lease.fencingToken)).toEqual(new Map([['w', 'refused']]))
+  expect(await read(lease.fencingToken)).toEqual(
+    new Map([['w', { unreachable: 'refused', absence: { workerId: 'w', sinceMs: expect.any(Number) } }]]),
+  )
   expect(await read(lease.fencingToken + 1n)).toEqual(new Map())
   await worker.listen(coordination.simulated)
   await coordination.until(async () => (await read(lease.fencingToken)).size === 0, 'an empty list')

@@ -197,6 +197,7 @@ export {
   type StoreInfo,
   type StoreKeeping,
   type WaitForOptions,
+  type WorkerAbsence,
   type WorkerInfo,
   type WorkOptions,
 } from '@conclave/cluster'

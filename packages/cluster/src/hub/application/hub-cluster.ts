@@ -121,6 +121,10 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     return this.#requests.ask('undrain', [name])
   }
 
+  declareDead(nodeId: string): Promise<void> {
+    return this.#requests.ask('declareDead', [nodeId], ONCE)
+  }
+
   restart({ signal, onHost, ...options }: ClusterRestartOptions = {}): Promise<void> {
     return this.#requests.ask('restart', [options], { ...ONCE, signal, onItem: onHost })
   }

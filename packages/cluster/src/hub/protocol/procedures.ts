@@ -77,6 +77,7 @@ export interface Procedures {
   scale(target: number | FleetTarget | null): void
   drain(name: string, options: object): void
   undrain(name: string): void
+  declareDead(nodeId: string): void
   /** Yields the name of each host. */
   restart(options: Omit<ClusterRestartOptions, 'signal' | 'onHost'>): void
   rotateSecret(options: object): void

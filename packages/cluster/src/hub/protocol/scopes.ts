@@ -40,6 +40,7 @@ export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
   scale: 'operate',
   drain: 'operate',
   undrain: 'operate',
+  declareDead: 'operate',
   restart: 'operate',
   rotateSecret: 'operate',
   'store.change': 'operate',

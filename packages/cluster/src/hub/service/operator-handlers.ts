@@ -17,6 +17,7 @@ type Topic =
   | 'scale'
   | 'drain'
   | 'undrain'
+  | 'declareDead'
   | 'restart'
   | 'rotateSecret'
   | 'store.'
@@ -53,6 +54,7 @@ export function operatorHandlers({
     scale: (_call, target) => cluster.scale(target),
     drain: ({ signal }, name, options) => cluster.drain(name, { ...options, signal }),
     undrain: (_call, name) => cluster.undrain(name),
+    declareDead: (_call, nodeId) => cluster.declareDead(nodeId),
     restart: ({ signal, tell }, options) => cluster.restart({ ...options, signal, onHost: tell }),
     rotateSecret: ({ signal }, options) => cluster.rotateSecret({ ...options, signal }),
     'store.get': ({ signal }, options) => cluster.store.get({ ...options, signal }),

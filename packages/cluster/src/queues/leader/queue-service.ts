@@ -1,4 +1,5 @@
 import { logAudit, MAX_TIMER_MS, type Timer } from '@conclave/core'
+import type { QueueAbsences } from '../../dispatch/absence-view.ts'
 import type { Holder } from '../../dispatch/backlog.ts'
 import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import type { AbortedAttempt } from '../../dispatch/open-aborts.ts'
@@ -52,6 +53,7 @@ export interface QueueDispatch {
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
   /** Whether the leader has yet to read the registry. `Reservations.update` follows. */
   isFindingWorkers(): boolean
+  readonly absences: QueueAbsences
   /** See `OpenAborts`. */
   stopped(attempt: AbortedAttempt): Promise<unknown>
   /** See `DispatchMachine.foresee`. */
@@ -111,6 +113,7 @@ export class QueueService {
       random: () => random.float(),
       stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
+      absences: dispatch.absences,
       awaitsRegistry: dispatch.isFindingWorkers(),
       whenStopped: (attempt: AbortedAttempt, then: () => void) =>
         void dispatch.stopped(attempt).then(() => (then(), onChange())),

@@ -1,3 +1,4 @@
+import type { WorkerAbsence } from '../../members/unreachable-workers.ts'
 import type { EntryKind } from '../../tasks/journal-entry.ts'
 import type { QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { Omissible } from '../../tasks/step-functions.ts'
@@ -146,6 +147,8 @@ export interface QueuedTaskInfo extends Omissible<{
   readonly endedAtMs?: number | undefined
   /** Why a waiting or delayed task has not begun. Absent under a leader before 0.5.0. */
   readonly waits?: readonly QueueWait[] | undefined
+  /** Set while the worker of a running task is absent. */
+  readonly absence?: WorkerAbsence | undefined
   readonly orderKey?: string | undefined
   /** The option `debounceKey` of its add. */
   readonly debounceKey?: string | undefined

@@ -1,10 +1,12 @@
+import type { WorkerAbsence } from '../../members/unreachable-workers.ts'
+
 /**
  * - `paused`: the queue is paused. `Queue.resume` ends that.
  * - `retryLater`: a task has thrown a `RetryLaterError`. `Queue.endWaits` ends that.
  * - `concurrency`, `rateLimit`, `keyConcurrency`, `keyRateLimit`: this setting allows no further start.
  * - `orderKey`, `debounceKey`: an earlier task with this key has not ended.
  * - `noWorker`: no worker can run the task.
- * - `absentWorker`: a worker that has not reached the new leader may be running the task.
+ * - `absentWorker`: an absent worker has or may have the task, an earlier task of its key, or a part of its limit.
  * - `room`: the task is a flow, and a queue is full.
  * - `delay`, `backoff`: the task is not due. `QueuedTask.runNow` ends that.
  * - `turn`: the task needs only a free slot, after the tasks before it.
@@ -41,4 +43,6 @@ export interface QueueWait {
   readonly key?: string | undefined
   /** The earlier task that must end first. Absent while that task is in the store. */
   readonly taskId?: string | undefined
+  /** The worker of the reason `absentWorker`. */
+  readonly absence?: WorkerAbsence | undefined
 }

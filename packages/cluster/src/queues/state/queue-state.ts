@@ -3,6 +3,7 @@
 // from starting, and `Effects` holds back the answers. Each interface below adds what one more group of rules
 // needs. Only `ColdState` can see the store.
 
+import type { QueueAbsences } from '../../dispatch/absence-view.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/worker-table.ts'
 import type { TaskId, Ticket } from '../../tasks/task-id.ts'
 import type { Begun } from '../../znodes/segment.ts'
@@ -34,6 +35,7 @@ export interface QueuePorts extends WorkerPorts {
   readonly onChange: () => void
   /** Why no worker can run the tasks of a backlog. */
   readonly stallOf?: (backlogId: string) => string | undefined
+  readonly absences?: QueueAbsences
   /** The server shares the leader's thread, so an early dispatch would only delay the commit. */
   readonly hasOwnServer?: boolean
   /** See `DispatchMachine.foresee`. */

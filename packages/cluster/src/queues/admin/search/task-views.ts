@@ -18,7 +18,7 @@ import { Phase, type ReadyTasks } from '../../ready/ready-tasks.ts'
 import type { QueuePorts } from '../../state/queue-state.ts'
 import type { RunningAttempts } from '../../state/running-attempts.ts'
 import { inServerTime } from './server-time.ts'
-import { waitsOfTask, type WaitsState } from './waits.ts'
+import { absenceOfTask, waitsOfTask, type WaitsState } from './waits.ts'
 
 /** All that a search may see of the state. */
 export interface SearchState {
@@ -27,7 +27,7 @@ export interface SearchState {
   >
   readonly tasks: Readonly<Pick<TaskTable, TaskColumn | `${'fields' | 'place' | 'size' | 'input' | 'row'}Of`>>
   readonly ready: WaitsState['ready'] & Pick<ReadyTasks, 'startedAtMsOf' | 'tracks'>
-  readonly ports: Pick<QueuePorts, 'now' | 'stallOf'>
+  readonly ports: Pick<QueuePorts, 'now' | 'stallOf' | 'absences'>
   readonly running: Pick<RunningAttempts, 'progress'>
 }
 
@@ -243,6 +243,7 @@ function viewOfLive(state: SearchState, task: LiveTask): TaskView {
       own === 'waiting' || own === 'delayed'
         ? waitsOfTask(state, fields, row, dueAtMsOf(state, fields))
         : undefined,
+    absence: own === 'running' ? absenceOfTask(state, row) : undefined,
     orderKey,
     key,
     debounceKey: details.debounceKey,

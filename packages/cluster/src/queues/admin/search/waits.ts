@@ -1,5 +1,7 @@
 // Explains why tasks do not begin. It only reads: `ready/` makes the decisions.
 
+import type { Absence } from '../../../dispatch/absence-view.ts'
+import { absenceAt, type WorkerAbsence } from '../../../members/unreachable-workers.ts'
 import type { TaskError } from '../../../tasks/task-error.ts'
 import { formatTaskId } from '../../../tasks/task-id.ts'
 import { WHOLE_QUEUE, type QueueEntry } from '../../ledger/catalogue.ts'
@@ -19,19 +21,23 @@ const MAX_VISITED_KEYS = 1_000
 
 const TURN: QueueWait = { reason: 'turn', message: 'no slot is free, or other tasks come first' }
 const ROOM: QueueWait = { reason: 'room', message: 'flows have no room, because a queue is full' }
-const ABSENT: QueueWait = {
-  reason: 'absentWorker',
-  message: 'a worker that has not reached the new leader may be running the task',
-}
+const ABSENT = {
+  task: 'an absent worker has fetched the task',
+  key: 'an absent worker has an earlier task with the key',
+  limit: 'an absent worker has tasks that count towards the limit',
+  queue: 'an absent worker has tasks of the queue',
+  reserved: 'a worker that has not reached the new leader may be running the task',
+  reservedQueue: 'a worker that has not reached the new leader may be running tasks of the queue',
+} as const
 
 export interface WaitsState {
   readonly ledger: Pick<Ledger, 'shelves'>
-  readonly tasks: Pick<TaskTable, 'ids' | 'placeOf'>
+  readonly tasks: Pick<TaskTable, 'ids' | 'tickets' | 'kinds' | 'placeOf'>
   readonly ready: Pick<
     ReadyTasks,
-    'leadMs' | 'phaseOf' | 'isReserved' | 'reservedQueues' | 'turns' | 'order' | 'shelfWaits'
+    'leadMs' | 'phaseOf' | 'isReserved' | 'reserved' | 'reservedQueues' | 'turns' | 'order' | 'shelfWaits'
   >
-  readonly ports: Pick<QueuePorts, 'now' | 'stallOf'>
+  readonly ports: Pick<QueuePorts, 'now' | 'stallOf' | 'absences'>
 }
 
 /** For a waiting or delayed task. `row` is `NONE` if it is on a shelf. */
@@ -40,7 +46,10 @@ export function waitsOfTask(state: WaitsState, task: TaskFields, row: Row, dueAt
   const { kind, details } = task
   const phase = row === NONE ? Phase.shelved : ready.phaseOf(row)
   // The limits have already counted a task that a worker holds.
-  if (phase === Phase.held) return [TURN]
+  if (phase === Phase.held) {
+    const absent = absentHolderOf(state, row, ABSENT.task)
+    return absent.length === 0 ? [TURN] : absent
+  }
   const key = details?.key ?? task.orderKey
   const waits = [
     ...pauseOf(kind.queue),
@@ -52,11 +61,18 @@ export function waitsOfTask(state: WaitsState, task: TaskFields, row: Row, dueAt
   if (!isDue && !waits.some(hold => hold.untilMs === untilMs)) waits.push({ ...delayOf(task), untilMs })
   waits.push(...predecessorOf(state, task, row))
   if (!isDue) return waits
-  waits.push(...limitsOf(state, kind.queue), ...(key === undefined ? [] : limitsOf(state, kind.queue, key)))
+  const limits = [
+    ...limitsOf(state, kind.queue),
+    ...(key === undefined ? [] : limitsOf(state, kind.queue, key)),
+  ]
+  waits.push(...limits)
+  if (limits.some(({ untilMs }) => untilMs === undefined))
+    waits.push(...absentWorkersOf(state, kind.queue, ABSENT.limit))
   const stall = ports.stallOf?.(kind.id)
   if (stall !== undefined) waits.push({ reason: 'noWorker', message: stall })
   if (phase === Phase.roomless) waits.push(ROOM)
-  if (ready.reservedQueues.has(kind.queue) || (row !== NONE && ready.isReserved(row))) waits.push(ABSENT)
+  if (ready.reservedQueues.has(kind.queue) || (row !== NONE && ready.isReserved(row)))
+    waits.push(...reservationOf(state, kind.queue, ABSENT.reserved))
   return waits.length === 0 ? [TURN] : waits
 }
 
@@ -66,7 +82,9 @@ export function waitsOfQueue(state: WaitsState, queue: QueueEntry, stats: QueueS
     ...holdOf(state, queue),
     ...ofSomeKeys(queue.holds.keys(), key => (key === WHOLE_QUEUE ? [] : holdOf(state, queue, key))),
   ]
+  waits.push(...absentWorkersOf(state, queue, ABSENT.queue))
   if (stats.waiting === 0) return waits
+  if (state.ready.reserved.size > 0) waits.push(...reservationOf(state, queue, ABSENT.reservedQueue))
   const stalls = new Set(stats.tasks.flatMap(({ stalled }) => stalled ?? []))
   return [
     ...waits,
@@ -76,6 +94,16 @@ export function waitsOfQueue(state: WaitsState, queue: QueueEntry, stats: QueueS
     ...ofSomeKeys(state.ready.turns.readyKeysOf(queue), key => limitsOf(state, queue, key)),
     ...ofSomeKeys(queue.orderKeys.keys(), key => blockOf(state, queue, key)),
   ]
+}
+
+/** Absent unless an absent worker has the task. */
+export function absenceOfTask(state: WaitsState, row: Row): WorkerAbsence | undefined {
+  const { tasks, ports } = state
+  const { id } = tasks.kinds[row]!
+  // Finding the worker of a task costs time in a large cluster.
+  if (ports.absences === undefined || !ports.absences.exist()) return undefined
+  const absence = ports.absences.ofTask(id, tasks.tickets[row]!)
+  return absence && inServerTime(state, absence)
 }
 
 /** A key can quote an input. Its placeholder still shows that not the whole queue waits. */
@@ -88,6 +116,35 @@ function ofSomeKeys(keys: Iterable<string>, waitsOf: (key: string) => QueueWait[
   let left = MAX_VISITED_KEYS
   for (const key of keys) if (waits.push(...waitsOf(key)) >= MAX_NAMED_KEYS || --left === 0) break
   return waits
+}
+
+function inServerTime({ ports, ready }: WaitsState, absence: Absence): WorkerAbsence {
+  return absenceAt(ports.now() - ready.leadMs(), absence)
+}
+
+function absentWait(message: string, absence: WorkerAbsence): QueueWait {
+  return { reason: 'absentWorker', message, untilMs: absence.movesAtMs, absence }
+}
+
+function absentHolderOf(state: WaitsState, row: Row, message: string, key?: string): QueueWait[] {
+  const absence = absenceOfTask(state, row)
+  return absence === undefined ? [] : [{ ...absentWait(message, absence), key }]
+}
+
+function absentWorkersOf(state: WaitsState, { name }: QueueEntry, message: string): QueueWait[] {
+  const absences = state.ports.absences?.ofQueue(name).slice(0, MAX_NAMED_KEYS) ?? []
+  return absences.map(absence => absentWait(message, inServerTime(state, absence)))
+}
+
+function reservationOf(state: WaitsState, { name }: QueueEntry, message: string): QueueWait[] {
+  const absence = state.ports.absences?.ofReservations(name)
+  return absence === undefined ? [] : [absentWait(message, inServerTime(state, absence))]
+}
+
+/** The first task of a key holds the others back. */
+function absentFirstOf(state: WaitsState, first: Row, key: string | undefined): QueueWait[] {
+  if (!state.ready.isReserved(first)) return absentHolderOf(state, first, ABSENT.key, key)
+  return reservationOf(state, state.tasks.kinds[first]!.queue, ABSENT.reservedQueue)
 }
 
 function pauseOf({ settings }: QueueEntry): QueueWait[] {
@@ -137,14 +194,18 @@ function predecessorOf(state: WaitsState, task: TaskFields, row: Row): QueueWait
   if (orderKey !== undefined) {
     const first = ready.order.firstOf(queue, orderKey)
     if (first !== NONE && tasks.placeOf(first) < placeOf(task))
-      return [behind(state, 'orderKey', orderKey, first)]
+      return [behind(state, 'orderKey', orderKey, first), ...absentFirstOf(state, first, orderKey)]
     const mayBeStored = queue.shelvedBytes > 0 && !ready.shelfWaits.isIndexing
     if (mayBeStored && ledger.shelves.orders.firstPlace(orderFingerprint(queue, orderKey)) < placeOf(task))
       return [behind(state, 'orderKey', orderKey, NONE)]
   }
   if (row === NONE) return []
   const [blocker, keptUntilMs] = [ready.order.blockerOf(row), ready.order.keptUntilMs(row)]
-  if (blocker !== row) return [behind(state, 'debounceKey', details?.debounceKey, blocker)]
+  if (blocker !== row)
+    return [
+      behind(state, 'debounceKey', details?.debounceKey, blocker),
+      ...absentFirstOf(state, blocker, details?.debounceKey),
+    ]
   if (keptUntilMs <= ports.now()) return []
   const wait = behind(
     state,
