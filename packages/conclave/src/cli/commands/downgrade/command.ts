@@ -21,7 +21,7 @@ interface DowngradeValues extends ClusterValues {
 export function downgradeCommand(): Command {
   return addConnectionOptions(new Command('downgrade'))
     .description('prepare a running cluster for nodes of an earlier release')
-    .addArgument(new Argument('[release]', 'the release to go back to').choices(['0.4.0', '0.3.0']))
+    .addArgument(new Argument('[release]', 'the release to go back to').choices(['0.5.0', '0.4.0', '0.3.0']))
     .addOption(clusterOption())
     .option('--cancel', 'stay with this release, and allow all its features again')
     .addHelpText(
@@ -50,7 +50,7 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    // 0.4.0 reads all that this release writes.
+    // 0.4.0 and 0.5.0 read all that this release writes.
     if (release === '0.3.0') {
       await refuseStore(cluster, signal)
       const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
