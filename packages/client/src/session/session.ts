@@ -3,6 +3,7 @@ import {
   deferred,
   MachineRunner,
   messageOf,
+  NewerFormatError,
   TypedEmitter,
   UsageError,
   type Clock,
@@ -269,7 +270,8 @@ export class Session {
       endpoints => this.#runner.step({ type: 'resolved', endpoints }),
       cause => {
         this.#runner.step({ type: 'resolveFailed', cause })
-        if (cause instanceof UsageError) this.events.emit('unresolvable', cause)
+        if (cause instanceof UsageError || cause instanceof NewerFormatError)
+          this.events.emit('unresolvable', cause)
       },
     )
   }

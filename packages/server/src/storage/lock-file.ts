@@ -14,7 +14,7 @@ type LockPlatform = Pick<Platform, 'clock' | 'disk' | 'random'>
 export class LockFile {
   readonly #locks: { readonly folder: string; readonly lock: FolderLock }[] = []
 
-  /** Throws `DataFolderLockedError` unless every other server of these folders is proven to be gone. */
+  /** Throws `DataFolderLockedError` unless every other server of these folders is proven to be gone, and `NewerFormatError`. */
   static async acquire(platform: LockPlatform, folder: string, logFolder?: string): Promise<LockFile> {
     const locks = new LockFile()
     try {

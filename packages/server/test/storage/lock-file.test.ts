@@ -3,6 +3,7 @@ import { SimulatedDisk } from '@conclave/testing'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LockFile, lockHolder } from '../../src/storage/lock-file.ts'
+import { readFile } from '../../src/storage/read-file.ts'
 
 const FOLDER = '/data'
 const path = (id: string): string => `${FOLDER}/conclave-server.lock.${id}`
@@ -59,6 +60,27 @@ describe('lock file', () => {
     await lock.release()
     await (await LockFile.acquire(platform, FOLDER)).release()
     expect(await platform.disk.list(FOLDER)).toEqual([])
+  })
+
+  test('lock file - names its version, and a newer file is never taken for a stale one', async () => {
+    const platform = { ...nodePlatform, clock, disk: await newDisk() }
+    const { disk } = platform
+    const lock = await LockFile.acquire(platform, FOLDER)
+    expect(JSON.parse(String(await readFile(disk, path(lock.id))))).toMatchObject({
+      format: 1,
+      pid: process.pid,
+    })
+    await lock.release()
+
+    await write(disk, 'a-torn', '')
+    await write(disk, 'newer', '{"format":2}')
+    const refusal = {
+      code: 'NEWER_FORMAT',
+      message: `the lock file ${path('newer')} has format version 2, and this Conclave knows only up to 1; upgrade Conclave`,
+    }
+    await expect(LockFile.acquire(platform, FOLDER)).rejects.toMatchObject(refusal)
+    await expect(lockHolder(disk, FOLDER)).rejects.toMatchObject(refusal)
+    expect(await disk.list(FOLDER)).toHaveLength(2)
   })
 
   test('lock file - an empty file, or one of a dead process whose pid was reused, is removed', async () => {

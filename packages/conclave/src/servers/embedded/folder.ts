@@ -1,6 +1,6 @@
 import { chmodSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { codeOf, forShell, nodeDisk, UsageError, type ConclaveError } from '@conclave/core'
+import { codeOf, forShell, NewerFormatError, nodeDisk, UsageError, type ConclaveError } from '@conclave/core'
 import { EmbeddedServerError } from '../embedded-server-error.ts'
 import { checkOwnership } from './ownership.ts'
 
@@ -79,6 +79,7 @@ export function closeServerFolder(folder: string): void {
 
 /** The error for a folder whose files cannot be read or written. */
 export function unusableFolder(folder: string, error: unknown): ConclaveError {
+  if (error instanceof NewerFormatError) return error
   const code = codeOf(error)
   if (code === 'EEXIST' || code === 'ENOTDIR') {
     return new UsageError(`${folder} is not a folder: name one for the data of the embedded server`, error)

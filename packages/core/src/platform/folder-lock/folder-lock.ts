@@ -10,6 +10,7 @@ import { takeKernelLock, type KernelLock, type KernelLockKind } from './kernel-l
 import {
   DATA_LOCK,
   isBefore,
+  LOCK_FORMAT,
   lockIds,
   lockPrefix,
   readOwner,
@@ -53,7 +54,7 @@ export class FolderLock implements AsyncDisposable {
     this.#claim = { ...ownIdentity(), id: uuid(platform.random), site: siteOf(folder) }
   }
 
-  /** Returns the lock, or the owner that is in the way. */
+  /** Returns the lock, or the owner that is in the way. Throws `NewerFormatError`. */
   static async acquire(
     platform: LockPlatform,
     folder: string,
@@ -160,7 +161,7 @@ export class FolderLock implements AsyncDisposable {
     try {
       const isReal = file.descriptor !== undefined
       const claim: Claim = { ...this.#claim, kernelLock: isReal ? kind : undefined }
-      await file.write(Buffer.from(JSON.stringify(claim)), 0)
+      await file.write(Buffer.from(JSON.stringify({ format: LOCK_FORMAT, ...claim })), 0)
       return isReal
     } finally {
       await file.close()
@@ -181,13 +182,17 @@ export class FolderLock implements AsyncDisposable {
   async #readOthers(): Promise<FolderOwner[]> {
     const { disk } = this.#platform
     const others: FolderOwner[] = []
+    const staleIds: string[] = []
     for (const id of await lockIds(disk, this.#folder, this.#name)) {
       if (id === this.id) continue
       const other = await readOwner(disk, this.#folder, this.#pathOf(id))
-      if (other === undefined) {
-        removeSocket(socketPath(this.#folder, id))
-        await this.#remove(this.#pathOf(id))
-      } else others.push(other)
+      if (other === undefined) staleIds.push(id)
+      else others.push(other)
+    }
+    // A folder with a newer lock must stay as it is, so all files are read first.
+    for (const id of staleIds) {
+      removeSocket(socketPath(this.#folder, id))
+      await this.#remove(this.#pathOf(id))
     }
     return others
   }

@@ -2,6 +2,7 @@ import { uptime } from 'node:os'
 import { resolve } from 'node:path'
 import type { Disk } from '../../disk.ts'
 import { codeOf } from '../../errors.ts'
+import { acceptFormat } from '../../format-version.ts'
 import { nodeClock } from '../node-clock.ts'
 import { isStillRunning, type ProcessIdentity } from '../process-identity.ts'
 import { askKernelLock, type KernelLockKind } from './kernel-lock.ts'
@@ -10,6 +11,9 @@ import { siteOf, type Site } from './site.ts'
 import { verdictOf, type Verdict } from './verdict.ts'
 
 export const UNFINISHED = '.tmp'
+
+/** docs/reference/rules/formats.md lists the versions. Releases up to 0.5.0 neither write nor read this one. */
+export const LOCK_FORMAT = 1
 
 /** The name of the lock that guards the data. A folder can have further locks with other names. */
 export const DATA_LOCK = 'lock'
@@ -49,7 +53,11 @@ export async function lockIds(disk: Disk, folder: string, name: string): Promise
     .map(file => file.slice(prefix.length))
 }
 
-/** Returns the owner of a folder's data, unless all owners are proven to be gone. Changes nothing. @internal */
+/**
+ * Returns the owner of a folder's data, unless all owners are proven to be gone. Changes nothing. Throws `NewerFormatError`.
+ *
+ * @internal
+ */
 export async function findFolderOwner(disk: Disk, folder: string): Promise<FolderOwner | undefined> {
   let first: FolderOwner | undefined
   for (const id of await lockIds(disk, folder, DATA_LOCK)) {
@@ -59,7 +67,7 @@ export async function findFolderOwner(disk: Disk, folder: string): Promise<Folde
   return first
 }
 
-/** Returns `undefined` if the owner is gone. */
+/** Returns `undefined` if the owner is gone. Throws `NewerFormatError`, because nothing here can judge such an owner. */
 export async function readOwner(disk: Disk, folder: string, file: string): Promise<FolderOwner | undefined> {
   const claim = await readClaim(disk, file)
   if (claim === undefined) return undefined
@@ -86,7 +94,8 @@ async function readClaim(disk: Disk, path: string): Promise<Claim | undefined> {
     const file = await disk.open(path, 'read')
     try {
       const bytes = Buffer.alloc(await file.sizeBytes())
-      const claim = JSON.parse(bytes.toString('utf8', 0, await file.read(bytes, 0))) as Claim | null
+      const json: unknown = JSON.parse(bytes.toString('utf8', 0, await file.read(bytes, 0)))
+      const claim = acceptFormat(json, LOCK_FORMAT, `the lock file ${path}`) as Claim | null
       // A signal to the pid 0 or -1 would go to many processes.
       return claim !== null && Number.isInteger(claim.pid) && claim.pid > 0 ? claim : undefined
     } finally {
