@@ -12,7 +12,9 @@ export interface PeerState {
 
 /** A hub as this hub sees it. */
 export type Seen = { readonly id: number; readonly name: string } & (
-  (PeerState & { readonly problem?: undefined }) | { readonly problem: string; readonly isMismatch: boolean }
+  | (PeerState & { readonly problem?: undefined; readonly refusal?: undefined })
+  /** `refusal`: its answer has a newer format. */
+  | { readonly problem: string; readonly isMismatch: boolean; readonly refusal?: Error }
 )
 type Known = Seen & PeerState
 

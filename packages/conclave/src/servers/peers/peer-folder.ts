@@ -9,12 +9,15 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { nodeDisk, UsageError } from '@conclave/core'
+import { acceptFormat, nodeDisk, parseJson, UsageError } from '@conclave/core'
 import { PEER_FOLDER } from '../embedded/folder.ts'
 import { dataFilesIn, hasWrites } from '../ensemble/voters.ts'
 import type { PeerState } from './founding.ts'
 
 const VERSION = 'version-2'
+/** docs/reference/rules/formats.md lists the versions. A folder without the file has version 1. */
+const FOLDER_FORMAT = 1
+const FORMAT_FILE = 'format.json'
 
 /** The files of a hub's Apache ZooKeeper, in the hub's data folder. */
 export class PeerFolder {
@@ -23,11 +26,15 @@ export class PeerFolder {
   readonly #data: string
   readonly #seed: string
 
+  /** Throws `NewerFormatError`, so that nothing reads or changes a newer folder. */
   constructor(dataDir: string) {
     this.#dataDir = dataDir
     this.path = join(dataDir, PEER_FOLDER)
     this.#data = join(this.path, 'data')
     this.#seed = join(this.path, 'seed')
+    const file = join(this.path, FORMAT_FILE)
+    if (existsSync(file))
+      acceptFormat(parseJson(readFileSync(file)), FOLDER_FORMAT, `the hub's folder ${this.path}`)
   }
 
   get data(): PeerState['data'] {
@@ -58,6 +65,7 @@ export class PeerFolder {
   /** From now on, no single hub opens the folder. */
   create(member: string): void {
     mkdirSync(this.#data, { recursive: true, mode: 0o700 })
+    this.write(FORMAT_FILE, JSON.stringify({ format: FOLDER_FORMAT }))
     this.write('member', member)
   }
 

@@ -1,4 +1,5 @@
 import {
+  acceptFormat,
   codeOf,
   isRecord,
   KeyRing,
@@ -8,12 +9,15 @@ import {
   parseJson,
   type Listener,
   type Network,
+  type NewerFormatError,
 } from '@conclave/core'
 import type { PeerState, Seen } from './founding.ts'
 import { listenHostOf, namesOf, portOf, type Peer } from './peer-list.ts'
 import { SECRET_VARIABLE } from './peer-secret.ts'
 
 const ANSWER_MS = 2_000
+/** docs/reference/rules/formats.md lists the versions. Hubs of 0.5.0 neither send nor read this one. */
+const TALK_FORMAT = 1
 
 export interface PeerReport extends PeerState {
   readonly memoryBytes: number
@@ -38,7 +42,9 @@ export class PeerTalk {
     return this.#network.listen({ host: listenHostOf(self), port: portOf(self, 'state') }, connection => {
       connection.start({ onData() {}, onClose() {} })
       connection.write(
-        Buffer.from(JSON.stringify({ ...report(), self: self.name, peers: namesOf(this.#peers) })),
+        Buffer.from(
+          JSON.stringify({ format: TALK_FORMAT, ...report(), self: self.name, peers: namesOf(this.#peers) }),
+        ),
       )
       connection.end()
     })
@@ -61,6 +67,11 @@ export class PeerTalk {
         problem: `does not answer on port ${portOf(peer, 'state')}${cause}`,
         isMismatch: false,
       }
+    }
+    try {
+      acceptFormat(answer, TALK_FORMAT, `the answer of the hub ${name}`)
+    } catch (newer) {
+      return { id, name, problem: 'is newer', isMismatch: true, refusal: newer as NewerFormatError }
     }
     if (answer['peers'] !== namesOf(this.#peers))
       return mismatch(`has other peers: ${String(answer['peers'])}`)

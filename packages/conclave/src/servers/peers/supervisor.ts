@@ -71,6 +71,8 @@ class Supervisor implements ServerSupervisor {
   #listener: Listener | undefined
   #failedStarts = 0
   #said: string | undefined
+  /** The store has answered only after the start, with a newer object. */
+  #refusal: Error | undefined
 
   constructor(options: SupervisorOptions) {
     const { dataDir, peers, self, secrets, store, cluster, openS3, memoryBytes } = options
@@ -92,8 +94,14 @@ class Supervisor implements ServerSupervisor {
   }
 
   async start(): Promise<void> {
-    this.#folder.checkMember(this.#member)
-    this.#listener = await this.#talk.listen(() => this.#report())
+    try {
+      this.#folder.checkMember(this.#member)
+      await this.#mark.check(this.#closing.signal)
+      this.#listener = await this.#talk.listen(() => this.#report())
+    } catch (error) {
+      this.#mark.close()
+      throw error
+    }
     this.closed = this.#run().catch((error: unknown) => {
       if (!this.#closing.signal.aborted) throw error
     })
@@ -103,7 +111,9 @@ class Supervisor implements ServerSupervisor {
     this.#failedStarts = 0
     // The next quorum tries again.
     if (this.isSeed) this.#folder.setSeed(false).catch(() => {})
-    void this.#mark.write(namesOf(this.#options.peers), this.#closing.signal)
+    this.#mark
+      .write(namesOf(this.#options.peers), this.#closing.signal)
+      .catch((error: Error) => (this.#refusal = error))
   }
 
   async close(): Promise<void> {
@@ -150,7 +160,9 @@ class Supervisor implements ServerSupervisor {
   async #awaitStep(): Promise<Step['type']> {
     const { signal } = this.#closing
     for (; ; await sleep(nodeClock, TICK_MS, signal)) {
-      const step = this.#decide(await this.#ask())
+      const others = await this.#ask()
+      for (const { refusal } of others) if (refusal !== undefined) throw refusal
+      const step = this.#decide(others)
       if (step.type === 'refuse') throw new UsageError(`this hub is refused: ${step.reason}`)
       const isNew = step.type === 'adopt' || (step.type === 'found' && !this.#options.hasBackup)
       const reason =
@@ -168,14 +180,18 @@ class Supervisor implements ServerSupervisor {
       const others = await this.#ask()
       isStuck = isJoining && !['join', 'start'].includes(this.#decide(others).type)
       this.server.maintain(nodeClock.wallMs())
+      // A newer peer does not end a running server, because the first upgraded hub would then end both others.
       this.#say(
         others
-          .flatMap(({ name, problem }) => (problem === undefined ? [] : `the hub ${name} ${problem}`))
+          .flatMap(({ name, problem, refusal }) =>
+            problem === undefined ? [] : (refusal?.message ?? `the hub ${name} ${problem}`),
+          )
           .join('; '),
       )
     }
     while (this.server.isRunning && !isStuck) {
       await sleep(nodeClock, TICK_MS, this.#closing.signal)
+      if (this.#refusal !== undefined) throw this.#refusal
       if (nodeClock.nowMs() < askedAtMs + ASK_EVERY_MS) continue
       askedAtMs = nodeClock.nowMs()
       look().catch((error: unknown) =>

@@ -16,7 +16,7 @@ import type { HubValues } from './options.ts'
 
 type Placed = HubOptions & { readonly port: number }
 
-/** Returns the options of one of three hubs. Throws `UsageError`. */
+/** Returns the options of one of three hubs. Throws `UsageError` and `NewerFormatError`. */
 export async function withPeers(values: HubValues, options: Placed): Promise<Placed> {
   const { dataDir, store, cluster = 'default', restore, sasl } = options
   const peers = parsePeers(values.peers!, options.port)
@@ -25,12 +25,13 @@ export async function withPeers(values: HubValues, options: Placed): Promise<Pla
     throw new UsageError('--peers needs --store: s3://bucket/prefix, or a folder that all three hubs share')
   if (sasl !== undefined)
     throw new UsageError('hubs with --peers have no SASL: move this cluster with a backup and --restore')
+  const folder = new PeerFolder(dataDir)
   const self = await findSelf(peers, values.self || undefined)
   const memoryBytes = values.memory ?? availableMemory()
   const { znodeBytes } = planMemory(memoryBytes)
   const installation = installedZooKeeper()
   if (!store.includes('://')) await nodeDisk.makeFolder(store)
-  if (new PeerFolder(dataDir).data === 'single') await settleSingleData(dataDir, znodeBytes)
+  if (folder.data === 'single') await settleSingleData(dataDir, znodeBytes)
   const [first, ...others] = peers.map(({ host, port }) => ({ host, port }))
   return {
     ...options,
