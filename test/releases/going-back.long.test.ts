@@ -175,7 +175,8 @@ test('0.4.0 - goes on with the store, own ids, jobs and backups of today, and ha
     code: 1,
     text: expect.stringContaining('store off'),
   })
-  expect(await scene.run('downgrade', '0.4.0')).toMatchObject({ code: 0 })
+  for (const release of ['0.5.0', '0.4.0'])
+    expect(await scene.run('downgrade', release)).toMatchObject({ code: 0 })
   await node.terminate(60_000)
 
   await using oldCluster = await scene.connectWith(fourth)
