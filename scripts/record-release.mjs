@@ -4,7 +4,7 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { root } from '../test/architecture/repository.ts'
+import { findFiles, readText, root } from '../test/architecture/repository.ts'
 import { recordExports } from '../test/releases/surface/record-exports.ts'
 import { recordInterfaces } from '../test/releases/surface/record-interfaces.ts'
 
@@ -18,7 +18,7 @@ if (!/^[0-9a-f]{7}$/.test(commit)) {
 
 const folder = join(root, 'test', 'releases', commit)
 const records = {
-  'exports.d.ts': recordExports(resolve(checkout)),
+  'exports.d.ts': recordExports(resolve(checkout), findFiles('test/releases', 'exports.d.ts').map(readText)),
   'interfaces.d.ts': await recordInterfaces(resolve(checkout)),
 }
 mkdirSync(folder, { recursive: true })

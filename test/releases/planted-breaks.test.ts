@@ -117,7 +117,7 @@ function moduleOf(side: 1 | 2): string {
   return exportChanges.map(change => change[side].replaceAll('X', nameOf(change[0]))).join('\n')
 }
 
-async function recordOf(declarations: string): Promise<string> {
+async function recordOf(declarations: string, earlier: readonly string[] = []): Promise<string> {
   await using checkout = new TemporaryFolder()
   const folder = join(checkout.path, 'packages', 'today')
   mkdirSync(folder, { recursive: true })
@@ -126,7 +126,7 @@ async function recordOf(declarations: string): Promise<string> {
     JSON.stringify({ name: 'today', exports: { '.': { types: 'index.d.ts' } } }),
   )
   writeFileSync(join(folder, 'index.d.ts'), declarations)
-  return recordExports(checkout.path).replace("from 'today'", "from './today.ts'")
+  return recordExports(checkout.path, earlier).replace("from 'today'", "from './today.ts'")
 }
 
 function edited(line: string): string {
@@ -154,4 +154,23 @@ test.each(breaking)('planted breaks - %s', (_what, name) => {
 test('planted breaks - additions and unchanged lines are no breaks', () => {
   const planted = new Set(breaking.map(([, name]) => name))
   expect([...broken].filter(name => !planted.has(name))).toEqual([])
+})
+
+test('records - keep an internal name only if an earlier record has it', async () => {
+  const declarations = `/** @internal */
+export declare function promised(): void;
+/**
+ * Has a longer comment.
+ *
+ * @internal
+ */
+export declare class Hidden {}
+export interface Offered { /** @internal */ a: 1 }
+export type AlsoOffered = 1;`
+  const record = await recordOf(declarations, [await recordOf('export declare function promised(): void;')])
+  expect(record.match(/today\.[A-Z]\w+|today\.promised/g)).toEqual([
+    'today.promised',
+    'today.Offered',
+    'today.AlsoOffered',
+  ])
 })

@@ -9,7 +9,8 @@ import { findBreaks, type Break } from './surface/find-breaks.ts'
 import { recordInterfaces } from './surface/record-interfaces.ts'
 
 // A program written against a release must work in every later one. If a test here fails, restore what is missing, and
-// mark it `@deprecated`. Never change a record.
+// mark it `@deprecated`. Never change a record. Every export up to 0.5.0 stays, even with `@internal`. Later records leave
+// out the names that first appear with `@internal`.
 
 const releases = readdirSync(join(root, 'test/releases')).filter(name => /^[0-9a-f]{7}$/.test(name))
 const records = releases.flatMap(release =>
@@ -47,4 +48,8 @@ test('releases - every listed conflict exists', () => {
   const exists = (conflict: Conflict): boolean =>
     records.some(({ release }, index) => breaks[index]!.some(each => explains(conflict, release, each)))
   expect(CONFLICTS.filter(conflict => !exists(conflict))).toEqual([])
+})
+
+test('releases - the record of 0.5.0 also promises its internal names', () => {
+  expect(readText('test/releases/b0f98af/exports.d.ts')).toMatch(/^\/\*\* [^*]*\bcore\.FolderLock /m)
 })

@@ -27,9 +27,13 @@ interface Export {
   readonly isTypeOnly: boolean
 }
 
-/** Returns the content of `exports.d.ts` for a built checkout. */
-export function recordExports(checkout: string): string {
-  return new Recorder(new Declarations(checkout)).record()
+/**
+ * Returns the content of `exports.d.ts` for a built checkout. An export with `@internal` is left out, unless one of the
+ * `earlier` records has it. The records up to 0.5.0 have all exports.
+ */
+export function recordExports(checkout: string, earlier: readonly string[] = []): string {
+  const promised = earlier.flatMap(record => record.match(/(?<=^\/\*\* [^*]*)\b\w+\.[\w$]+/gm) ?? [])
+  return new Recorder(new Declarations(checkout), new Set(promised)).record()
 }
 
 class Recorder {
@@ -42,14 +46,14 @@ class Recorder {
   readonly #queried = new Set<Declaration>()
   readonly #names = new Map<Declaration, string>()
 
-  constructor(declarations: Declarations) {
+  constructor(declarations: Declarations, promised: ReadonlySet<string>) {
     // The packages with a scope come first. `conclave` repeats their exports.
     const specifiers = [...declarations.entries.keys()].sort()
     for (const specifier of specifiers) {
       const alias = specifier.replace('@conclave/', '').replaceAll(/\W/g, '_')
       this.#imports.push(`import type * as ${alias} from '${specifier}'`)
       for (const [name, meaning] of declarations.open(specifier)!.exports)
-        this.#addExport(alias, name, meaning)
+        if (!isInternal(meaning) || promised.has(`${alias}.${name}`)) this.#addExport(alias, name, meaning)
     }
   }
 
@@ -259,6 +263,15 @@ class Recorder {
     if ('foreign' in meaning) return meaning.foreign
     return this.#exports.get(meaning.declaration)?.[0]!.name ?? this.#names.get(meaning.declaration)!
   }
+}
+
+function isInternal(meaning: Meaning): boolean {
+  if (!('declaration' in meaning)) return false
+  const { file, nodes } = meaning.declaration
+  return nodes.every(({ start }) => {
+    const comment = file.text.slice(file.text.lastIndexOf('/**', start), start)
+    return /@internal\b[^/]*\*\/\s*(export\s+)?$/.test(comment)
+  })
 }
 
 function extending(bases: readonly string[]): string {
