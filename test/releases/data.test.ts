@@ -28,7 +28,7 @@ async function statesOf(cluster) {
 
 const textOf = async (zk, path) => String((await zk.getData(path)).data)
 
-describe.concurrent.each(['a387db4', '3a6d54c', 'a778c4c', '701fe70'])('data of %s', release => {
+describe.concurrent.each(['a387db4', '3a6d54c', 'a778c4c', '701fe70', 'b0f98af'])('data of %s', release => {
   test('znodes - keep their data, kinds, access lists and counters', async () => {
     await using data = await open(release)
     const { zk } = data

@@ -52,10 +52,10 @@ export async function awaitOutcomes(job, count = Infinity) {
 }
 
 /** Moves everything so far into a compressed snapshot. What follows stays in a log. */
-export async function takeSnapshot({ folder, zk }) {
+export async function takeSnapshot({ folder, zk }, dataDir = 'server') {
   const { czxid } = await zk.create('/ticks').then(() => zk.exists('/ticks'))
   const isLater = name => name.startsWith('snapshot.') && Number.parseInt(name.split('.')[1], 16) > czxid
-  while (!readdirSync(join(folder, 'server', 'version-2')).some(isLater)) await zk.setData('/ticks', null)
+  while (!readdirSync(join(folder, dataDir, 'version-2')).some(isLater)) await zk.setData('/ticks', null)
 }
 
 export async function writeZnodes({ release, server, zk }) {
@@ -142,7 +142,15 @@ async function submitHalf(cluster) {
 /** Leaves a job as a process does that dies while it removes the job. */
 async function removeHalf(cluster, job) {
   cluster.zk.deleteRecursive = () => Promise.resolve()
-  await job.remove()
+  // From 0.5.0 on, one transaction sets the state, and the next ones delete the job.
+  const { zk } = cluster
+  const multi = zk.multi.bind(zk)
+  const halted = new Promise(resolve => {
+    zk.multi = (ops, options) =>
+      ops.some(({ op }) => op === 'setData') ? multi(ops, options) : new Promise(() => resolve())
+  })
+  await Promise.race([job.remove(), halted])
+  zk.multi = multi
   return job
 }
 
@@ -152,7 +160,7 @@ export function saveAndExit({ folder }, script) {
   rmSync(target, { recursive: true, force: true })
   mkdirSync(target)
   // The other files of a server name its process and its machine.
-  const isStored = path => !/conclave-server\.(?!secret)|[/\\]tmp\.[^/\\]*$/.test(path)
+  const isStored = path => !/[/\\]server[/\\]conclave-server\.(?!secret)|[/\\]tmp\.[^/\\]*$/.test(path)
   cpSync(folder, target, { recursive: true, filter: isStored })
   rmSync(folder, { recursive: true })
   removeUnneeded(join(target, 'server', 'version-2'))
@@ -160,7 +168,7 @@ export function saveAndExit({ folder }, script) {
 }
 
 /** Keeps the newest snapshot and the logs that follow it, as a purge does. */
-function removeUnneeded(folder) {
+export function removeUnneeded(folder) {
   const files = readdirSync(folder).map(name => ({ name, zxid: Number.parseInt(name.split('.')[1], 16) }))
   const newest = (kind, maxZxid) =>
     Math.max(
