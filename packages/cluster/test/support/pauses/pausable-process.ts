@@ -22,7 +22,7 @@ export class PausableProcess {
     this.#onRequest = onRequest
     this.platform = {
       ...process.platform,
-      network: { ...network, connect: endpoint => this.#toServer(network.connect(endpoint)) },
+      network: { ...network, connect: endpoint => showRequests(network.connect(endpoint), onRequest) },
       keyedNetwork: (): Network => ({
         ...network,
         connect: endpoint => this.#toNode(network.connect(endpoint)),
@@ -84,24 +84,6 @@ export class PausableProcess {
     })
   }
 
-  #toServer(connection: Connection): Connection {
-    const write = connection.write.bind(connection)
-    const decoder = new FrameDecoder()
-    let frames = 0
-    connection.write = bytes => {
-      decoder.push(Buffer.from(bytes), (buffer, start, end) => {
-        const send = () => write(Buffer.from(buffer.subarray(start - 4, end)))
-        const operation = OPERATIONS.get(buffer.readInt32BE(start + 4))
-        // The first frame is the handshake.
-        if (frames++ === 0 || operation === 'ping') return void send()
-        const paths = buffer.toString('latin1', start, Math.min(end, start + 700)).match(/\/conclave[!-~]*/g)
-        this.#onRequest(`${operation} ${paths?.slice(0, 4).join(' ')}`, send)
-      })
-      return true
-    }
-    return connection
-  }
-
   /** A leader makes the writes of these messages for their senders. */
   #toNode(connection: Connection): Connection {
     const write = connection.write.bind(connection)
@@ -113,4 +95,23 @@ export class PausableProcess {
     }
     return connection
   }
+}
+
+/** Passes each request of this connection to a server through `onRequest`. */
+export function showRequests(connection: Connection, onRequest: OnRequest): Connection {
+  const write = connection.write.bind(connection)
+  const decoder = new FrameDecoder()
+  let frames = 0
+  connection.write = bytes => {
+    decoder.push(Buffer.from(bytes), (buffer, start, end) => {
+      const send = () => write(Buffer.from(buffer.subarray(start - 4, end)))
+      const operation = OPERATIONS.get(buffer.readInt32BE(start + 4))
+      // The first frame is the handshake.
+      if (frames++ === 0 || operation === 'ping') return void send()
+      const paths = buffer.toString('latin1', start, Math.min(end, start + 700)).match(/\/conclave[!-~]*/g)
+      onRequest(`${operation} ${paths?.slice(0, 4).join(' ')}`, send)
+    })
+    return true
+  }
+  return connection
 }
