@@ -8,6 +8,9 @@ import type { Host } from './host.ts'
 import type { Hosts } from './hosts.ts'
 import { CLUSTER, Port, type SimulatedHub } from './simulated-hub.ts'
 
+/** No add or request of a story gives up. */
+const OUTAGE_MS = 900_000
+
 type World = Hosts & { readonly hubs: readonly SimulatedHub[] }
 
 /** A process that knows only the URL of the hub. Its `host` has the faults that any process can have. */
@@ -34,6 +37,7 @@ export class Application {
       connect: url,
       cluster: CLUSTER,
       platform: { clock, random },
+      outageMs: OUTAGE_MS,
       logger: world.loggerOf(host),
     }
     return host.run(

@@ -84,8 +84,7 @@ export class Host {
     if (this.state !== 'frozen') return
     this.#enter('running')
     if (first === 'bytes') this.#wires.update()
-    for (const fire of this.#overdue)
-      onNextTurn(() => void (this.isAwake && this.#overdue.delete(fire) && fire()))
+    this.#catchUp()
     if (first === 'timers') this.#wires.update()
   }
 
@@ -110,7 +109,13 @@ export class Host {
   bury(): void {
     this.kill()
     this.#isBuried = true
+    this.#catchUp()
     this.#wires.update()
+  }
+
+  #catchUp(): void {
+    for (const fire of this.#overdue)
+      onNextTurn(() => void (this.isAwake && this.#overdue.delete(fire) && fire()))
   }
 
   #enter(state: Host['state']): void {

@@ -72,7 +72,7 @@ export class Hosts {
     }
   }
 
-  loggerOf(host: Host): Logger {
+  loggerOf(host: Pick<Host, 'name' | 'state'>): Logger {
     return {
       log: (level, message, fields) => {
         if (host.state === 'dead') return

@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Connection } from '@conclave/core'
+import { FrameDecoder } from '@conclave/protocol'
 import type { Host } from './host.ts'
 
 /** The frames of a tunnel: four bytes of length, the type, four bytes for the stream, and the payload. */
@@ -10,6 +11,16 @@ const Frame = { open: 1, data: 2, headBytes: 9 }
 
 function typeOf(bytes: Uint8Array): string | undefined {
   return /"type":"(\w+)"/.exec(Buffer.from(bytes.subarray(0, 200)).toString())?.[1]
+}
+
+/** Makes each answer of a server a packet of its own. */
+export function frameByFrame(connection: Connection): Connection {
+  const [write, decoder] = [connection.write.bind(connection), new FrameDecoder()]
+  connection.write = bytes => {
+    decoder.push(Buffer.from(bytes), (buffer, start, end) => void write(buffer.subarray(start - 4, end)))
+    return true
+  }
+  return connection
 }
 
 /** The messages between two hubs have names such as `peer.assign`. */

@@ -11,7 +11,7 @@ import { HUB_NODE_ID } from '../../../../src/znodes/layout.ts'
 import { showRequests } from '../pausable-process.ts'
 import type { Host } from './host.ts'
 import type { Hosts } from './hosts.ts'
-import { socketOf, toPeer } from './requests.ts'
+import { frameByFrame, socketOf, toPeer } from './requests.ts'
 import { HUB_KEY } from './virtual-platform.ts'
 import type { WireEnd } from './wires.ts'
 
@@ -44,6 +44,9 @@ export async function startServer(host: Host, disk: SimulatedDisk): Promise<Embe
   await disk.makeFolder(DATA_DIR)
   for (const name of await disk.list(DATA_DIR))
     if (name.includes('lock')) await disk.remove(`${DATA_DIR}/${name}`)
+  const { network } = host.platform
+  const listen: Network['listen'] = (endpoint, accept) =>
+    network.listen(endpoint, connection => accept(frameByFrame(connection)))
   return EmbeddedServer.start({
     host: host.name,
     port: Port.server,
@@ -52,7 +55,7 @@ export async function startServer(host: Host, disk: SimulatedDisk): Promise<Embe
     minSessionTimeoutMs: host.name === ENSEMBLE ? 4_000 : 1_000,
     maxSessionTimeoutMs: 86_400_000,
     expiryStepMs: 250,
-    platform: { ...host.platform, disk },
+    platform: { ...host.platform, network: { ...network, listen }, disk },
   })
 }
 
@@ -103,7 +106,9 @@ export class SimulatedHub {
     const parts: Parts = (this.#parts = {})
     const restart = async (error: unknown): Promise<void> => {
       if (host.state === 'dead') return
-      this.#world.loggerOf(host).log('error', 'the hub ends', { error })
+      this.#world
+        .loggerOf(host)
+        .log('error', this.#isServing ? 'the hub ends' : 'the hub cannot start', { error })
       this.crash()
       await this.#world.sleep(1_000)
       if (this.host === host) await this.start(options)
@@ -196,7 +201,12 @@ export class SimulatedHub {
     )
     if (hasPeers) {
       const listener = { isServerDown: () => false, onQuorum: () => {}, onChange: () => {} }
-      parts.quorum = await QuorumWatch.start(connect, { platform: host.platform }, listener)
+      const patient = {
+        platform: host.platform,
+        waitForServer: true,
+        establishTimeoutMs: SESSION_MS.withPeers,
+      }
+      parts.quorum = await QuorumWatch.start(connect, patient, listener)
       await parts.quorum.firstQuorum
     } else {
       parts.server = await startServer(host, this.#disk)

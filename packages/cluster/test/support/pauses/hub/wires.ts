@@ -25,6 +25,9 @@ interface Packet {
   isUnsent: boolean
 }
 
+/** Delayed packets arrive one by one, this share of their delay apart. Other events can then come between two answers. */
+const SPREAD = 1 / 40
+
 const failure = (code: string): Error => Object.assign(new Error(code), { code })
 
 /** The network between hosts. Each direction of a connection delivers in order. */
@@ -187,7 +190,9 @@ export class WireEnd implements Connection {
 
   get #dueMs(): number {
     const latencyMs = this.#isLocal ? 0 : Math.max(this.host.latencyMs, this.other.host.latencyMs)
-    return this.#wires.clock.nowMs() + latencyMs + this.#wires.delayMsTo(this)
+    const delayMs = this.#wires.delayMsTo(this)
+    const dueMs = this.#wires.clock.nowMs() + latencyMs + delayMs
+    return Math.max(dueMs, (this.#packets.at(-1)?.dueMs ?? -Infinity) + delayMs * SPREAD)
   }
 
   #closeWith(content: 'close' | 'reset'): void {
