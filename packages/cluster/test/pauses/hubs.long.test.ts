@@ -1,0 +1,66 @@
+import { expect, test } from 'vitest'
+import {
+  atEachRequest,
+  findViolations,
+  pairsOf,
+  planOfSeed,
+  recoveriesOf,
+  relinksOf,
+  sampleOf,
+  settingsOf,
+  singlesOf,
+} from '../support/pauses/hub/explore.ts'
+import { HUB_STORIES } from '../support/pauses/hub/hub-stories.ts'
+import { parsePlan, type Plan } from '../support/pauses/hub/plans.ts'
+
+/** `npm run test:pauses` asks for more plans. A violation names its plan, which then runs alone. */
+const { CONCLAVE_ALL_PAUSES: wantsAll, CONCLAVE_PLAN: only, CONCLAVE_SEED = 0, CONCLAVE_SEEDS } = process.env
+const COUNTS =
+  wantsAll === undefined
+    ? { requests: 5, recoveries: 4, pairs: 6, seeds: 20 }
+    : { requests: 500, recoveries: 500, pairs: 500, seeds: 2_000 }
+const TIMEOUT_MS = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? undefined : 0
+
+function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>): void {
+  test(
+    `hubs - no rule breaks ${title}`,
+    async () => {
+      const lines = await findViolations(await plansOf())
+      // A comparison would cut the lines.
+      if (lines.length > 0) expect.fail(lines.join('\n'))
+    },
+    TIMEOUT_MS,
+  )
+}
+
+async function faultsAtRequests(plans: readonly Plan[]): Promise<Plan[]> {
+  const all: Plan[] = []
+  for (const plan of plans) all.push(...(await atEachRequest(plan)))
+  return all
+}
+
+if (only !== undefined) check('in the given plan', () => [parsePlan(only)])
+else {
+  for (const [story, { title }] of Object.entries(HUB_STORIES)) {
+    const settings = settingsOf(story)
+    check(`after a fault at a request when ${title}`, async () =>
+      sampleOf(await faultsAtRequests(settings), COUNTS.requests),
+    )
+    check(`after a fault during a recovery when ${title}`, async () => {
+      const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2)
+      return sampleOf(await faultsAtRequests(recoveries), COUNTS.recoveries)
+    })
+    check(`after faults of a hub and a worker when ${title}`, () =>
+      sampleOf(settings.flatMap(pairsOf), COUNTS.pairs),
+    )
+  }
+  const settingsFor = (story: string) =>
+    wantsAll === undefined ? settingsOf(story).slice(0, 1) : Object.keys(HUB_STORIES).flatMap(settingsOf)
+  check('after each fault of a worker', () => settingsFor('keys').flatMap(singlesOf))
+  check('when all workers link again during a fault of the hub', () => settingsFor('once').flatMap(relinksOf))
+  check('after two random faults', () =>
+    Array.from({ length: Number(CONCLAVE_SEEDS ?? COUNTS.seeds) }, (_, at) =>
+      planOfSeed(Number(CONCLAVE_SEED) + at),
+    ),
+  )
+}
