@@ -31,10 +31,11 @@ const ACCESS = {
 const SESSION_MS = { alone: 40_000, withPeers: 10_000 }
 
 /** The defaults of `conclave hub`. */
-const SERVICE_OPTIONS: HubServiceOptions = { spoolFolder: '/spool', seatTimeoutMs: 180_000 }
+const SERVICE_OPTIONS: HubServiceOptions = { spoolFolder: '/spool', seatTimeoutMs: 180_000, leaseMs: 15_000 }
 
 /** Like `Hub.close`. */
 async function stopInOrder({ tunnels, service }: Parts): Promise<void> {
+  await service!.announceStop()
   tunnels!.close()
   await service!.close()
 }
