@@ -204,13 +204,14 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   /** All pools of an application change at once when it blocks. */
-  #publishSoon(): void {
-    if (this.#isPublishing) return
+  #publishSoon(): Promise<void> {
+    if (this.#isPublishing) return this.published
     this.#isPublishing = true
     this.published = Promise.resolve().then(() => {
       this.#isPublishing = false
       return this.membership.publish()
     })
+    return this.published
   }
 
   close(): Promise<void> {

@@ -41,8 +41,8 @@ export interface PoolHome {
     handler: Omit<TaskRunnerHandler, 'onEvents'>,
   ): TaskRunner
   onEnded(outcomes: readonly AttemptOutcome[], place: number, assignments: Assignments): void
-  /** The description of the pool has changed. */
-  onChange(): void
+  /** The description of the pool has changed. Resolves when the registry has it, and never rejects. */
+  onChange(): Promise<void>
   isFailing(): boolean
 }
 
@@ -162,7 +162,7 @@ export class Pool {
     // The leader must know first. Otherwise, it would assign the returned tasks to this pool again.
     this.#send({ type: 'poolResized', slots: this.#slots, isPaused })
     this.#runner.step({ type: 'resize', slots: this.#lanes, isPaused })
-    this.#home.onChange()
+    void this.#home.onChange()
   }
 
   /** Gives up all tasks as if the process had died. The leader learns it from the next introduction. */
@@ -174,7 +174,7 @@ export class Pool {
   /** Lets the running attempts finish within this time. A second call can shorten the time. */
   async leave(withinMs: number): Promise<void> {
     if (!this.assignments.isLeaving) void this.assignments.leave(Infinity)
-    this.#home.onChange()
+    void this.#home.onChange()
     await this.#runner.leave(withinMs)
     await this.assignments.leave(RECORD_MS)
   }

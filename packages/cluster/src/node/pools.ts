@@ -7,6 +7,8 @@ import { Pool, type PoolHome, type PoolSpec } from './pool.ts'
 export class Pools {
   readonly #home: PoolHome
   readonly #pools = new Map<string, Pool>()
+  /** A new leader learns from the registry which queues an absent worker serves. So these pools must get no task yet. */
+  readonly #unpublished = new Set<Pool>()
   #leader: { readonly link: LinkToLeader; readonly fencingToken: bigint } | undefined
 
   constructor(home: PoolHome) {
@@ -45,8 +47,8 @@ export class Pools {
       throw error
     }
     this.#pools.set(pool.name, pool)
-    this.#announce(pool)
-    this.#home.onChange()
+    this.#unpublished.add(pool)
+    void this.#home.onChange().then(() => this.#unpublished.delete(pool) && this.#announce(pool))
     return pool
   }
 
@@ -59,17 +61,18 @@ export class Pools {
   async close(pool: Pool): Promise<void> {
     if (this.#pools.get(pool.name) !== pool) return
     this.#pools.delete(pool.name)
-    this.#home.onChange()
+    this.#unpublished.delete(pool)
+    void this.#home.onChange()
     await pool.close()
   }
 
   onLeader(link: LinkToLeader, fencingToken: bigint): PoolIntroduction[] {
     this.#leader = { link, fencingToken }
-    return this.all.map(pool => pool.introduce(link, fencingToken))
+    return this.#published.map(pool => pool.introduce(link, fencingToken))
   }
 
   onOpen(): void {
-    if (this.#leader !== undefined) for (const { assignments } of this.all) assignments.onOpen()
+    if (this.#leader !== undefined) for (const { assignments } of this.#published) assignments.onOpen()
   }
 
   onMessage(link: LinkToLeader, message: LeaderMessage, lines: readonly string[]): void {
@@ -81,6 +84,10 @@ export class Pools {
     if (link !== this.#leader?.link) return
     this.#leader = undefined
     for (const pool of this.all) pool.onUnlinked()
+  }
+
+  get #published(): Pool[] {
+    return this.all.filter(pool => !this.#unpublished.has(pool))
   }
 
   #announce(pool: Pool): void {

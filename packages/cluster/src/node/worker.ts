@@ -74,8 +74,8 @@ export interface WorkerOptions {
   readonly queues: () => Pick<QueueService, 'accept'> | undefined
   /** What the node's reports say about its role. */
   readonly role: () => RoleReport
-  /** The worker's pools have changed. */
-  readonly onPools: () => void
+  /** See `PoolHome.onChange`. */
+  readonly onPools: () => Promise<void>
 }
 
 /** A link that the worker has opened itself. */

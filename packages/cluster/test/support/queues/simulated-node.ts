@@ -104,7 +104,7 @@ export class SimulatedNode {
       newRunner: (_pool, _options, { onEnded, ...handler }) =>
         this.#newRunner({ ...handler, onEnded: outcomes => onEnded(outcomes, 0) }) as unknown as TaskRunner,
       onEnded: (outcomes, _place, assignments) => assignments.onEnded(outcomes),
-      onChange: () => {},
+      onChange: () => Promise.resolve(),
       isFailing: () => false,
     })
   }
