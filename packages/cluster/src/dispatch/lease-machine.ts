@@ -258,7 +258,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
       if (silentMs < Math.min(SILENT_MS, terms.leaseMs)) continue
       if (!holder.isSilent) this.#effects.push({ type: 'silence', nodeId })
       holder.isSilent = true
-      if (lapseOf(holder, silentMs, terms) !== undefined) this.#isOutdated = true
+      if (this.#write === undefined && lapseOf(holder, silentMs, terms) !== undefined) this.#isOutdated = true
     }
   }
 

@@ -132,19 +132,20 @@ export class HubService {
     return this.cluster.restore(file, { ...options, valuesFolder: this.#options.valuesFolder })
   }
 
-  /** Gives the workers a grace, unless other hubs go on. Call this before the tunnels and the service close. Never rejects. */
+  /** Gives the workers a grace, unless another hub goes on. Call this before the tunnels and the service close. Never rejects. */
   async announceStop(): Promise<void> {
-    const { hasPeers, platform, logger } = this.#options
-    if (hasPeers === true) return
-    await orAborted(this.#node.announceStop(), abortAfter(platform.clock, ANNOUNCE_MS)).catch(
-      (error: unknown) =>
-        logger.log(
-          'warn',
-          'the hub could not record the tasks of its workers, so they keep them only for a lease',
-          {
-            reason: messageOf(error),
-          },
-        ),
+    const { platform, logger } = this.#options
+    const announce = async (): Promise<void> => {
+      if (this.hasOffice && (await this.#isAlone())) await this.#node.announceStop()
+    }
+    await orAborted(announce(), abortAfter(platform.clock, ANNOUNCE_MS)).catch((error: unknown) =>
+      logger.log(
+        'warn',
+        'the hub could not record the tasks of its workers, so they keep them only for a lease',
+        {
+          reason: messageOf(error),
+        },
+      ),
     )
   }
 
@@ -152,6 +153,11 @@ export class HubService {
   async close(): Promise<void> {
     this.#closing.abort()
     await Promise.all([this.#root.close(), this.#seats.close(), this.#node.close()])
+  }
+
+  async #isAlone(): Promise<boolean> {
+    if (this.#options.hasPeers !== true) return true
+    return (await this.cluster.zk.getChildren(this.layout.election)).children.length === 1
   }
 
   #readEpoch(): void {
