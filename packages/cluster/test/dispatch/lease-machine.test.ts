@@ -1,0 +1,114 @@
+import { expect, test } from 'vitest'
+import { LeaseMachine } from '../../src/dispatch/lease-machine.ts'
+
+const TERMS = { leaseMs: 15_000, queues: [] }
+const NO_LEASES = { by: 'other', terms: TERMS, lapsed: [], graced: [] }
+
+function leader({ nowMs = 0, ...options } = {}) {
+  const memory = { id: 'self', heardAtMs: new Map() }
+  const machine = new LeaseMachine({
+    ...{ record: undefined, memory, officeAtMs: nowMs, wanted: () => TERMS, isInOffice: () => false },
+    ...options,
+  })
+  const step = event => {
+    const effects = machine.step({ nowMs, ...event })
+    machine.validate()
+    return effects
+  }
+  return {
+    machine,
+    memory,
+    step,
+    ask: (nodeId, hasGrace = false) =>
+      step({ type: 'asked', nodeId, request: { type: 'renew', sentAt: [nowMs, nowMs], hasGrace } }),
+    /** Returns the effects up to this time, without those for people. */
+    passTo(untilMs: number) {
+      const effects: unknown[] = []
+      while ((machine.wakeAtMs ?? Infinity) <= untilMs) {
+        nowMs = Math.max(nowMs, machine.wakeAtMs!)
+        effects.push(...step({ type: 'woke' }).filter(({ type }) => type !== 'silence'))
+      }
+      nowMs = untilMs
+      return effects
+    },
+  }
+}
+
+const typesOf = effects => effects.map(({ type }) => type)
+
+test('lease machine - answers a renewal only after a write that began later', () => {
+  const { ask, step, passTo } = leader()
+  expect(typesOf(ask('a'))).toEqual(['write'])
+  expect([...ask('b'), ...ask('c')]).toEqual([])
+  expect(step({ type: 'written' })).toMatchObject([{ type: 'answer', nodeId: 'a', terms: TERMS }])
+  expect(typesOf(passTo(100))).toEqual(['write'])
+  expect(step({ type: 'written' })).toMatchObject([{ nodeId: 'b' }, { nodeId: 'c' }])
+})
+
+test('lease machine - beside its own server, only the first answer and that after a lapse need a write', () => {
+  const { ask, step, passTo } = leader({ isInOffice: () => true })
+  expect(typesOf([...ask('a'), ...step({ type: 'written' }), ...ask('a')])).toEqual([
+    'write',
+    'answer',
+    'answer',
+  ])
+  expect(typesOf([...passTo(16_000), ...step({ type: 'written' })])).toEqual(['write', 'lapse'])
+  expect(ask('a').at(-1)).toMatchObject({ type: 'write', record: { lapsed: [] } })
+})
+
+test.each([false, true])(
+  'lease machine - gives a worker up only after a write; it speaks meanwhile: %s',
+  speaks => {
+    const { ask, step, passTo } = leader()
+    step({ type: 'found', nodeId: 'a' })
+    expect(passTo(14_999)).toEqual([])
+    expect(passTo(15_000)).toMatchObject([{ type: 'write', record: { lapsed: [['a', 15_000]] } }])
+    if (speaks) ask('a')
+    expect(typesOf(step({ type: 'written' }))).toEqual(speaks ? [] : ['lapse'])
+  },
+)
+
+test('lease machine - ends the longer lease of a queue later', () => {
+  const { step, passTo } = leader({ wanted: () => ({ ...TERMS, queues: [['slow', 60_000]] }) })
+  step({ type: 'found', nodeId: 'a' })
+  passTo(15_000)
+  expect(step({ type: 'written' })).toMatchObject([{ lapse: { except: ['slow'] } }])
+  expect(passTo(59_999)).toEqual([])
+  passTo(60_000)
+  expect(step({ type: 'written' })).toMatchObject([{ lapse: { except: [] } }])
+})
+
+test.each([
+  ['self', 15_000],
+  ['other', 25_000],
+])(
+  'lease machine - continues the leases of its last term only if no other leader has written: %s',
+  (by, endMs) => {
+    const first = leader()
+    first.ask('a')
+    first.step({ type: 'written' })
+    first.machine.remember()
+    const { step, passTo } = leader({ nowMs: 10_000, memory: first.memory, record: { ...NO_LEASES, by } })
+    step({ type: 'found', nodeId: 'a' })
+    expect([passTo(endMs - 1), typesOf(passTo(endMs))]).toEqual([[], ['write']])
+  },
+)
+
+test('lease machine - a grace ends when its worker says so, and not with a link', () => {
+  const { machine, ask, step } = leader({ record: { ...NO_LEASES, graced: ['a', 'gone'] } })
+  for (const type of ['found', 'allFound', 'linked']) step({ type, nodeId: 'a' })
+  expect(ask('a', true)).toMatchObject([{ record: { graced: ['a'] } }])
+  ask('a', false)
+  expect(machine.hasGrace('a')).toBe(false)
+})
+
+test('lease machine - a request that crosses the grace does not end it', () => {
+  const { machine, ask, step } = leader()
+  step({ type: 'linked', nodeId: 'a' })
+  expect(step({ type: 'stopping', graced: ['a'], recordedTerm: '1.1' })).toMatchObject([
+    { record: { graced: ['a'], recordedTerm: '1.1' } },
+  ])
+  ask('a', false)
+  expect(step({ type: 'written' })).toEqual([{ type: 'grace', nodeIds: ['a'] }])
+  expect(machine.hasGrace('a')).toBe(true)
+})
