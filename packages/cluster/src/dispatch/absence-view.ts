@@ -1,10 +1,12 @@
-// Tells people about absent workers. It only reads: `Absences` and `Leases` make the decisions.
-
-import type { Clock } from '@conclave/core'
+import { formatEndpoint, type Clock, type Logger, type Timer } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
-import type { DispatchMachine } from './dispatch-machine.ts'
+import { absenceAt, type UnreachableWorker, type WorkerAbsence } from '../members/unreachable-workers.ts'
+import { supposedTenure, type Holdings, type Tenure } from './holdings.ts'
 import type { Leases } from './leases.ts'
 import type { WorkerLinks } from './worker-links.ts'
+
+/** A thousand workers may go and return one by one, so the changes of this time are published together. */
+const PUBLISH_MS = 50
 
 /** Like `WorkerAbsence`, without a clock. */
 export interface Absence {
@@ -13,65 +15,93 @@ export interface Absence {
   readonly movesInMs: number | undefined
 }
 
-/** What decides how long a task stays with an absent worker. Without a queue, the task belongs to a job. */
-export interface Tenure {
-  readonly queue: string | undefined
-  readonly isExclusive: boolean
-  readonly outlastsLease: boolean
-  /** Whether the log names the worker. Otherwise, a new leader only supposes that the worker has the task. */
-  readonly isKnown: boolean
+export interface AbsenceSources {
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly holdings: Holdings
+  readonly links: Pick<WorkerLinks, 'outageOf'>
+  readonly leases: Pick<Leases, 'holders' | 'endsAtMsOf'>
+  readonly publish: (workers: readonly UnreachableWorker[], absences: readonly WorkerAbsence[]) => void
 }
 
 /** What the queues ask about absent workers. */
-export interface QueueAbsences extends Pick<AbsenceView, 'ofTask' | 'ofReservations'> {
-  /** Whether any worker is absent. */
-  exist(): boolean
-  /** The absent workers that have tasks of this queue. */
-  ofQueue(queue: string): readonly Absence[]
-}
+export type QueueAbsences = Pick<AbsenceView, 'ofTask' | 'ofQueue' | 'ofReservations'>
 
-export interface AbsenceSources {
-  readonly clock: Clock
-  readonly machine: Pick<DispatchMachine<never>, 'tenuresOf' | 'tenureOfTask' | 'hidersOf'>
-  readonly links: Pick<WorkerLinks, 'outageOf'>
-  readonly leases: Pick<Leases, 'holders' | 'endsAtMsOf'>
-}
-
+/** Tells people about absent workers. It decides nothing: `Absences` and `Leases` do. */
 export class AbsenceView {
   readonly #sources: AbsenceSources
+  #unreachable: readonly UnreachableWorker[] = []
+  #logged: ReadonlySet<string> = new Set()
+  #timer: Timer | undefined
+  /** A list asks for each of its tasks, so one look at the workers serves the whole callback. */
+  #tenures: ReadonlyMap<string, readonly Tenure[]> | undefined
 
   constructor(sources: AbsenceSources) {
     this.#sources = sources
   }
 
-  /** It names the time at which the node's last task moves. */
-  ofNode(nodeId: string): Absence | undefined {
-    return this.#absenceOf(nodeId, () => this.#sources.machine.tenuresOf(nodeId))
+  onUnreachable(workers: readonly UnreachableWorker[]): void {
+    this.#unreachable = workers
+    this.#timer ??= this.#sources.clock.setTimer(PUBLISH_MS, () => this.#publish())
   }
 
-  ofTask(backlogId: string, index: number): Absence | undefined {
-    const found = this.#sources.machine.tenureOfTask(backlogId, index)
-    return found && this.#absenceOf(found.workerId, () => [found.tenure])
+  ofTask(backlogId: string, ticket: number): Absence | undefined {
+    const { holdings } = this.#sources
+    // Finding the worker of a task costs time in a large cluster.
+    const holder = this.#unreachable.length === 0 ? undefined : holdings.holderOf(backlogId, ticket)
+    return holder && this.#absenceOf(holder.workerId, [holdings.tenureOf(backlogId, ticket)])
   }
 
-  /** It names the time at which the node's last task of this queue moves. Absent if the node has no such task. */
-  inQueue(nodeId: string, queue: string): Absence | undefined {
-    const tenures = this.#sources.machine
-      .tenuresOf(nodeId)
-      .filter(each => each.isKnown && each.queue === queue)
-    return tenures.length === 0 ? undefined : this.#absenceOf(nodeId, () => tenures)
+  /** The absent workers that have tasks of this queue, each with the time at which its last such task moves. */
+  ofQueue(queue: string): Absence[] {
+    if (this.#unreachable.length === 0) return []
+    if (this.#tenures === undefined) queueMicrotask(() => (this.#tenures = undefined))
+    return [...(this.#tenures ??= this.#findTenures())].flatMap(([nodeId, all]) => {
+      const tenures = all.filter(each => each.isKnown && each.queue === queue)
+      return tenures.length === 0 ? [] : (this.#absenceOf(nodeId, tenures) ?? [])
+    })
   }
 
   /** The worker for which the reserved tasks of this queue wait longest. */
   ofReservations(queue: string): Absence | undefined {
-    const tenure: Tenure = { queue, isExclusive: true, outlastsLease: false, isKnown: false }
-    return this.#sources.machine
-      .hidersOf(queue)
-      .flatMap(nodeId => this.#absenceOf(nodeId, () => [tenure]) ?? [])
+    return this.#sources.holdings
+      .absenteesOf(queue)
+      .flatMap(nodeId => this.#absenceOf(nodeId, [supposedTenure(queue)]) ?? [])
       .sort((a, b) => b.movesInMs! - a.movesInMs!)[0]
   }
 
-  #absenceOf(workerId: string, tenuresOf: () => readonly Tenure[]): Absence | undefined {
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  #findTenures(): ReadonlyMap<string, readonly Tenure[]> {
+    return this.#sources.holdings.tenuresOf(this.#unreachable.map(({ workerId }) => workerId))
+  }
+
+  #publish(): void {
+    const { clock, publish } = this.#sources
+    const tenures = this.#findTenures()
+    const absences = this.#unreachable.flatMap(worker => {
+      const absence = this.#absenceOf(worker.workerId, tenures.get(worker.workerId)!)
+      if (absence === undefined) return []
+      const timed = absenceAt(clock.wallMs(), absence)
+      if (!this.#logged.has(worker.workerId)) this.#log(worker, timed)
+      return timed
+    })
+    this.#timer = undefined
+    this.#logged = new Set(tenures.keys())
+    publish(this.#unreachable, absences)
+  }
+
+  #log({ workerId, endpoint, reason }: UnreachableWorker, { sinceMs, movesAtMs }: WorkerAbsence): void {
+    const { logger } = this.#sources
+    const workMovesAt = movesAtMs === undefined ? undefined : new Date(movesAtMs).toISOString()
+    const fields = { workerId, reason, since: new Date(sinceMs).toISOString(), workMovesAt }
+    if (endpoint.port === 0) logger.log('warn', 'a worker is absent', fields)
+    else logger.log('warn', 'a worker cannot be reached', { ...fields, address: formatEndpoint(endpoint) })
+  }
+
+  #absenceOf(workerId: string, tenures: readonly Tenure[]): Absence | undefined {
     const { clock, links, leases } = this.#sources
     const nodeId = nodeIdOf(workerId)
     const outage = links.outageOf(nodeId)
@@ -80,7 +110,7 @@ export class AbsenceView {
     const sinceMs = leases.holders.heardAtMsOf(nodeId) ?? outage.sinceMs
     const sessionEndsAtMs = sinceMs + outage.sessionTimeoutMs
     let movesAtMs = -Infinity
-    for (const { queue, isExclusive, outlastsLease, isKnown } of tenuresOf()) {
+    for (const { queue, isExclusive, outlastsLease, isKnown } of tenures) {
       const hasGrace = isKnown && queue !== undefined && leases.holders.hasGrace(nodeId)
       const leaseEndsAtMs = leases.endsAtMsOf(nodeId, queue) ?? Infinity
       // Other tasks move as soon as the link has ended and a worker can take them.

@@ -1,17 +1,17 @@
 import { assert, type Machine } from '@conclave/core'
-import { nodeIdOf, type BegunItem } from '../link/messages.ts'
+import type { BegunItem } from '../link/messages.ts'
 import type { Begun } from '../znodes/segment.ts'
 import { isInterrupted } from '../tasks/outcome.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
-import type { Tenure } from './absence-view.ts'
-import { Absences, mayHaveTasksOf, type AbsencePorts } from './absences.ts'
+import { Absences, type AbsencePorts } from './absences.ts'
 import { Agenda, type Entry } from './agenda.ts'
 import { SELF_AFTER_MS, stallOf } from './assignment.ts'
-import type { Backlog, Holder, Item, Reporter } from './backlog.ts'
+import type { Backlog, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { ownWorkerFor } from './foresight.ts'
 import { GroupCommit, type Confirmation } from './group-commit.ts'
-import { guessStarts, holdsQueued } from './held-tasks.ts'
+import { guessStarts } from './held-tasks.ts'
+import { Holdings } from './holdings.ts'
 import { Recalls, recallStrictly } from './recalls.ts'
 import { asksForName, followRename } from './renames.ts'
 import { WorkerTable } from './worker-table.ts'
@@ -42,6 +42,7 @@ export interface DispatchState {
 
 /** Decides which worker gets a task, when results are recorded, and what happens to the tasks of a dead worker. */
 export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, DispatchEffect<Write>> {
+  readonly holdings: Holdings
   readonly #agenda: Agenda = new Agenda(backlogId => this.#commits.update(backlogId))
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
   readonly #table = new WorkerTable()
@@ -62,6 +63,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       isStandIn,
       onSpared: (worker, backlog) => this.#shortenBegun(worker, backlog),
     })
+    this.holdings = new Holdings(this.#agenda, this.#table, this.#absences)
     this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
   }
 
@@ -108,37 +110,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   begin(workerId: string, [backlogId, index, agoMs]: BegunItem): void {
     if (this.#table.workers.get(workerId)?.begin(backlogId, index) === true)
       this.#agenda.peek(backlogId)?.backlog.begin?.(index, agoMs)
-  }
-
-  /** See `Absences.mayHideTasks`. */
-  get mayHideTasks(): boolean {
-    return this.#absences.mayHideTasks()
-  }
-
-  /** Whether an earlier leader has recorded a task with one attempt for this node. */
-  hasRecordOfOneAttempt(nodeId: string): boolean {
-    return this.#agenda
-      .all()
-      .some(
-        ({ backlog, begunBy }) => backlog.spec.hasOneAttempt && [...begunBy].map(nodeIdOf).includes(nodeId),
-      )
-  }
-
-  /** The queued tasks of all workers. */
-  queuedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
-    return [...this.#table.workers.values()].flatMap(worker =>
-      [...worker.inFlight].flatMap(({ spec }) =>
-        spec.queue === undefined ? [] : { backlogId: spec.id, begun: worker.begunOf(spec.id) },
-      ),
-    )
-  }
-
-  /** The workers that may have begun queued tasks since their last report. */
-  get unreported(): string[] {
-    const workers = [...this.#table.workers.values()]
-    return workers.flatMap(each =>
-      each.linked && each.reportsStarts && holdsQueued(each) ? each.workerId : [],
-    )
   }
 
   /**
@@ -510,47 +481,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const worker of this.#table.workers.values()) worker.validate()
   }
 
-  holds(workerId: string, backlogId: string, index: number): boolean {
-    return this.#table.workers.get(workerId)?.has(backlogId, index) === true
-  }
-
-  holderOf(backlogId: string, index: number): Holder | undefined {
-    const worker = [...this.#table.workers.values()].find(each => each.has(backlogId, index))
-    return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
-  }
-
-  /** The nodes that may have tasks of this queue from an earlier leader. */
-  hidersOf(queue: string): string[] {
-    return [...this.#absences.absentees].flatMap(([nodeId, each]) =>
-      mayHaveTasksOf(each, queue) ? nodeId : [],
-    )
-  }
-
-  tenureOfTask(
-    backlogId: string,
-    index: number,
-  ): { readonly workerId: string; readonly tenure: Tenure } | undefined {
-    const { workerId } = this.holderOf(backlogId, index) ?? {}
-    const backlog = this.#agenda.peek(backlogId)?.backlog
-    return workerId === undefined || backlog === undefined
-      ? undefined
-      : { workerId, tenure: tenureOf(backlog, [index, 1]) }
-  }
-
-  tenuresOf(nodeId: string): Tenure[] {
-    const known = this.#table.neighboursOf(nodeId).flatMap(({ inFlight }) =>
-      [...inFlight].flatMap(({ spec, attempts }) => {
-        const backlog = this.#agenda.peek(spec.id)?.backlog
-        return backlog === undefined ? [] : attempts.items().map(item => tenureOf(backlog, item))
-      }),
-    )
-    const absentee = this.#absences.absentees.get(nodeId)
-    const queues = absentee === undefined ? [] : (absentee.onlyQueues ?? [undefined])
-    return known.concat(
-      queues.map(queue => ({ queue, isExclusive: true, outlastsLease: false, isKnown: false })),
-    )
-  }
-
   /** With `ready`, the state leaves out the backlogs whose tasks cannot start now, and they cost nothing. */
   inspect(which: 'all' | 'ready' = 'all'): DispatchState {
     const { workers, health } = this.#table
@@ -576,11 +506,6 @@ type ReleaseOptions = Pick<
   Extract<DispatchEffect<never>, { readonly type: 'release' }>,
   'isLost' | 'awaitsCommit'
 >
-
-function tenureOf(backlog: Backlog, item: Item): Tenure {
-  const [isExclusive, outlastsLease] = [backlog.isExclusive(item), backlog.outlastsLease(item[0])]
-  return { queue: backlog.spec.queue, isExclusive, outlastsLease, isKnown: true }
-}
 
 function isQueued({ spec }: Backlog): true | undefined {
   return spec.queue !== undefined || undefined

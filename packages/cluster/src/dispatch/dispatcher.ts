@@ -1,5 +1,5 @@
-import { deferred, formatEndpoint, mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
-import { batchesOf, LinkError } from '../link/link.ts'
+import { mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
+import { LinkError } from '../link/link.ts'
 import {
   nodeIdOf,
   poolIdOf,
@@ -9,14 +9,14 @@ import {
   type WorkerIntroduction,
 } from '../link/messages.ts'
 import type { RegisteredWorker } from '../members/presence.ts'
-import { absenceAt, type UnreachableWorker, type WorkerAbsence } from '../members/unreachable-workers.ts'
-import { servesQueue } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { TermTokens } from '../znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, Lapse, LinkedWorker } from './dispatch-events.ts'
-import { AbsenceView, type Absence } from './absence-view.ts'
+import { AbsenceView, type AbsenceSources } from './absence-view.ts'
+import { sendAssignment, type AssignPorts } from './assign-messages.ts'
 import type { Holder } from './backlog.ts'
 import { DispatchMachine, type DispatchPorts, type DispatchState } from './dispatch-machine.ts'
+import { InheritedWorkers } from './inherited-workers.ts'
 import { linkedNodeOf, linkedPoolOf, type Standing } from './introductions.ts'
 import { JournalMail } from './journal-mail.ts'
 import type { Leases } from './leases.ts'
@@ -56,7 +56,7 @@ export interface DispatcherOptions<Write> extends WorkerLinksOptions, DispatchPo
   readonly askForName?: (backlogId: string) => void
   /** See `JoinOptions.workWhileLeading`. Default `false`. */
   readonly workWhileLeading?: boolean | undefined
-  readonly onUnreachable: (workers: readonly UnreachableWorker[], absences: readonly WorkerAbsence[]) => void
+  readonly onUnreachable: AbsenceSources['publish']
 }
 
 /** Hands the tasks of backlogs to workers and has their results recorded, as the `DispatchMachine` decides. */
@@ -75,13 +75,9 @@ export class Dispatcher<Write> {
   )
 
   readonly #aborts: OpenAborts
-  readonly #found = deferred<void>()
-  /** The nodes that were in the registry at the start of the term, and have not linked since. */
-  readonly #missing = new Map<string, RegisteredWorker>()
-  /** The workers that are found now may have served an earlier leader. */
-  #isFindingWorkers = true
+  readonly #inherited = new InheritedWorkers()
+  readonly #assignPorts: AssignPorts
   #isRecorded = false
-  #unreachable: ReadonlySet<string> = new Set()
   #round: Timer | undefined
 
   constructor(options: DispatcherOptions<Write>) {
@@ -104,20 +100,24 @@ export class Dispatcher<Write> {
       onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
       onGone: workerId => this.#onGone(workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
-      onUnreachable: workers => this.#onUnreachable(workers),
+      onUnreachable: workers => this.absences.onUnreachable(workers),
     })
     this.absences = new AbsenceView({
       clock: options.platform.clock,
-      machine: this.#machine,
+      logger: options.logger,
+      holdings: this.#machine.holdings,
       links: this.#links,
       leases: options.leases,
+      publish: options.onUnreachable,
     })
+    this.#assignPorts = {
+      tokens: options.tokens,
+      submittedAtMsOf: backlogId => options.store.submittedAtMsOf(backlogId),
+      send: (workerId, message, lines) => this.#links.send(workerId, message, lines),
+    }
     this.#aborts = new OpenAborts({
-      missingNodes: async queue => {
-        await this.#found.promise
-        return [...this.#missing].flatMap(([nodeId, payload]) => (servesQueue(payload, queue) ? nodeId : []))
-      },
-      mayOutlastLease: nodeId => this.#machine.hasRecordOfOneAttempt(nodeId),
+      missingNodes: queue => this.#inherited.missingOf(queue),
+      mayOutlastLease: nodeId => this.#machine.holdings.hasRecordOfOneAttempt(nodeId),
       isGone: nodeId => this.#links.isGone(nodeId),
       linkOf: nodeId => this.#linkIds.get(nodeId),
       ask: (nodeId, holder) => this.#tellAbort(nodeId, holder),
@@ -138,21 +138,19 @@ export class Dispatcher<Write> {
   /** Add workers only after `start`, because a worker drops the tasks of unknown backlogs. */
   addWorker(workerId: string, endpoint: Endpoint, registered?: RegisteredWorker): void {
     const { leases } = this.#options
-    const isInherited = this.#isFindingWorkers && registered !== undefined
-    if (isInherited) this.#missing.set(workerId, registered)
+    const isInherited = this.#inherited.add(workerId, registered)
     if (registered?.presence.holdsLease !== true) leases.step({ type: 'left', nodeId: workerId })
     else if (isInherited) leases.step({ type: 'found', nodeId: workerId })
-    const mayHaveTasks = isInherited && !this.#isRecorded && registered.presence.isLeader !== true
+    const mayHaveTasks = isInherited && !this.#isRecorded && registered?.presence.isLeader !== true
     this.step({ type: 'workerFound', workerId, payload: mayHaveTasks ? registered : undefined })
     this.#links.add(workerId, endpoint, registered?.presence)
   }
 
   /** The workers of the registry are added. Until now, no task was assigned. */
   foundAllWorkers(): void {
-    this.#isFindingWorkers = false
+    this.#inherited.foundAll()
     this.#options.leases.step({ type: 'allFound' })
     this.step({ type: 'registryRead', isRecorded: this.#isRecorded })
-    this.#found.resolve()
   }
 
   removeWorker(workerId: string): void {
@@ -160,7 +158,7 @@ export class Dispatcher<Write> {
   }
 
   onLapse(nodeId: string, lapse: Lapse): void {
-    this.#options.logger.log('warn', 'the lease of a worker has ended', { workerId: nodeId, ...lapse })
+    this.#options.logger.log('warn', 'the lease of a worker has ended', { workerId: nodeId })
     this.#links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
     this.#aborts.onChange(nodeId, lapse)
@@ -171,15 +169,6 @@ export class Dispatcher<Write> {
     this.#links.tellUnreachable()
   }
 
-  get hasAbsences(): boolean {
-    return this.#unreachable.size > 0
-  }
-
-  /** The absent workers that have tasks of this queue. */
-  absencesIn(queue: string): Absence[] {
-    return [...this.#unreachable].flatMap(nodeId => this.absences.inQueue(nodeId, queue) ?? [])
-  }
-
   /**
    * Stops assigning, and records the queued tasks that each worker has begun. Resolves to the nodes that have such tasks and have
    * answered, and to whether the records are complete.
@@ -188,11 +177,11 @@ export class Dispatcher<Write> {
     this.step({ type: 'stopping' })
     this.step({
       type: 'backlogsRestricted',
-      backlogIds: [...new Set(this.#machine.queuedTasks().map(each => each.backlogId))],
+      backlogIds: [...new Set(this.#machine.holdings.queuedTasks().map(each => each.backlogId))],
     })
     await this.#recalls.confirmed(REPORT_MS)
-    const lists = this.#machine.queuedTasks()
-    const isComplete = !this.#machine.mayHideTasks
+    const lists = this.#machine.holdings.queuedTasks()
+    const isComplete = this.#machine.holdings.areKnown
     const answering = lists.flatMap(({ begun: { workerId } }) =>
       this.#linkIds.has(workerId) && !this.#recalls.isOpen(workerId) ? nodeIdOf(workerId) : [],
     )
@@ -216,7 +205,7 @@ export class Dispatcher<Write> {
 
   /** Resolves when the workers have said which queued tasks they have begun. */
   askForStarts(): Promise<void> {
-    for (const workerId of this.#machine.unreported)
+    for (const workerId of this.#machine.holdings.unreported)
       if (this.#recalls.silentMs(workerId) < REPORT_MS)
         this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
     return this.#recalls.confirmed(REPORT_MS)
@@ -227,7 +216,7 @@ export class Dispatcher<Write> {
   }
 
   get isFindingWorkers(): boolean {
-    return this.#isFindingWorkers
+    return this.#inherited.isFinding
   }
 
   /** See `OpenAborts`. */
@@ -241,7 +230,7 @@ export class Dispatcher<Write> {
   }
 
   holderOf(backlogId: string, index: number): Holder | undefined {
-    return this.#machine.holderOf(backlogId, index)
+    return this.#machine.holdings.holderOf(backlogId, index)
   }
 
   inspect(which?: 'all' | 'ready'): DispatchState {
@@ -253,6 +242,7 @@ export class Dispatcher<Write> {
     this.#runner.close()
     this.#recalls.close()
     this.#links.close()
+    this.absences.close()
     this.#options.leases.close()
   }
 
@@ -264,26 +254,8 @@ export class Dispatcher<Write> {
     this.step({ type, workerId })
   }
 
-  #onUnreachable(workers: readonly UnreachableWorker[]): void {
-    const { platform, logger, onUnreachable } = this.#options
-    const wallMs = platform.clock.wallMs()
-    const absences = workers.map(({ workerId }) => absenceAt(wallMs, this.absences.ofNode(workerId)!))
-    for (const [at, { workerId, endpoint, reason }] of workers.entries()) {
-      if (this.#unreachable.has(workerId)) continue
-      const { sinceMs, movesAtMs } = absences[at]!
-      const [since, workMovesAt] = [sinceMs, movesAtMs].map(ms =>
-        ms === undefined ? ms : new Date(ms).toISOString(),
-      )
-      const fields = { workerId, reason, since, workMovesAt }
-      if (endpoint.port === 0) logger.log('warn', 'a worker is absent', fields)
-      else logger.log('warn', 'a worker cannot be reached', { ...fields, address: formatEndpoint(endpoint) })
-    }
-    this.#unreachable = new Set(workers.map(({ workerId }) => workerId))
-    onUnreachable(workers, absences)
-  }
-
   #onGone(nodeId: string): void {
-    this.#missing.delete(nodeId)
+    this.#inherited.remove(nodeId)
     this.#options.leases.step({ type: 'left', nodeId })
     this.#lose('workerGone', nodeId)
     this.#aborts.onChange(nodeId)
@@ -308,7 +280,7 @@ export class Dispatcher<Write> {
     const { leaderId, workWhileLeading, leases } = this.#options
     const isSelf = nodeId === leaderId
     // A node that has registered during this term had lost its session, if it has tasks.
-    const wasGivenUp = !isSelf && (!this.#missing.has(nodeId) || leases.holders.wasGivenUp(nodeId))
+    const wasGivenUp = !isSelf && (!this.#inherited.isMissing(nodeId) || leases.holders.wasGivenUp(nodeId))
     return { isSelf, isReserve: isSelf && workWhileLeading !== true, wasGivenUp }
   }
 
@@ -325,7 +297,7 @@ export class Dispatcher<Write> {
       held: present(poolIdOf(nodeId, pool.name), pool.held),
     }))
     const node = linkedNodeOf(nodeId, { ...introduction, held, pools }, this.#standingOf(nodeId))
-    this.#missing.delete(nodeId)
+    this.#inherited.remove(nodeId)
     this.#options.leases.step({ type: introduction.holdsLease === true ? 'linked' : 'left', nodeId })
     this.#link(node, node.pools!)
     this.#aborts.onChange(nodeId)
@@ -368,7 +340,7 @@ export class Dispatcher<Write> {
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
     if (message.type === 'steps' || message.type === 'progress') {
       for (const [i, index] of message.items.entries()) {
-        if (!this.#machine.holds(workerId, message.jobId, index)) continue
+        if (!this.#machine.holdings.holds(workerId, message.jobId, index)) continue
         this.#machine.begin(workerId, [message.jobId, index, 0])
         if (message.type === 'progress') this.#options.onProgress(index, lines[i]!)
         else this.#options.onSteps(workerId, index, lines[i]!)
@@ -479,49 +451,12 @@ export class Dispatcher<Write> {
       spec.id,
       mapPacked(items, ([index]) => index),
     )
-    const send = (lines: readonly string[]): void => this.#sendAssignment(assignment, lines)
+    const send = (lines: readonly string[]): void => sendAssignment(this.#assignPorts, assignment, lines)
     if (begun === undefined)
       return inputs instanceof Promise
         ? this.#outbox.postWhen(workerId, inputs, send)
         : this.#outbox.post(workerId, () => send(inputs))
     const ready = Promise.all([inputs, begun && store.keepBegun(spec.id, begun)])
     this.#outbox.postWhen(workerId, ready, ([lines]) => send(lines))
-  }
-
-  #sendAssignment(assignment: Assignment, inputs: readonly string[]): void {
-    const { workerId, spec, timeoutMs, priority, fencingToken = 0n, items } = assignment
-    const { isLent, isLazy, isPaced, interleaving } = assignment
-    const { id: jobId, queue, task } = spec
-    const { tokens, store } = this.#options
-    const token = tokens.after(fencingToken)
-    let start = 0
-    for (const lines of batchesOf(inputs, input => input.length)) {
-      const batch = items.slice(start, (start += lines.length))
-      this.#links.send(
-        workerId,
-        {
-          type: 'assign',
-          jobId,
-          queue,
-          task,
-          attempts: spec.attempts,
-          timeoutMs,
-          priority,
-          submittedAtMs: store.submittedAtMsOf(jobId),
-          fencingToken: token > tokens.first ? String(token) : undefined,
-          isLent,
-          isLazy,
-          isPaced,
-          isAtMostOnce: spec.hasOneAttempt || undefined,
-          isLimited: assignment.isLimited,
-          interleaving: interleaving && {
-            ...interleaving,
-            sequence: interleaving.sequence.slice(start - lines.length, start),
-          },
-          items: batch,
-        },
-        lines,
-      )
-    }
   }
 }

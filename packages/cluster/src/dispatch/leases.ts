@@ -52,6 +52,7 @@ export class Leases {
   readonly #options: LeasesOptions
   readonly #handler: LeasesHandler
   readonly #officeAtMs: number
+  readonly #term: string
   readonly #renewals = new Map<string, Renewals>()
   readonly #announced = deferred<void>()
   /** The queues whose lease is too long, with that lease. */
@@ -64,6 +65,7 @@ export class Leases {
   constructor(options: LeasesOptions, handler: LeasesHandler) {
     this.#options = options
     this.#handler = handler
+    this.#term = String(options.lease.fencingToken)
     this.#officeAtMs = options.platform.clock.nowMs()
   }
 
@@ -87,7 +89,7 @@ export class Leases {
     const leaseMs = this.#options.leaseMs ?? this.#record?.terms.leaseMs ?? DEFAULT_LEASE_MS
     this.#machine = new LeaseMachine({
       record: this.#record,
-      memory: leaseMemory ?? { id: String(lease.fencingToken), heardAtMs: new Map() },
+      memory: leaseMemory ?? { id: this.#term, heardAtMs: new Map() },
       officeAtMs: this.#officeAtMs,
       wanted: () => this.#termsOf(leaseMs),
       isInOffice: () => nodeId === HUB_NODE_ID && lease.isHeld(),
@@ -128,7 +130,7 @@ export class Leases {
     if (expected === undefined) return undefined
     const renewals: Renewals = { cancel: expected.cancel }
     this.#renewals.set(nodeId, renewals)
-    return { ticket: expected.ticket, leaseMs: this.#machine.offeredMs }
+    return { ticket: expected.ticket, term: this.#term, leaseMs: this.#machine.offeredMs }
   }
 
   withdraw(nodeId: string): void {
@@ -173,11 +175,13 @@ export class Leases {
   }
 
   #onRequest(nodeId: string, header: unknown): void {
-    const { type, sentAt, hasGrace } = header as LeaseRequest
+    const request = header as LeaseRequest
+    const { type, term, sentAt, hasGrace } = request
     if (type !== 'renew' || sentAt.length !== 2 || !sentAt.every(Number.isFinite))
       throw new LinkError('a malformed renewal of a lease')
+    if (term !== this.#term) throw new LinkError('the renewal of a lease is meant for another leader')
     if (hasGrace) this.#renewals.get(nodeId)!.confirmed?.resolve()
-    this.#runner!.step({ type: 'asked', nodeId, request: { type, sentAt, hasGrace } })
+    this.#runner!.step({ type: 'asked', nodeId, request })
   }
 
   #perform(effect: LeaseEffect): void {

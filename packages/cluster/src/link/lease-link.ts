@@ -18,6 +18,7 @@ export class LeaseLink {
   readonly #link: Link
   readonly #clock: Clock
   readonly #handler: LeaseLinkHandler
+  readonly #term: string
   readonly #everyMs: number
   #timer: Timer | undefined
   #isClosed = false
@@ -25,6 +26,7 @@ export class LeaseLink {
   constructor(connection: Connection, clock: Clock, offer: LeaseOffer, handler: LeaseLinkHandler) {
     this.#clock = clock
     this.#handler = handler
+    this.#term = offer.term
     this.#everyMs = Math.min(offer.leaseMs / RENEWALS_PER_LEASE, MAX_RENEWAL_MS)
     this.#link = new Link(connection, clock, {
       onConnect: () => {
@@ -54,6 +56,7 @@ export class LeaseLink {
     this.#timer = clock.setTimer(this.#everyMs, () => this.#renew(), { unref: true })
     this.#link.send({
       type: 'renew',
+      term: this.#term,
       sentAt: [clock.nowMs(), clock.wallMs()],
       hasGrace: this.#handler.hasGrace(),
     } satisfies LeaseRequest)

@@ -7,6 +7,8 @@ export const DEFAULT_LEASE_MS = 15_000
 /** A leader offers a lease in its `hello`. The worker opens the link for the renewals with `dialed` and this ticket. */
 export interface LeaseOffer {
   readonly ticket: number
+  /** Names the leader's term. A hub may pass the link to the next leader, for which the ticket means something else. */
+  readonly term: string
   readonly leaseMs: number
 }
 
@@ -21,6 +23,8 @@ export type Moment = readonly [nowMs: number, wallMs: number]
 
 export interface LeaseRequest {
   readonly type: 'renew'
+  /** That of the offer. */
+  readonly term: string
   readonly sentAt: Moment
   /** The worker still relies on the grace of a hub that has stopped. */
   readonly hasGrace: boolean

@@ -1,4 +1,4 @@
-import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
+import { isRecord, parseJson, type Endpoint } from '@conclave/core'
 
 /** A worker from which the leader does not hear. It may be dead, frozen or cut off. Times are in milliseconds since 1970. */
 export interface WorkerAbsence {
@@ -70,5 +70,5 @@ export function unreachableIn(
 }
 
 function isAbsence(value: unknown): value is WorkerAbsence {
-  return isRecord(value) && isCount(value['sinceMs']) && isCount(value['movesAtMs'] ?? 0)
+  return isRecord(value) && [value['sinceMs'], value['movesAtMs'] ?? 0].every(Number.isSafeInteger)
 }

@@ -92,10 +92,9 @@ export class Leader {
         holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
         isFindingWorkers: () => dispatcher.isFindingWorkers,
         absences: {
-          exist: () => dispatcher.hasAbsences,
           ofTask: (backlogId, ticket) => dispatcher.absences.ofTask(backlogId, ticket),
           ofReservations: queue => dispatcher.absences.ofReservations(queue),
-          ofQueue: queue => dispatcher.absencesIn(queue),
+          ofQueue: queue => dispatcher.absences.ofQueue(queue),
         },
         stopped: attempt => dispatcher.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),

@@ -86,8 +86,8 @@ function mayBeLost({ losses = 0, maxLosses = 0 }: AttemptHistory): boolean {
 }
 
 /** Whether the task may run again if its worker dies during the present attempt. */
-export function mayRunAgain(policy: RetryPolicy, history: AttemptHistory = {}): boolean {
-  return (history.attempts ?? 0) + 1 < policy.attempts || mayBeLost(history)
+export function mayRunAgain(policy: RetryPolicy, history: AttemptHistory | undefined): boolean {
+  return (history?.attempts ?? 0) + 1 < policy.attempts || (history !== undefined && mayBeLost(history))
 }
 
 export function hasOneAttempt({ attempts }: RetryPolicy): boolean {

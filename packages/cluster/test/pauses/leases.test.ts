@@ -348,4 +348,18 @@ describe('leases - people', () => {
       await expect(task.result()).rejects.toMatchObject({ error: { name: 'WorkerLostError' } })
     }),
   )
+
+  test.for([5_000, 60_000])('get a worker back that they have wrongly declared dead for %i ms', awayMs =>
+    story(async ({ world, cluster, queue, w, told }) => {
+      const task = await queue.add('hang', null, { attempts: 1 })
+      await world.sleep(1_000)
+      w.freeze()
+      await world.sleep(awayMs)
+      await cluster.declareDead(w.worker.id)
+      await expect(task.result()).rejects.toMatchObject({ error: { name: 'WorkerLostError' } })
+      w.thaw()
+      expect(await (await queue.add('next', null, KEY)).result()).toBe('w 1')
+      expect(told).toContain('hang aborts on w')
+    }),
+  )
 })

@@ -99,10 +99,7 @@ export function waitsOfQueue(state: WaitsState, queue: QueueEntry, stats: QueueS
 /** Absent unless an absent worker has the task. */
 export function absenceOfTask(state: WaitsState, row: Row): WorkerAbsence | undefined {
   const { tasks, ports } = state
-  const { id } = tasks.kinds[row]!
-  // Finding the worker of a task costs time in a large cluster.
-  if (ports.absences === undefined || !ports.absences.exist()) return undefined
-  const absence = ports.absences.ofTask(id, tasks.tickets[row]!)
+  const absence = ports.absences?.ofTask(tasks.kinds[row]!.id, tasks.tickets[row]!)
   return absence && inServerTime(state, absence)
 }
 

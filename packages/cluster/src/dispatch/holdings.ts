@@ -1,0 +1,110 @@
+import { nodeIdOf } from '../link/messages.ts'
+import type { Begun } from '../znodes/segment.ts'
+import { mayHaveTasksOf, type Absences } from './absences.ts'
+import type { Agenda } from './agenda.ts'
+import type { Backlog, Holder, Item } from './backlog.ts'
+import { holdsQueued } from './held-tasks.ts'
+import type { WorkerTable } from './worker-table.ts'
+
+/** What decides how long a task stays with an absent worker. Without a queue, the task belongs to a job. */
+export interface Tenure {
+  readonly queue: string | undefined
+  readonly isExclusive: boolean
+  readonly outlastsLease: boolean
+  /** If `false`, a new leader only supposes that the worker has the task. */
+  readonly isKnown: boolean
+}
+
+/** Says which worker has which tasks. It only reads the state of the `DispatchMachine`. */
+export class Holdings {
+  readonly #agenda: Agenda
+  readonly #table: WorkerTable
+  readonly #absences: Absences
+
+  constructor(agenda: Agenda, table: WorkerTable, absences: Absences) {
+    this.#agenda = agenda
+    this.#table = table
+    this.#absences = absences
+  }
+
+  /** Whether the leader knows the tasks of all workers. */
+  get areKnown(): boolean {
+    return !this.#absences.mayHideTasks()
+  }
+
+  /** The workers that may have begun queued tasks since their last report. */
+  get unreported(): string[] {
+    const workers = [...this.#table.workers.values()]
+    return workers.flatMap(each =>
+      each.linked && each.reportsStarts && holdsQueued(each) ? each.workerId : [],
+    )
+  }
+
+  holds(workerId: string, backlogId: string, index: number): boolean {
+    return this.#table.workers.get(workerId)?.has(backlogId, index) === true
+  }
+
+  holderOf(backlogId: string, index: number): Holder | undefined {
+    const worker = [...this.#table.workers.values()].find(each => each.has(backlogId, index))
+    return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
+  }
+
+  /** The queued tasks of all workers. */
+  queuedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
+    return [...this.#table.workers.values()].flatMap(worker =>
+      [...worker.inFlight].flatMap(({ spec }) =>
+        spec.queue === undefined ? [] : { backlogId: spec.id, begun: worker.begunOf(spec.id) },
+      ),
+    )
+  }
+
+  /** Whether an earlier leader has recorded a task with one attempt for this node. */
+  hasRecordOfOneAttempt(nodeId: string): boolean {
+    return this.#agenda
+      .all()
+      .some(
+        ({ backlog, begunBy }) => backlog.spec.hasOneAttempt && [...begunBy].map(nodeIdOf).includes(nodeId),
+      )
+  }
+
+  /** The nodes that may have tasks of this queue from an earlier leader. */
+  absenteesOf(queue: string): string[] {
+    return [...this.#absences.absentees].flatMap(([nodeId, each]) =>
+      mayHaveTasksOf(each, queue) ? nodeId : [],
+    )
+  }
+
+  /** For a task of a queue that a worker has. */
+  tenureOf(backlogId: string, ticket: number): Tenure {
+    return tenureOf(this.#agenda.peek(backlogId)!.backlog, [ticket, 1])
+  }
+
+  /** For all tasks of each of these nodes. */
+  tenuresOf(nodeIds: Iterable<string>): Map<string, Tenure[]> {
+    const byNode = new Map<string, Tenure[]>()
+    for (const nodeId of nodeIds) {
+      const absentee = this.#absences.absentees.get(nodeId)
+      byNode.set(
+        nodeId,
+        absentee === undefined ? [] : (absentee.onlyQueues ?? [undefined]).map(supposedTenure),
+      )
+    }
+    for (const { nodeId, inFlight } of this.#table.workers.values())
+      for (const { spec, attempts } of byNode.has(nodeId) ? inFlight : []) {
+        const backlog = this.#agenda.peek(spec.id)?.backlog
+        if (backlog !== undefined)
+          byNode.get(nodeId)!.push(...attempts.items().map(item => tenureOf(backlog, item)))
+      }
+    return byNode
+  }
+}
+
+/** For the reserved tasks of a queue. Without a queue, for those with the shortest lease. */
+export function supposedTenure(queue: string | undefined): Tenure {
+  return { queue, isExclusive: true, outlastsLease: false, isKnown: false }
+}
+
+function tenureOf(backlog: Backlog, item: Item): Tenure {
+  const [isExclusive, outlastsLease] = [backlog.isExclusive(item), backlog.outlastsLease(item[0])]
+  return { queue: backlog.spec.queue, isExclusive, outlastsLease, isKnown: true }
+}

@@ -1,0 +1,40 @@
+import { deferred } from '@conclave/core'
+import type { RegisteredWorker } from '../members/presence.ts'
+import { servesQueue } from '../members/worker-payload.ts'
+
+/** The nodes that were in the registry at the start of a term. They may have served an earlier leader. */
+export class InheritedWorkers {
+  /** Set until the leader has read the registry. */
+  isFinding = true
+  /** Those that have not linked yet. Nodes before 0.5.0 publish too little to wait for them. */
+  readonly #missing = new Map<string, RegisteredWorker | undefined>()
+  readonly #found = deferred<void>()
+
+  /** Returns whether the node is inherited. */
+  add(nodeId: string, registered: RegisteredWorker | undefined): boolean {
+    if (this.isFinding) this.#missing.set(nodeId, registered)
+    return this.isFinding
+  }
+
+  foundAll(): void {
+    this.isFinding = false
+    this.#found.resolve()
+  }
+
+  isMissing(nodeId: string): boolean {
+    return this.#missing.has(nodeId)
+  }
+
+  /** The node has linked, or is gone. */
+  remove(nodeId: string): void {
+    this.#missing.delete(nodeId)
+  }
+
+  /** Resolves to the missing nodes that serve this queue. */
+  async missingOf(queue: string): Promise<string[]> {
+    await this.#found.promise
+    return [...this.#missing].flatMap(([nodeId, payload]) =>
+      payload !== undefined && servesQueue(payload, queue) ? nodeId : [],
+    )
+  }
+}
