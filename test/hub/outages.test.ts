@@ -99,6 +99,21 @@ test('hub - a worker that is cut off aborts its task before the next one of its 
   expect(await (await far.add('later')).result()).toBe('back')
 })
 
+test('hub - a worker whose secret is revoked aborts its task before the next one of its key begins', async () => {
+  await using scene = await hubScene({ workerTimeoutMs: 3_000 })
+  const [operator, revoked] = [await scene.connectAs('operate'), await scene.connect()]
+  const began = deferred<AbortSignal>()
+  const hang = (_, { signal }) => (began.resolve(signal), new Promise(() => {}))
+  ;(await revoked.queue('q').work({ hang })).on('error', () => {})
+  const queue = operator.queue('q')
+  await queue.add('hang', null, { attempts: 1, orderKey: 'k' })
+  const signal = await began.promise
+  await queue.work({ next: () => signal.aborted })
+  const next = await queue.add('next', null, { orderKey: 'k' })
+  await changeAccess(operator.zk, record => revokeSecret(record, 'app'))
+  expect(await next.result()).toBe(true)
+})
+
 async function blockedWorker(scene, options = {}) {
   const worker = await scene.worker(options)
   const queue = (await scene.connect()).queue('q')

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { assignments, Driver, job, results } from '../support/dispatch-driver.ts'
+import { assignments, Driver, job, results, writes } from '../support/dispatch-driver.ts'
 import { LeaderRig } from '../support/leader-rig.ts'
 
 const COUNT = 300
@@ -87,3 +87,20 @@ test('one attempt - a returned task leaves the record before its worker may forg
     { type: 'release', indexes: [0] },
   ])
 })
+
+test.each([
+  ['an elected leader', {}, false, 1],
+  ['a leader that still reads the registry', {}, true, 0],
+  ['a stand-in', { isStandIn: true }, false, 0],
+])(
+  'one attempt - only a fact fails the task of an unregistered worker: %s',
+  (_who, ports, isReading, failed) => {
+    const driver = new Driver(ports)
+    const begun = [{ workerId: 'former', incarnation: 'first', items: [[0, 1]] as const }]
+    driver.load(job('j', 1, { options: { attempts: 1 }, isInherited: true, begun }))
+    driver.step({ type: 'registryAwaited' })
+    driver.link('w')
+    if (!isReading) driver.step({ type: 'registryRead', isRecorded: false })
+    expect(writes([...driver.tick(5_000), ...driver.tick(5_000)])).toHaveLength(failed)
+  },
+)

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { deferred } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { MAX_LAPSES } from '../../src/tasks/retry-rules.ts'
 import { withHub, type HubWorld, type HubWorldOptions } from '../support/pauses/hub/hub-world.ts'
@@ -146,6 +148,36 @@ describe('leases - an absent worker', () => {
       expect(told).toEqual(['hang aborts on w', 'next begins on rival'])
     }),
   )
+
+  test('frees no key with a late result while the next worker is absent too', () =>
+    story(async ({ world, queue, w, told, addWorker }) => {
+      const ends = deferred()
+      await w.queue().work({ slow: () => ends.promise })
+      await w.worker.close()
+      await queue.add('slow', null, KEY)
+      const next = await queue.add('next', null, KEY)
+      await world.sleep(1_000)
+      w.cutOff()
+      ends.resolve()
+      await (world.hub.crash(), world.hub.start())
+      const second = await world.connect('second')
+      const hang = (_, { signal }) => {
+        told.push('slow begins on second')
+        return once(signal, 'abort').then(() => told.push('slow aborts on second'))
+      }
+      await second.queue().work({ slow: hang })
+      await world.until(() => told.length > 0)
+      second.cutOff()
+      await (world.hub.crash(), world.hub.start())
+      w.reconnect()
+      await addWorker('rival')
+      await next.result()
+      expect(told.filter(line => line !== 'slow begins on rival')).toEqual([
+        'slow begins on second',
+        'slow aborts on second',
+        'next begins on rival',
+      ])
+    }))
 
   test('is not awaited by a later leader once it was given up', () =>
     story(async ({ world, queue, w, hang, secondsFor }) => {

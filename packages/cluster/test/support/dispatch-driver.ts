@@ -39,10 +39,14 @@ export function job(
 
 /** A machine with a clock, which checks itself after each step. */
 export class Driver {
-  readonly machine = new DispatchMachine<JobWrite>()
+  readonly machine: DispatchMachine<JobWrite>
   readonly #backlogs = new Map<string, JobBacklog>()
   nowMs = 0
   isChecking = true
+
+  constructor(ports = {}) {
+    this.machine = new DispatchMachine(ports)
+  }
 
   step(event: Event): readonly Effect[] {
     const effects = this.machine.step({ ...event, nowMs: this.nowMs })
