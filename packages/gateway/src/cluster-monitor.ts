@@ -107,12 +107,17 @@ export class ClusterMonitor {
     const { hasControls, hasLessons } = this.#handler
     const view = this.#model.view(this.#clock.wallMs())
     const { workers = [], versionProblems = [], damage } = this.#observer?.status ?? {}
-    const unreachable = workers.flatMap(({ nodeId, unreachable: reason }) =>
-      reason === undefined ? [] : { nodeId, reason },
+    const unreachable = workers.flatMap(({ nodeId, unreachable: reason, absence, port }) =>
+      reason === undefined ? [] : { nodeId, reason, absence, hasPort: port !== 0 },
     )
+    const absentWorkers = workers.flatMap(({ absence, host, pid }) =>
+      absence === undefined ? [] : { ...absence, host, pid },
+    )
+    const absences = new Map(unreachable.map(({ nodeId, absence }) => [nodeId, absence]))
+    const nodes = view.nodes.map(node => ({ ...node, absence: absences.get(node.id) }))
     const probed = { ...this.#serverFacts.current, queues: this.#queues.result }
     const troubles = findTroubles({ ...view, ...probed, unreachable, versionProblems, damage })
-    return { ...view, hasControls, hasLessons, troubles }
+    return { ...view, nodes, absentWorkers, hasControls, hasLessons, troubles }
   }
 
   #changed(apply: (nowMs: number) => void): void {

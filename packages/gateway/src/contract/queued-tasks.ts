@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { Absence } from './absence.ts'
 import { JobOptions } from './jobs.ts'
 import { milliseconds, optional, time, whole } from './quantities.ts'
 import { Waits } from './queues.ts'
@@ -154,6 +155,7 @@ export const QueuedTaskDetails = z
     dueAtMs: TimeMs.optional().describe('When a delayed task may start, or a dead letter is removed.'),
     endedAtMs: TimeMs.optional(),
     waits: Waits.describe('Why a waiting or delayed task has not begun.'),
+    absence: Absence.optional().describe('Set if the worker of a running task is absent.'),
     orderKey: z.string().optional(),
     debounceKey: z.string().optional(),
     key: z.string().optional(),

@@ -1,5 +1,6 @@
 import { DURATION_BOUNDS_MS, QUEUE_WAIT_REASONS } from '@conclave/cluster'
 import { z } from 'zod'
+import { Absence } from './absence.ts'
 import { milliseconds, whole } from './quantities.ts'
 
 const Count = z.int().min(0)
@@ -14,6 +15,8 @@ const SETTINGS = {
   rateLimit: 'How many tasks of the queue may start in a period.',
   keyConcurrency: 'How many tasks with the same `key` may run at a time.',
   keyRateLimit: 'How many tasks with the same `key` may start in a period.',
+  leaseMs:
+    "How long an absent worker of a hub keeps the queue's running tasks, if the hub's lease is shorter.",
   maxBytes: 'The queue is full when its tasks, dead letters and remembered dedup keys have this size.',
   retentionMs: 'How long the outcome of a task can be read: 0, or at least a second.',
   deadLetterMs: 'How long a dead letter stays. With 0, a failure is an outcome like any other.',
@@ -31,6 +34,7 @@ export const QueueSettingsDetails = z.object({
   rateLimit: RateLimit.optional().describe(SETTINGS.rateLimit),
   keyConcurrency: Count.optional().describe(SETTINGS.keyConcurrency),
   keyRateLimit: RateLimit.optional().describe(SETTINGS.keyRateLimit),
+  leaseMs: Count.optional().describe(SETTINGS.leaseMs),
   maxBytes: Count.describe(SETTINGS.maxBytes),
   retentionMs: Count.describe(SETTINGS.retentionMs),
   deadLetterMs: Count.describe(SETTINGS.deadLetterMs),
@@ -49,6 +53,7 @@ export const SettingChanges = z
     rateLimit: NewRateLimit.nullish().describe(SETTINGS.rateLimit),
     keyConcurrency: whole(1).nullish().describe(SETTINGS.keyConcurrency),
     keyRateLimit: NewRateLimit.nullish().describe(SETTINGS.keyRateLimit),
+    leaseMs: milliseconds(1).nullish().describe(SETTINGS.leaseMs),
     maxBytes: whole(1).nullish().describe(SETTINGS.maxBytes),
     retentionMs: milliseconds(0).nullish().describe(SETTINGS.retentionMs),
     deadLetterMs: milliseconds(0).nullish().describe(SETTINGS.deadLetterMs),
@@ -91,6 +96,7 @@ export const Waits = z
       untilMs: z.number().optional().describe("When the wait ends, by the servers' clock, if that is known."),
       key: z.string().optional().describe('Set if only the tasks with this key wait.'),
       taskId: z.string().optional().describe('The earlier task that must end first.'),
+      absence: Absence.optional().describe('The worker of the reason `absentWorker`.'),
     }),
   )
   .readonly()

@@ -9,7 +9,15 @@ export const AttemptDetails = z.object({
   attempt: z.int().describe('A recorded step, and a retry of a dead letter, begin the count again.'),
   state: z
     .enum(['running', 'succeeded', 'failed', 'lost', 'postponed', 'parked', 'cancelled'])
-    .describe('`lost`: its worker has died. `postponed`: it has thrown `RetryLaterError`.'),
+    .describe(
+      '`lost`: its worker has died, closed or been cut off. `postponed`: it has thrown `RetryLaterError`.',
+    ),
+  isInterrupted: z
+    .boolean()
+    .optional()
+    .describe(
+      'Set if the worker has aborted a lost attempt, as in a deployment. The attempt has not counted.',
+    ),
   startedAtMs: TimeMs.optional(),
   endedAtMs: TimeMs.optional(),
   workerId: z

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { Absence } from './absence.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { StoreHealth } from './store.ts'
 import { Trouble } from './troubles.ts'
@@ -84,6 +85,7 @@ export const Node = z
       .describe('The node takes its share of the work while it leads.'),
     state: NodeState,
     reason: z.string().optional().describe('Why the node is isolated.'),
+    absence: Absence.optional().describe('Set if the leader does not hear from the worker.'),
     place: Count.nullable().describe(
       'Its place in the line for leadership. 1 leads, and each node watches the one before it.',
     ),
@@ -193,6 +195,12 @@ export const ClusterView = z
     hasLessons: z.boolean().describe('Whether this gateway can run lessons.'),
     troubles: z.array(Trouble).optional().describe('What needs attention, the most urgent first.'),
     nodes: z.array(Node),
+    absentWorkers: z
+      .array(Absence.extend({ host: z.string().describe('The name of the machine.'), pid: Count }))
+      .optional()
+      .describe(
+        'The workers from which the leader does not hear. `nodes` lacks those that have never reported to this gateway.',
+      ),
     mixedCode: z.array(MixedCode).optional(),
     store: StoreHealth.optional(),
     jobs: z.array(JobView),

@@ -102,11 +102,21 @@ const troubles: View = value =>
 const hidden: View = value => (typeof value === 'string' ? HIDDEN : value)
 
 const clusterView: View = only<ClusterView>(
-  ['cluster', 'atMs', 'hasControls', 'hasLessons', 'mixedCode', 'terms', 'events', 'failover'],
+  [
+    'cluster',
+    'atMs',
+    'hasControls',
+    'hasLessons',
+    'mixedCode',
+    'terms',
+    'events',
+    'failover',
+    'absentWorkers',
+  ],
   {
     troubles,
     nodes: numbersAnd<Node>(
-      ['id', 'host', 'role', 'state', 'queues', 'codeVersion', 'labels', 'fencingToken'],
+      ['id', 'host', 'role', 'state', 'absence', 'queues', 'codeVersion', 'labels', 'fencingToken'],
       { reason: hidden, loadError: hidden, healthProblem: hidden },
     ),
     jobs: numbersAnd<JobView>(['id', 'task', 'state', 'phase', 'stalled'], { reason: hidden }),
@@ -118,9 +128,12 @@ const job = numbersAnd<JobDetails>(
   { reason: hidden },
 )
 
-const waits = only<NonNullable<QueueDetails['waits']>[number]>(['reason', 'message', 'untilMs', 'taskId'], {
-  key: hidden,
-})
+const waits = only<NonNullable<QueueDetails['waits']>[number]>(
+  ['reason', 'message', 'untilMs', 'taskId', 'absence'],
+  {
+    key: hidden,
+  },
+)
 
 const queue = numbersAnd<QueueDetails>(['name'], {
   waits,
@@ -157,6 +170,7 @@ const historyEntry = only<AttemptDetails & Omit<ActionDetails, 'type'> & { count
     'type',
     'attempt',
     'state',
+    'isInterrupted',
     'startedAtMs',
     'endedAtMs',
     'workerId',
@@ -180,6 +194,7 @@ const task = only<QueuedTaskDetails>(
     'options',
     'dueAtMs',
     'endedAtMs',
+    'absence',
     'parentId',
   ],
   { waits, steps, history: historyEntry },

@@ -6,7 +6,7 @@ const LONG_WAIT_MS = 60_000
 
 /** The most urgent first. Dead letters stay for days, so they must not displace what goes wrong at present. */
 const CONDITIONS: readonly ((queue: ListedQueue) => boolean)[] = [
-  ({ waits = [] }) => waits.some(({ reason }) => reason === 'noWorker'),
+  ({ waits = [] }) => waits.some(({ reason }) => reason === 'noWorker' || reason === 'absentWorker'),
   ({ lastMinute }) => lastMinute !== undefined && lastMinute.failed > 0,
   ({ oldestWaitingMs }) => oldestWaitingMs >= LONG_WAIT_MS,
   ({ waits = [] }) => waits.some(({ reason }) => reason === 'paused' || reason === 'retryLater'),

@@ -1,11 +1,12 @@
 import type { Cluster } from '@conclave/cluster'
 import { z } from 'zod'
+import { DeathDeclaration } from '../contract/absence.ts'
 import { Fleet, FleetTarget } from '../contract/fleet.ts'
 import { route, type Route } from '../http/route.ts'
 
 const Name = z.object({ name: z.string().min(1).describe('The id of a node, or the name of a host.') })
 
-/** Operations that scale the cluster and drain nodes. */
+/** Operations that scale the cluster, drain nodes, and give up absent workers. */
 export function fleetRoutes(cluster: Cluster): readonly Route[] {
   return [
     route({
@@ -44,6 +45,16 @@ export function fleetRoutes(cluster: Cluster): readonly Route[] {
       summary: 'Let a drained node or host work again',
       request: { params: Name },
       handle: ({ params }) => cluster.undrain(params.name),
+    }),
+    route({
+      method: 'POST',
+      path: '/nodes/{id}/declare-dead',
+      summary: 'Declare that the process of an absent worker has ended, so that its tasks move at once',
+      request: {
+        params: z.object({ id: z.string().describe('The id of the worker.') }),
+        body: DeathDeclaration,
+      },
+      handle: ({ params }) => cluster.declareDead(params.id),
     }),
   ]
 }

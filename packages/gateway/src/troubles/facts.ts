@@ -1,5 +1,5 @@
 import type { ConnectionState } from '@conclave/client'
-import type { ClusterStatus, QueueStats } from '@conclave/cluster'
+import type { ClusterStatus, QueueStats, WorkerAbsence } from '@conclave/cluster'
 import type { LockGraph } from '@conclave/recipes'
 import type { Server } from '../contract/servers.ts'
 import type { Trouble } from '../contract/troubles.ts'
@@ -13,7 +13,12 @@ export interface Facts extends Pick<ClusterView, 'nodes' | 'jobs' | 'mixedCode' 
   readonly servers: readonly Pick<Server, 'address' | 'state'>[]
   readonly deadlocks: LockGraph['cycles']
   /** The workers that the leader cannot connect to. */
-  readonly unreachable: readonly { readonly nodeId: string; readonly reason: string }[]
+  readonly unreachable: readonly {
+    readonly nodeId: string
+    readonly reason: string
+    readonly absence?: WorkerAbsence | undefined
+    readonly hasPort?: boolean
+  }[]
   readonly versionProblems: readonly string[]
   readonly damage?: ClusterStatus['damage']
   /** `unserved`: no leader has answered for a long time. Absent until the leader has been asked. */

@@ -1,6 +1,7 @@
+import type { Absence } from '../contract/absence.ts'
 import type { Trouble, TroubleKind } from '../contract/troubles.ts'
 import type { Node } from '../contract/view.ts'
-import type { Finder } from './facts.ts'
+import type { Facts, Finder } from './facts.ts'
 import { nameOrCount } from './words.ts'
 
 export const isLeading = ({ role, state }: Node): boolean => role === 'leader' && state !== 'dead'
@@ -54,15 +55,48 @@ function ofNodes(kind: TroubleKind, verbs: Verbs, reasonOf: Parameters<typeof ca
   return ({ nodes }) => sumUp(kind, verbs, casesOf(nodes, reasonOf))
 }
 
-const nodeUnreachable: Finder = ({ nodes, unreachable }) => {
+/** A worker without a port reports through its link to the leader. So its silence does not show whether it is dead or frozen. */
+function absentIds({ unreachable }: Facts): ReadonlySet<string> {
+  return new Set(unreachable.flatMap(({ nodeId, hasPort }) => (hasPort === false ? nodeId : [])))
+}
+
+function unlessAbsent(find: Finder): Finder {
+  return facts => {
+    const absent = absentIds(facts)
+    return find({ ...facts, nodes: facts.nodes.filter(({ id }) => !absent.has(id)) })
+  }
+}
+
+function describeAbsence({ workerId, sinceMs, movesAtMs }: Absence): string {
+  const timeOf = (atMs: number): string => new Date(atMs).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? 'never'
+  const work =
+    movesAtMs === undefined
+      ? 'Its work, if any, moves as soon as another worker can run it.'
+      : `Its work moves at ${timeOf(movesAtMs)}.`
+  return `The leader has not heard from ${workerId} since ${timeOf(sinceMs)}. ${work}`
+}
+
+function whyUnreachable({ reason, absence, hasPort }: Facts['unreachable'][number]): string {
+  if (absence === undefined) return `The leader cannot connect: ${reason}`
+  return `${hasPort === false ? '' : `The leader cannot connect: ${reason}. `}${describeAbsence(absence)}`
+}
+
+const nodeUnreachable: Finder = facts => {
+  const { unreachable } = facts
+  const absent = absentIds(facts)
+  const nodes = facts.nodes.filter(({ id }) => !absent.has(id))
   const isolated = casesOf(nodes, ({ state }) => state === 'isolated' && 'The network is cut.')
   const known = new Set(
     nodes.filter(({ state }) => state === 'isolated' || state === 'dead').map(({ id }) => id),
   )
   const others = unreachable
     .filter(({ nodeId }) => !known.has(nodeId))
-    .map(({ nodeId, reason }) => ({ nodeId, reason: `The leader cannot connect: ${reason}` }))
-  return sumUp('nodeUnreachable', ['cannot be reached', 'cannot be reached'], [...isolated, ...others])
+    .map(each => ({ nodeId: each.nodeId, reason: whyUnreachable(each) }))
+  const cases = [...isolated, ...others]
+  const verbs: Verbs = cases.every(({ nodeId }) => absent.has(nodeId))
+    ? ['is absent', 'are absent']
+    : ['cannot be reached', 'cannot be reached']
+  return sumUp('nodeUnreachable', verbs, cases)
 }
 
 const mixedCode: Finder = ({ mixedCode: all = [] }) => {
@@ -117,15 +151,19 @@ export const NODE_FINDERS: readonly Finder[] = [
       isStandingIn(node) &&
       'The leader does not answer. Tasks go on, and an election follows when its session ends.',
   ),
-  ofNodes(
-    'nodeDead',
-    ['has died', 'have died'],
-    ({ state }) => state === 'dead' && 'Other nodes take over the tasks.',
+  unlessAbsent(
+    ofNodes(
+      'nodeDead',
+      ['has died', 'have died'],
+      ({ state }) => state === 'dead' && 'Other nodes take over the tasks.',
+    ),
   ),
-  ofNodes(
-    'nodeFrozen',
-    ['is frozen', 'are frozen'],
-    ({ state }) => state === 'frozen' && 'The process is connected, but sends no reports.',
+  unlessAbsent(
+    ofNodes(
+      'nodeFrozen',
+      ['is frozen', 'are frozen'],
+      ({ state }) => state === 'frozen' && 'The process is connected, but sends no reports.',
+    ),
   ),
   nodeUnreachable,
   ofNodes(
