@@ -81,7 +81,7 @@ export function addHubOptions(command: Command): Command {
     new Option('--restore <file>', 'fill a new data folder from this backup, with its key and secrets'),
     new Option(
       '--worker-timeout <duration>',
-      'how long a worker that is out of reach keeps its tasks (default: 3m)',
+      'how long a worker that is out of reach keeps its tasks; sets both the lease and the grace (default: a lease of 15s, and a grace of 3m after an orderly stop)',
     ).argParser(positiveDuration),
     new Option(
       '--client-config <file>',

@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander'
 import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
 import { adderOf } from '../../input/job-values.ts'
-import { list, longDuration, rate, size, wholeNumber } from '../../input/quantities.ts'
+import { list, longDuration, positiveDuration, rate, size, wholeNumber } from '../../input/quantities.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { jsonLine, say, warn } from '../../terminal/output.ts'
 import { part, queueArgument, type PartValues } from './part.ts'
@@ -14,6 +14,7 @@ interface ConfigureValues extends PartValues {
   readonly rate?: RateLimit
   readonly keyConcurrency?: number
   readonly keyRate?: RateLimit
+  readonly lease?: number
   readonly maxSize?: number
   readonly retention?: number
   readonly deadLetterTime?: number
@@ -29,6 +30,7 @@ const SETTINGS = {
   rate: 'rateLimit',
   'key-concurrency': 'keyConcurrency',
   'key-rate': 'keyRateLimit',
+  lease: 'leaseMs',
   'max-size': 'maxBytes',
   retention: 'retentionMs',
   'dead-letter-time': 'deadLetterMs',
@@ -49,6 +51,11 @@ export function configureCommand(): Command {
   add('--rate <count/period>', "how many tasks start in a period: '10/s', '100/5min'", rate)
   add('--key-concurrency <count>', 'how many tasks with the same key run at a time', wholeNumber(1))
   add('--key-rate <count/period>', 'how many tasks with the same key start in a period', rate)
+  add(
+    '--lease <duration>',
+    "how long an absent worker of a hub keeps the running tasks, up to the hub's --worker-timeout",
+    positiveDuration,
+  )
   add(
     '--max-size <size>',
     'the queue is full at this size of its tasks and dead letters (at first: 256MB)',
@@ -111,6 +118,7 @@ function changesOf(values: ConfigureValues): QueueChanges {
     rateLimit: values.rate,
     keyConcurrency: values.keyConcurrency,
     keyRateLimit: values.keyRate,
+    leaseMs: values.lease,
     maxBytes: values.maxSize,
     retentionMs: values.retention,
     deadLetterMs: values.deadLetterTime,

@@ -104,6 +104,7 @@ function settingsOf(settings: QueueSettings): readonly Field[] {
     ['rate', rateLimit && rateOf(rateLimit)],
     ['key concurrency', keyConcurrency?.toString()],
     ['key rate', keyRateLimit && rateOf(keyRateLimit)],
+    ['lease', settings.leaseMs === undefined ? undefined : exactDuration(settings.leaseMs)],
     ['retention', retentionMs === 0 ? 'none' : duration(retentionMs)],
     ['max outcomes', settings.maxOutcomes?.toString()],
     ['dead letter time', deadLetterMs === 0 ? 'none' : exactDuration(deadLetterMs)],
