@@ -9,6 +9,8 @@ interface Use {
   /** What appears on standard output or standard error once the command does its work. */
   readonly says: RegExp
   readonly isEndless?: boolean
+  /** Default 0. */
+  readonly exitCode?: number
 }
 
 const echo = ['--', 'echo', 'my program runs']
@@ -24,6 +26,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     join: { args: ['--tasks', './tasks.ts', '--cluster', 'third'], says: /leader/, isEndless: true },
     scale: { args: ['--reset'], says: /agent/ },
     drain: { args: ['--undo', hostname()], says: /was not drained/ },
+    'declare-dead': { args: ['nobody', '--force'], says: /has no worker 'nobody'/, exitCode: 2 },
     secret: { args: ['rotate'], says: /secret|key/ },
     jobs: { args: ['list', '--json'], says: /\[/ },
     queues: { args: ['add', 'words', 'countWords', '--input', '"b.txt"', '--wait'], says: /"words":2/ },
@@ -73,5 +76,5 @@ export async function expectToWork(project: Project, command: readonly string[],
   }
   const { code } = await program.ended
   expect(output()).toMatch(use.says)
-  expect(use.isEndless === true ? [0, 130] : [0], output()).toContain(code)
+  expect(use.isEndless === true ? [0, 130] : [use.exitCode ?? 0], output()).toContain(code)
 }

@@ -8,6 +8,7 @@ import { callCommand } from './commands/call/command.ts'
 import { completeCommand, completionCommand } from './commands/completion/command.ts'
 import { configCommand } from './commands/config/command.ts'
 import { dashboardCommand } from './commands/dashboard/command.ts'
+import { declareDeadCommand } from './commands/declare-dead/command.ts'
 import { doctorCommand } from './commands/doctor/command.ts'
 import { downgradeCommand } from './commands/downgrade/command.ts'
 import { drainCommand } from './commands/drain/command.ts'
@@ -57,6 +58,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     joinCommand,
     scaleCommand,
     drainCommand,
+    declareDeadCommand,
     restartCommand,
     protectCommand,
     secretCommand,

@@ -1,5 +1,5 @@
 import type { QueueStats, QueueWait } from '@conclave/cluster'
-import { count, duration } from './output.ts'
+import { count, describeMove, duration, timeOf } from './output.ts'
 import { joinShown, paint, type Shown } from './shown.ts'
 
 /** The reasons why no node can run some tasks of the queue. */
@@ -8,11 +8,13 @@ export function stallsOf({ tasks }: QueueStats): readonly string[] {
 }
 
 /** `a RetryLaterError has stopped the key (key 'acme', until 2030-01-01T00:00:00Z)`. */
-export function describeWait({ message, key, taskId, untilMs }: QueueWait): string {
+export function describeWait({ message, key, taskId, untilMs, absence }: QueueWait): string {
   const facts = [
     key !== undefined && `key '${key}'`,
     taskId !== undefined && `task ${taskId}`,
-    untilMs !== undefined && `until ${timeOf(untilMs)}`,
+    absence === undefined
+      ? untilMs !== undefined && `until ${timeOf(untilMs)}`
+      : `worker ${absence.workerId}, absent since ${timeOf(absence.sinceMs)}; ${describeMove(absence)}`,
   ].filter(Boolean)
   return facts.length === 0 ? message : `${message} (${facts.join(', ')})`
 }
@@ -26,10 +28,6 @@ export function waitsOf(queue: QueueStats, length: 'brief' | 'full'): readonly s
       (wait, at, all) => length === 'full' || all.findIndex(({ message }) => message === wait.message) === at,
     )
     .flatMap(wait => (wait.reason === 'paused' ? [] : describeWait(wait)))
-}
-
-export function timeOf(atMs: number): string {
-  return new Date(atMs).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? 'never'
 }
 
 /** What a queue holds: `paused, 3 waiting (the oldest for 2 min), 1 dead letter`. */

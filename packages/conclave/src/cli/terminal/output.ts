@@ -1,8 +1,9 @@
-import type { FleetTarget, WorkerInfo } from '@conclave/cluster'
+import type { FleetTarget, WorkerAbsence, WorkerInfo } from '@conclave/cluster'
 import {
   consoleLogger,
   formatEndpoint,
   forOneLine,
+  forShell,
   printableJson,
   type LogFields,
   type LogLevel,
@@ -53,10 +54,34 @@ export function describeTarget({ min, max }: FleetTarget): string {
 }
 
 /** Says that a worker gets no tasks, and why. */
-export function describeUnreachable({ nodeId, address, port, unreachable }: WorkerInfo): string {
-  if (port === 0) return `${nodeId} gets no tasks: ${unreachable}`
+export function describeUnreachable({ nodeId, address, port, unreachable, absence }: WorkerInfo): string {
+  if (port === 0)
+    return absence === undefined
+      ? `${nodeId} gets no tasks: ${unreachable}`
+      : `${describeAbsence(absence)} (${unreachable})`
   const place = formatEndpoint({ host: address, port })
-  return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (start that node with another --host)`
+  const since = absence === undefined ? '' : `; ${describeAbsence(absence)}`
+  return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (start that node with another --host)${since}`
+}
+
+/** `web-3 has been absent since 2030-01-01T00:00:00Z, and its work moves at 2030-01-01T00:00:15Z`. */
+export function describeAbsence(absence: WorkerAbsence): string {
+  return `${absence.workerId} has been absent since ${timeOf(absence.sinceMs)}, and ${describeMove(absence)}`
+}
+
+export function describeMove({ movesAtMs }: WorkerAbsence): string {
+  return movesAtMs === undefined
+    ? 'its work, if any, moves as soon as another worker can run it'
+    : `its work moves at ${timeOf(movesAtMs)}`
+}
+
+/** The command that ends the wait for an absent worker. It lacks `--force`, so that its warning comes first. */
+export function declareDeadLine(nodeId: string, cluster: string): string {
+  return `conclave declare-dead ${forShell(nodeId)}${cluster === 'default' ? '' : ` --cluster ${forShell(cluster)}`}`
+}
+
+export function timeOf(atMs: number): string {
+  return new Date(atMs).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? 'never'
 }
 
 /** Formats a duration in its two largest units: `12 s`, `3 min 12 s`, `5 h`, `2 d 5 h`. */

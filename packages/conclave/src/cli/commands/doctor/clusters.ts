@@ -10,6 +10,7 @@ import {
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
 import { connectCluster, storeOptionsOf } from '../../../library/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
+import { declareDeadLine, describeAbsence } from '../../terminal/output.ts'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
 import { askStore, storeFindings } from './store-findings.ts'
@@ -62,14 +63,26 @@ export async function examineClusters(
 
 function workerFindings(
   cluster: string,
-  { nodeId, address, port, unreachable }: WorkerInfo,
+  { nodeId, address, port, host, pid, unreachable, absence }: WorkerInfo,
 ): readonly Finding[] {
   if (unreachable === undefined) return []
+  const since = absence === undefined ? '' : ` Node ${describeAbsence(absence)}.`
+  if (port === 0)
+    return [
+      {
+        check: 'reachability',
+        where: nodeId,
+        problem: `The leader of cluster ${cluster} does not hear from this worker: ${unreachable}.${since}`,
+        advice:
+          `Check that process ${pid} on ${host} runs, and that it can reach the hub or the leader. ` +
+          `If the process has ended, '${declareDeadLine(nodeId, cluster)}' moves its work at once.`,
+      },
+    ]
   return [
     {
       check: 'reachability',
       where: formatEndpoint({ host: address, port }),
-      problem: `The leader of cluster ${cluster} cannot reach node ${nodeId} there: ${unreachable}.`,
+      problem: `The leader of cluster ${cluster} cannot reach node ${nodeId} there: ${unreachable}.${since}`,
       advice: OPEN_THE_PORT,
     },
   ]

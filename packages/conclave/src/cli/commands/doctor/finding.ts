@@ -20,7 +20,7 @@ export interface Finding {
     | 'damage'
     | 'store'
     | 'registry'
-  /** A server, or the path of a znode. */
+  /** A server, a worker, or the path of a znode. */
   readonly where: string
   readonly problem: string
   readonly advice: string

@@ -1,14 +1,17 @@
-import type { Cluster } from '@conclave/cluster'
+import type { Cluster, ClusterStatus } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
-import { say } from '../../terminal/output.ts'
+import { declareDeadLine, describeAbsence, say } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 
 interface DrainOptions extends ClusterValues {
   readonly undo?: true
 }
+
+/** The leader derives its times from durations, so each of its lists may differ a little. */
+const SAME_TIME_MS = 1_000
 
 /** `conclave drain`: takes the work away from a node or a host, before somebody stops it. */
 export function drainCommand(): Command {
@@ -33,9 +36,36 @@ async function drain(name: string, options: DrainOptions, command: Command): Pro
     }
     await checkName(cluster, name)
     say(`${name} gets no more work. Ctrl-C ends only this wait.`)
-    await cluster.drain(name, { signal })
+    const observer = await cluster.observe()
+    try {
+      const tell = absenceTeller(name)
+      tell(observer.status)
+      observer.on('status', tell)
+      await cluster.drain(name, { signal })
+    } finally {
+      await observer.close()
+    }
     say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
   })
+}
+
+/** Says which absent workers keep the drain waiting, and again when the time of their move changes. */
+function absenceTeller(name: string): (status: ClusterStatus) => void {
+  const told = new Map<string, number>()
+  return ({ cluster, workers }) => {
+    for (const { nodeId, host, absence } of workers) {
+      if (absence === undefined || (nodeId !== name && host !== name)) {
+        told.delete(nodeId)
+        continue
+      }
+      const toldMs = told.get(nodeId)
+      const { movesAtMs = toldMs ?? 0 } = absence
+      if (toldMs !== undefined && Math.abs(movesAtMs - toldMs) < SAME_TIME_MS) continue
+      told.set(nodeId, movesAtMs)
+      say(`Worker ${describeAbsence(absence)}.`)
+      say(`If its process has ended, '${declareDeadLine(nodeId, cluster)}' ends the wait for it.`)
+    }
+  }
 }
 
 /** Rejects an unknown name. Otherwise a typo would look like a node that has no work. */

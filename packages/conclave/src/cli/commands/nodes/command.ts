@@ -17,7 +17,8 @@ interface NodesValues extends ClusterValues {
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
   readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
   readonly copy?: CopyInfo
-} & Partial<Figures>
+} & Pick<WorkerInfo, 'absence'> &
+  Partial<Figures>
 
 type Figures = Pick<
   NodeReport,
@@ -44,11 +45,13 @@ const COLUMNS: readonly Column<ListedNode>[] = [
   { title: 'ROLE', text: ({ role = '', copy }) => (copy === undefined ? role : `copy ${copy.place}`) },
   {
     title: 'STATE',
-    text: ({ state, healthProblem, copy }) =>
+    text: ({ state, healthProblem, copy, absence }) =>
       copy !== undefined
         ? copy.state
         : state === 'silent'
-          ? 'does not answer'
+          ? absence === undefined
+            ? 'does not answer'
+            : 'absent'
           : state === 'sick' && healthProblem !== undefined
             ? 'fails a check'
             : state,
@@ -94,6 +97,7 @@ export function nodesCommand(): Command {
 SLOTS is how many tasks a node runs at a time, and BUSY how many it runs now. 100 % CPU is one core.
 CODE is a hash of the task modules that the node has loaded, and of their imports.
 A sick node fails tasks that succeed elsewhere. It gets only probes until one succeeds.
+The leader does not hear from an absent node. It may be dead, frozen or cut off.
 
 Example:
   $ conclave nodes --connect zk1:2181,zk2:2181 --cluster words`,
@@ -110,11 +114,15 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
     )
     const drainedNames = new Set(drained.map(({ name }) => name))
     const sick = new Set(live.reports.flatMap(({ sickWorkers }) => sickWorkers))
+    const absences = new Map(workers.map(({ nodeId, absence }) => [nodeId, absence]))
     const listed = [
       ...live.reports.map(report => describeReport(report, drainedNames, sick)),
       ...live.silent.map(nodeId => describeSilent(nodeId, workers)),
       ...copies,
-    ]
+    ].map((node): ListedNode => {
+      const absence = absences.get(node.nodeId)
+      return absence === undefined ? node : { ...node, state: 'silent', absence }
+    })
     const columns =
       copies.length === 0
         ? COLUMNS
@@ -172,6 +180,7 @@ function describeSilent(nodeId: string, workers: readonly WorkerInfo[]): ListedN
   const worker = workers.find(each => each.nodeId === nodeId)
   const known = worker && {
     role: 'worker' as const,
+    host: worker.host,
     pid: worker.pid,
     slots: worker.slots,
     codeVersion: worker.codeVersion,

@@ -55,8 +55,15 @@ function rowOf(entry: HistoryDetails): Row {
   return {
     atMs: startedAtMs ?? endedAtMs,
     tookMs: startedAtMs === undefined || endedAtMs === undefined ? undefined : endedAtMs - startedAtMs,
-    what: `attempt ${attempt} ${state}`,
-    tone: state === 'succeeded' ? 'good' : state === 'failed' || state === 'lost' ? 'bad' : undefined,
+    what: `attempt ${attempt} ${entry.isInterrupted === true ? 'interrupted' : state}`,
+    tone:
+      entry.isInterrupted === true
+        ? 'warning'
+        : state === 'succeeded'
+          ? 'good'
+          : state === 'failed' || state === 'lost'
+            ? 'bad'
+            : undefined,
     who: entry.workerId,
     code: entry.codeVersion,
     detail: details.filter(Boolean).join('; '),

@@ -1,4 +1,4 @@
-import type { Cluster, QueuedTaskState, QueueStats, TaskQuery } from '@conclave/cluster'
+import type { Cluster, QueuedTaskState, QueueStats, TaskQuery, WorkerAbsence } from '@conclave/cluster'
 import { codeOf } from '@conclave/core'
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import { Option, type Command } from 'commander'
@@ -6,7 +6,7 @@ import { existingQueue, fromLeader } from '../../connecting/live-queues.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 import { headlineOf } from '../../terminal/describe-error.ts'
-import { count, say } from '../../terminal/output.ts'
+import { count, describeAbsence, say } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { addFilterOptions, filterOf, hasFilter, stateOption, type FilterValues } from './filter.ts'
@@ -30,7 +30,11 @@ const ID: TaskColumn = { title: 'ID', text: ({ id }) => id }
 const QUEUE: TaskColumn = { title: 'QUEUE', text: ({ queue }) => queue }
 const TASK: TaskColumn = { title: 'TASK', text: ({ task }) => task }
 const ATTEMPTS: TaskColumn = { title: 'ATTEMPTS', isNumber: true, text: ({ attempts }) => String(attempts) }
-const STATE: TaskColumn = { title: 'STATE', text: ({ state }) => state, tone: ({ state }) => toneOf(state) }
+const STATE: TaskColumn = {
+  title: 'STATE',
+  text: ({ state, absence }) => (absence === undefined ? state : `${state}, worker absent`),
+  tone: ({ state, absence }) => (absence === undefined ? toneOf(state) : 'bad'),
+}
 const ADDED: TaskColumn = { title: 'ADDED', text: ({ addedAtMs }) => timeOf(addedAtMs) }
 const INPUT: TaskColumn = {
   title: 'INPUT',
@@ -53,9 +57,23 @@ const LIVE_COLUMNS: readonly TaskColumn[] = [
 ]
 
 /** The latest known end of the task's waits. */
-function dueOf({ state, dueAtMs = 0, waits = [] }: QueuedTaskDetails): string {
-  const atMs = Math.max(state === 'delayed' ? dueAtMs : 0, ...waits.map(({ untilMs = 0 }) => untilMs))
+function dueOf({ state, dueAtMs = 0, waits = [], absence }: QueuedTaskDetails): string {
+  const atMs = Math.max(
+    state === 'delayed' ? dueAtMs : 0,
+    absence?.movesAtMs ?? 0,
+    ...waits.map(({ untilMs = 0 }) => untilMs),
+  )
   return atMs === 0 ? '' : timeOf(atMs)
+}
+
+/** One line for each absent worker, with the time at which the last of these tasks moves. */
+function sayAbsences(tasks: readonly Pick<QueuedTaskDetails, 'absence' | 'waits'>[]): void {
+  const absences = tasks
+    .flatMap(task => [task, ...(task.waits ?? [])])
+    .flatMap(({ absence }): WorkerAbsence | [] => absence ?? [])
+    .sort((a, b) => (a.movesAtMs ?? 0) - (b.movesAtMs ?? 0))
+  for (const absence of new Map(absences.map(each => [each.workerId, each])).values())
+    say(`Worker ${describeAbsence(absence)}.`)
 }
 
 const ended = (title: string): TaskColumn => ({
@@ -115,6 +133,7 @@ export function findCommand(): Command {
           ...options,
           whenEmpty: `No task has the key '${key}', or its outcome is no longer kept.`,
         })
+        if (options.json !== true) sayAbsences(tasks)
       }),
     )
 }
@@ -167,6 +186,7 @@ async function list(name: string, others: string[], options: TasksValues, comman
       ...options,
       whenEmpty,
     })
+    if (options.json !== true) sayAbsences(tasks)
     if (after !== undefined) say(`The queue has more than ${count(limit, noun)}: raise --limit to list them.`)
   })
 }

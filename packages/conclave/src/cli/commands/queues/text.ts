@@ -3,7 +3,7 @@ import { duration, jsonLine } from '../../terminal/output.ts'
 import { joinShown, shown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { sizeOf } from '../../terminal/size.ts'
 
-export { timeOf } from '../../terminal/describe-queue.ts'
+export { timeOf } from '../../terminal/output.ts'
 
 /** `--json` has the whole value. */
 const MAX_CELL_CHARS = 100

@@ -2,7 +2,7 @@ import type { MappedJob } from '@conclave/cluster'
 import type { QueuedTaskDetails, StepDetails } from '@conclave/gateway'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'
 import { describeWait } from '../../terminal/describe-queue.ts'
-import { count } from '../../terminal/output.ts'
+import { count, describeAbsence } from '../../terminal/output.ts'
 import { joinShown, paint, type Shown } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { describeHistory } from './history.ts'
@@ -39,6 +39,7 @@ function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
     ['queue', task.queue],
     ['task', task.task],
     ['state', paint(state === 'dead' ? 'dead letter' : state, toneOf(state))],
+    ['worker', task.absence && paint(describeAbsence(task.absence), 'bad')],
     ...(task.waits ?? []).map((wait): Field => ['it waits', describeWait(wait)]),
     ['attempts', String(task.attempts)],
     ['restarts', task.restarts?.toString()],

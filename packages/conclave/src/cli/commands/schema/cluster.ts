@@ -27,7 +27,7 @@ const {
 const Role = z.enum(['leader', 'worker'])
 const Part = z.number().min(0)
 
-const { codeVersion, threads, loadError, healthProblem } = contract.Node.shape
+const { codeVersion, threads, loadError, healthProblem, absence } = contract.Node.shape
 
 const ServedQueue = contract.Node.shape.queues.unwrap().unwrap().element
 
@@ -52,6 +52,7 @@ const Figures = z.object({
 export const Nodes = z.array(
   Figures.partial().extend({
     nodeId: z.string(),
+    absence,
     copy: Fleet.shape.agents.element.shape.copies
       .unwrap()
       .element.optional()
@@ -159,6 +160,7 @@ export const Status = z.object({
       priority: Count.optional().describe('The priority in the election. Absent for 0.'),
       healthProblem,
       unreachable: z.string().optional().describe('Why the leader cannot connect to this worker.'),
+      absence,
     }),
   ),
   mixedCode: z.array(MixedCode),

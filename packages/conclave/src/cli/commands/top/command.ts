@@ -4,11 +4,11 @@ import { addConnectionOptions } from '../../input/connection-options.ts'
 import { aborted } from '../../interrupt.ts'
 import { LiveNodes, NO_NODES, REPORT_MS } from '../../connecting/live-nodes.ts'
 import { clusterOption } from '../../input/options.ts'
-import { count, duration } from '../../terminal/output.ts'
+import { count, describeAbsence, duration, say } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { shown } from '../../terminal/shown.ts'
+import { joinShown, paint, shown } from '../../terminal/shown.ts'
 
 interface TopValues extends ClusterValues {
   readonly json?: true
@@ -49,6 +49,10 @@ function columnsOf(reports: readonly NodeReport[]): readonly Column<NodeReport>[
   return reports.some(({ queues }) => queues !== undefined) ? COLUMNS.toSpliced(6, 0, QUEUES_COLUMN) : COLUMNS
 }
 
+function absencesOf({ status }: LiveNodes): readonly string[] {
+  return status.workers.flatMap(({ absence }) => (absence === undefined ? [] : describeAbsence(absence)))
+}
+
 /** `conclave top`: the live metrics of all nodes. */
 export function topCommand(): Command {
   return addConnectionOptions(new Command('top'))
@@ -72,7 +76,9 @@ async function top(options: TopValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
     if (options.json === true || !process.stdout.isTTY) {
-      return printRows(columnsOf(live.reports), live.reports, { ...options, whenEmpty: NO_NODES })
+      await printRows(columnsOf(live.reports), live.reports, { ...options, whenEmpty: NO_NODES })
+      if (options.json !== true) for (const line of absencesOf(live)) say(line)
+      return
     }
     const { jobPhaseOf } = await import('@conclave/cluster')
     const draw = (): void => {
@@ -84,8 +90,9 @@ async function top(options: TopValues, command: Command): Promise<void> {
       const first = inOffice?.isStandIn === true ? `${inOffice.nodeId} stands in for the leader` : elected
       const head = `${first}, ${count(running, 'job')} running. Ctrl-C ends this.`
       const table = formatTable(columnsOf(reports), reports, { maxWidth: process.stdout.columns })
+      const notes = absencesOf(live).map(line => paint(line, 'bad'))
       // Clear the screen from the top, so that the table stays in its place.
-      process.stdout.write(shown`\u001b[H\u001b[J${head}\n\n${table}\n`.escaped)
+      process.stdout.write(shown`\u001b[H\u001b[J${head}\n\n${joinShown([table, ...notes], '\n')}\n`.escaped)
     }
     draw()
     const timer = setInterval(draw, REPORT_MS)
