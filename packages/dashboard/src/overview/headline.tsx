@@ -38,7 +38,9 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
   }
   const leader = inOffice(nodes)
   if (leader === undefined) return { title: 'The cluster waits for a leader', more: <Jobs view={view} /> }
-  const workers = nodes.filter(({ id, state }) => id !== leader.id && state === 'up')
+  const workers = nodes.filter(
+    ({ id, state, absence }) => id !== leader.id && state === 'up' && absence === undefined,
+  )
   const hosts = new Set(nodes.filter(({ state }) => state !== 'dead').map(({ host }) => host)).size
   const verb = leader.isStandIn === true ? 'stands in, and leads' : 'leads'
   return {

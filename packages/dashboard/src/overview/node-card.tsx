@@ -1,6 +1,7 @@
 import type { ClusterView, Figures } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
+import { AbsenceText, DeclareDead } from '../frame/absence.tsx'
 import { count, duration, number, ordinal } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
@@ -53,7 +54,13 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
     ['Uptime', node.startedAtMs === null ? '–' : duration(view.atMs - node.startedAtMs)],
     ['Process', String(node.pid)],
   ]
-  const role = isLeader ? 'leader' : node.place === null ? node.state : `${ordinal(node.place)} in line`
+  const role = isLeader
+    ? 'leader'
+    : node.absence !== undefined
+      ? 'absent'
+      : node.place === null
+        ? node.state
+        : `${ordinal(node.place)} in line`
   return (
     <div
       ref={card}
@@ -75,6 +82,11 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
           </>
         ))}
       </dl>
+      {node.absence !== undefined && (
+        <p class="failure">
+          <AbsenceText absence={node.absence} />
+        </p>
+      )}
       {node.loadError !== undefined && <p class="failure">Fewer slots: {node.loadError}</p>}
       {node.healthProblem !== undefined && (
         <p class="failure">It gets no tasks, because a health check fails: {node.healthProblem}</p>
@@ -100,6 +112,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
         >
           Drain
         </button>
+        {node.absence !== undefined && <DeclareDead absence={node.absence} />}
         <button class="btn plain" onClick={onClose}>
           Close
         </button>

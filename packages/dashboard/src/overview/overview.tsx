@@ -4,6 +4,7 @@ import type { LiveState } from '../live/live-cluster.ts'
 import { hasWatches } from '../picture/layout.ts'
 import { Picture } from '../picture/picture.tsx'
 import { WorkersByNode } from '../queues/workers.tsx'
+import { AbsentWorkers } from './absent-workers.tsx'
 import { Controls } from './controls.tsx'
 import { FailoverSteps } from './failover-steps.tsx'
 import { Fleet } from './fleet.tsx'
@@ -30,6 +31,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   if (view === undefined) return <Connecting />
   // Without the gateway, nobody knows whether a trouble lasts.
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
+  const absent = connection === 'live' && <AbsentWorkers view={view} />
   if (view.nodes.length === 0 && (figures?.queues?.count ?? 0) > 0) {
     return (
       <>
@@ -42,6 +44,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
           </div>
         </div>
         <Troubles troubles={troubles} />
+        {absent}
         <QueueTable figures={figures} hasNodes={false} />
         <Fleet view={view} />
       </>
@@ -51,6 +54,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
     return (
       <>
         <Troubles troubles={troubles} />
+        {absent}
         <Fleet
           view={view}
           withoutService={
@@ -80,6 +84,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
         {connection === 'live' && <Controls view={view} />}
       </div>
       <Troubles troubles={troubles} />
+      {absent}
       <QueueTable figures={figures} hasNodes />
       <figure class={withoutLeaderMs === undefined ? '' : 'leaderless'}>
         {withoutLeaderMs !== undefined && <Stopwatch ms={withoutLeaderMs} nodes={view.nodes.length} />}

@@ -157,7 +157,8 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
   const condition = state === 'up' && (node.isSick || node.healthProblem !== undefined) ? 'sick' : state
   const isNext = node.isSuccessor === true && !isLeader && condition === 'up'
   const office = node.isStandIn === true ? 'stands in' : 'leader'
-  const says = isLeader ? office : condition !== 'up' ? condition : isNext ? 'next in line' : ''
+  const trouble = node.absence === undefined ? condition : 'absent'
+  const says = isLeader ? office : trouble !== 'up' ? trouble : isNext ? 'next in line' : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {
     const { key, currentTarget } = event
     if (key === 'Enter' || key === ' ') onOpen(id)

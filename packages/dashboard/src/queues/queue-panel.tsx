@@ -157,6 +157,7 @@ function Settings({ queue }: QueueProps): JSX.Element {
           Rate: rate(rateLimit),
           'Concurrency per key': limit(keyConcurrency),
           'Rate per key': rate(keyRateLimit),
+          Lease: queue.settings.leaseMs === undefined ? undefined : duration(queue.settings.leaseMs),
           'Task names': queue.settings.namesTakeTurns === true ? 'take turns' : undefined,
           Size: `${binaryBytes(queue.bytes)} of ${binaryBytes(maxBytes)}`,
           'In the store':

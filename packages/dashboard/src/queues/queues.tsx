@@ -108,10 +108,13 @@ function QueueLink({ queue, isSelected }: QueueLinkProps): JSX.Element {
   )?.untilMs
   const activity = untilMs === undefined ? `${number(running)} running` : `waits until ${shortTime(untilMs)}`
   const isStalled = tasks.some(({ stalled }) => stalled !== undefined)
+  const hasAbsence = queue.waits?.some(({ absence }) => absence !== undefined) === true
   return (
     <a href={addressOf('queues', name)} aria-current={isSelected ? true : undefined}>
       <b>{name}</b>
-      <span class="end">{settings.isPaused ? 'paused' : isStalled ? 'stalled' : activity}</span>
+      <span class="end">
+        {settings.isPaused ? 'paused' : hasAbsence ? 'worker absent' : isStalled ? 'stalled' : activity}
+      </span>
       <span>
         {number(waiting)} waiting{waiting > 0 && ` for ${duration(oldestWaitingMs)}`}
       </span>

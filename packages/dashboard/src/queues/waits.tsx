@@ -1,5 +1,6 @@
 import type { QueueDetails } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { AbsenceText } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
 import { ConfirmButton } from '../frame/confirm-button.tsx'
 import { Failure } from '../frame/failure.tsx'
@@ -13,7 +14,11 @@ type Wait = NonNullable<QueueDetails['waits']>[number]
 const LIMITS = new Set<Wait['reason']>(['concurrency', 'rateLimit', 'keyConcurrency', 'keyRateLimit'])
 
 /** The reason of a wait, with its key, the earlier task and its end. */
-export function WaitText({ wait: { message, key, taskId, untilMs } }: { readonly wait: Wait }): JSX.Element {
+export function WaitText({
+  wait: { message, key, taskId, untilMs, absence },
+}: {
+  readonly wait: Wait
+}): JSX.Element {
   return (
     <span>
       <span>{message}</span>
@@ -31,7 +36,12 @@ export function WaitText({ wait: { message, key, taskId, untilMs } }: { readonly
           </a>
         </>
       )}
-      {untilMs !== undefined && `, until ${shortTime(untilMs)}`}
+      {absence !== undefined && (
+        <>
+          : <AbsenceText absence={absence} />
+        </>
+      )}
+      {absence === undefined && untilMs !== undefined && `, until ${shortTime(untilMs)}`}
     </span>
   )
 }

@@ -1,16 +1,20 @@
 import type { ClusterView, Node } from '@conclave/gateway'
 import type { ComponentChildren, JSX } from 'preact'
+import { moveOf } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
-import { count, number } from '../frame/format.ts'
+import { count, number, shortTime } from '../frame/format.ts'
 
 type ServedQueue = NonNullable<Node['queues']>[number]
 
 /** The card of a node lists all of its queues. */
 const MAX_QUEUES_IN_ROW = 12
 
+/** An absent worker may only be cut off, and may still have tasks. */
+const isListed = ({ state, absence }: Node): boolean => state !== 'dead' || absence !== undefined
+
 /** The nodes that have slots for certain queues, such as the processes that call `queue.work`. */
 export function WorkersByNode({ view }: { readonly view: ClusterView }): JSX.Element | null {
-  const nodes = view.nodes.filter(({ state, queues = [] }) => state !== 'dead' && queues.length > 0)
+  const nodes = view.nodes.filter(node => isListed(node) && (node.queues ?? []).length > 0)
   if (nodes.length === 0) return null
   return (
     <Table head={<th>Queues</th>}>
@@ -47,7 +51,7 @@ export function Workers({
   readonly queue: string
 }): JSX.Element | null {
   const rows = view.nodes
-    .filter(({ state }) => state !== 'dead')
+    .filter(isListed)
     .flatMap(node =>
       (node.queues ?? []).filter(served => served.queue === queue).map(served => ({ node, served })),
     )
@@ -120,6 +124,12 @@ function handlersOf({ handlers }: ServedQueue): string {
 }
 
 function State({ node, served }: { readonly node: Node; readonly served: ServedQueue }): JSX.Element {
+  if (node.absence !== undefined)
+    return (
+      <span class="chip sick" title={`Its work moves ${moveOf(node.absence)}`}>
+        absent since {shortTime(node.absence.sinceMs)}
+      </span>
+    )
   const state = node.state === 'up' ? served.state : node.state
   return <span class={state === 'working' ? 'chip' : 'chip sick'}>{state}</span>
 }

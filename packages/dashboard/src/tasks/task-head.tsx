@@ -1,6 +1,7 @@
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { AbsenceText } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
 import { ConfirmButton } from '../frame/confirm-button.tsx'
 import { Failure } from '../frame/failure.tsx'
@@ -26,7 +27,7 @@ const VERBS: Readonly<Record<QueuedTaskDetails['state'], string>> = {
 export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const [dialog, setDialog] = useState<'change' | 'retry'>()
-  const { id, ownId, state, parentId, dueAtMs } = task
+  const { id, ownId, state, parentId, dueAtMs, absence } = task
   const queueAddress = addressOf('queues', task.queue)
   const isLive = task.endedAtMs === undefined
   // The heading explains the other waits.
@@ -49,7 +50,7 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
         <div>
           <h1>
             <span>{task.task}</span> {ownId !== undefined && <span class="own-id">{ownId}</span>}{' '}
-            {VERBS[state]}
+            {absence === undefined ? VERBS[state] : 'is on an absent worker'}
           </h1>
           <p class="more">
             Task {id} of <a href={queueAddress}>{task.queue}</a>
@@ -110,6 +111,13 @@ export function TaskHead({ task }: { readonly task: QueuedTaskDetails }): JSX.El
         </div>
       </div>
       <Failure reason={failure} />
+      {absence !== undefined && (
+        <div class="troubles">
+          <p>
+            <AbsenceText absence={absence} />.
+          </p>
+        </div>
+      )}
       <Waits queue={task.queue} waits={waits} />
       {dialog === 'change' && <ChangeDialog task={task} onDone={onDone} onClose={onClose} />}
       {dialog === 'retry' && <RetryDialog task={task} onDone={onDone} onClose={onClose} />}

@@ -1,5 +1,6 @@
 import type { QueuedTaskDetails } from '@conclave/gateway'
 import type { ComponentChildren, JSX } from 'preact'
+import { AbsenceText } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
 import { count, shortTime } from '../frame/format.ts'
 import { url } from '../live/url.ts'
@@ -15,7 +16,9 @@ interface TaskRowProps {
 /** A task in a list of the class `queued`. */
 export function TaskRow({ task, children }: TaskRowProps): JSX.Element {
   const key = task.key ?? task.orderKey ?? task.debounceKey
-  const wait = task.waits?.find(({ reason }) => !['turn', 'delay', 'backoff'].includes(reason))
+  const wait =
+    task.waits?.find(({ absence }) => absence !== undefined) ??
+    task.waits?.find(({ reason }) => !['turn', 'delay', 'backoff'].includes(reason))
   return (
     <li>
       <div class="title">
@@ -34,6 +37,11 @@ export function TaskRow({ task, children }: TaskRowProps): JSX.Element {
         </p>
         {children}
       </div>
+      {task.absence !== undefined && (
+        <p class="note">
+          Worker <AbsenceText absence={task.absence} />
+        </p>
+      )}
       {wait !== undefined && (
         <p class="note">
           Waiting: <WaitText wait={wait} />

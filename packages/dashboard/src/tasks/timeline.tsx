@@ -115,13 +115,19 @@ function Entry({ row, axis, task }: EntryProps): JSX.Element {
     }
     case 'attempt': {
       const { attempt, state, startedAtMs, workerId, codeVersion, progress, error } = entry
-      // Numbers would repeat: each step of a flow begins the count again, and a postponement uses no attempt.
+      const isInterrupted = entry.isInterrupted === true
+      const outcome = isInterrupted
+        ? 'Interrupted'
+        : state === 'running' && task.absence !== undefined
+          ? 'Worker absent'
+          : OUTCOMES[state]
+      // Numbers would repeat: each step of a flow begins the count again, and a postponement or an interruption uses no attempt.
       const title =
-        task.steps.length > 0 || state === 'postponed' || state === 'parked' ? (
-          <b class={state}>{OUTCOMES[state]}</b>
+        task.steps.length > 0 || isInterrupted || state === 'postponed' || state === 'parked' ? (
+          <b class={state}>{outcome}</b>
         ) : (
           <>
-            <b>Attempt {attempt}</b> <span class={`note ${state}`}>{OUTCOMES[state].toLowerCase()}</span>
+            <b>Attempt {attempt}</b> <span class={`note ${state}`}>{outcome.toLowerCase()}</span>
           </>
         )
       const note = startedAtMs === undefined ? undefined : duration(lengthOf(row))
