@@ -54,6 +54,7 @@ const VALID: Readonly<Record<string, string>> = {
   times: '* * * * *',
   url: 'documents',
   value: '{}',
+  worker: 'node-1',
 }
 
 /** An invalid value for each option. */
