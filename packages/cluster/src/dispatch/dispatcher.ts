@@ -215,6 +215,12 @@ export class Dispatcher<Write> {
     return this.#links.isLinked(workerId)
   }
 
+  /** Whether the node has no task besides those that `inspect` counts. */
+  knowsTasksOf(nodeId: string): boolean {
+    if (!this.#inherited.isMissing(nodeId)) return !this.#inherited.isFinding
+    return this.#options.leases.holders.wasGivenUp(nodeId) && !this.#machine.holdings.isAbsentee(nodeId)
+  }
+
   get isFindingWorkers(): boolean {
     return this.#inherited.isFinding
   }

@@ -67,6 +67,10 @@ export class Holdings {
       )
   }
 
+  isAbsentee(nodeId: string): boolean {
+    return this.#absences.absentees.has(nodeId)
+  }
+
   /** The nodes that may have tasks of this queue from an earlier leader. */
   absenteesOf(queue: string): string[] {
     return [...this.#absences.absentees].flatMap(([nodeId, each]) =>

@@ -3,10 +3,8 @@ import type { TransactionOp } from '@conclave/client'
 import { MachineRunner, messageOf, type Clock, type Timer } from '@conclave/core'
 import { NodeCache, TreeCache } from '@conclave/recipes'
 import type { ClusterSource } from '../members/cluster-nodes.ts'
-import { unreachableIn } from '../members/unreachable-workers.ts'
 import { failsChecksum } from '../znodes/checksum.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
-import type { TermTokens } from '../znodes/term-tokens.ts'
 import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../znodes/fleet-records.ts'
 import { agentsIn } from './fleet-view.ts'
@@ -27,11 +25,12 @@ export interface FleetOptions extends ClusterSource {
   readonly clock: Clock
   /** Fails if this leader has been deposed. */
   readonly fence: TransactionOp
-  readonly tokens: Pick<TermTokens, 'first'>
   /** The leader's own node. */
   readonly nodeId: string
   readonly work: () => FleetWork
   readonly isLinked: (workerId: string) => boolean
+  /** A worker counts as occupied while its tasks are unknown. */
+  readonly knowsTasksOf: (workerId: string) => boolean
   readonly handOver: HandOver
   /** These workers must get no more tasks. */
   readonly onDrained: (workerIds: ReadonlySet<string>) => void
@@ -48,8 +47,6 @@ export class Fleet {
   readonly #handOvers: HandOvers
   /** The host of each registered worker. */
   readonly #hosts = new Map<string, string>()
-  /** The list that the dispatcher publishes. Only a drain needs it. */
-  #unreachable: NodeCache | undefined
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
   #hasTarget = false
   #sampling: Timer | undefined
@@ -95,7 +92,6 @@ export class Fleet {
     this.#handOvers.close()
     void this.#settings.close()
     void this.#agents.close()
-    void this.#unreachable?.close()
   }
 
   workerAdded(workerId: string, host: string): void {
@@ -143,37 +139,14 @@ export class Fleet {
     return agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
   }
 
-  /** The absent workers for which no task waits, not even an unrecorded task from an earlier leader. */
-  #givenUp(): ReadonlySet<string> {
-    const { zk, layout, tokens } = this.#options
-    if (this.#drained.length === 0) return new Set()
-    if (this.#unreachable === undefined) {
-      const cache = (this.#unreachable = new NodeCache(zk, layout.unreachable))
-      // The next sample tries again.
-      cache.start().catch(() => {
-        this.#unreachable = undefined
-        void cache.close()
-      })
-    }
-    const listed = unreachableIn(this.#unreachable.current?.data ?? null, tokens.first)
-    return new Set(
-      [...listed].flatMap(([workerId, { absence }]) =>
-        absence !== undefined && absence.movesAtMs === undefined ? workerId : [],
-      ),
-    )
-  }
-
   #sampleLoad(): void {
-    const { nodeId, work, isLinked, onResign } = this.#options
+    const { nodeId, work, isLinked, knowsTasksOf, onResign } = this.#options
     this.#sampling?.cancel()
     this.#sampling = undefined
     const { pending, inFlight } = work()
     const occupied = new Set([nodeId, hostname()])
-    const givenUp = this.#givenUp()
     for (const [workerId, host] of this.#hosts) {
-      // Any other worker counts as occupied, because its tasks are unknown.
-      const isKnown = isLinked(workerId) || givenUp.has(workerId)
-      if (isKnown && (inFlight.get(workerId) ?? 0) === 0) continue
+      if (knowsTasksOf(workerId) && (inFlight.get(workerId) ?? 0) === 0) continue
       occupied.add(workerId).add(host)
     }
     // Agents stop the nodes of an empty host, so it counts as occupied until its values are safe.

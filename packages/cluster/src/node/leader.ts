@@ -96,6 +96,7 @@ export class Leader {
           ofReservations: queue => dispatcher.absences.ofReservations(queue),
           ofQueue: queue => dispatcher.absences.ofQueue(queue),
         },
+        seatTimeoutMs: options.seatTimeoutMs,
         stopped: attempt => dispatcher.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         stalls: () =>
@@ -141,6 +142,7 @@ export class Leader {
       fence,
       work: () => this.#work(),
       isLinked: workerId => dispatcher.isLinked(workerId),
+      knowsTasksOf: workerId => dispatcher.knowsTasksOf(workerId),
       onDrained: workerIds => dispatcher.step({ type: 'workersDrained', workerIds }),
     })
     this.#nodeId = nodeId

@@ -1,4 +1,4 @@
-import { abortAfter, UsageError } from '@conclave/core'
+import { abortAfter } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import { credentialsOf } from '../../members/member-process.ts'
 import type {
@@ -33,7 +33,7 @@ export class HubRoute implements QueueRoute {
       get trouble() {
         return seat.trouble
       },
-      refusalOf: act => queueRefusal(dialer.grant!, act) ?? leaseRefusal(act, seat.seated!.timeoutMs),
+      refusalOf: act => queueRefusal(dialer.grant!, act),
       putValue: (owner, text, signal) => values.put(owner, text, { signal }),
     }
   }
@@ -104,14 +104,4 @@ export class HubRoute implements QueueRoute {
     const signal = abortAfter(options.platform.clock, REASON_MS)
     return this.#requests.ask('queues.unserved', [], { signal }).catch(() => undefined)
   }
-}
-
-/** No lease outlasts the seat of its worker. */
-function leaseRefusal(act: Parameters<QueueHub['refusalOf']>[0], seatTimeoutMs: number): Error | undefined {
-  const leaseMs =
-    act !== 'watch' && 'type' in act && act.type === 'configure' ? act.changes.leaseMs : undefined
-  if ((leaseMs ?? 0) <= seatTimeoutMs) return undefined
-  return new UsageError(
-    `leaseMs can be at most ${seatTimeoutMs}, because the hub gives up a worker after that time; raise its --worker-timeout`,
-  )
 }

@@ -54,6 +54,7 @@ export interface QueueDispatch {
   /** Whether the leader has yet to read the registry. `Reservations.update` follows. */
   isFindingWorkers(): boolean
   readonly absences: QueueAbsences
+  readonly seatTimeoutMs: number | undefined
   /** See `OpenAborts`. */
   stopped(attempt: AbortedAttempt): Promise<unknown>
   /** See `DispatchMachine.foresee`. */
@@ -114,6 +115,7 @@ export class QueueService {
       stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
       absences: dispatch.absences,
+      seatTimeoutMs: dispatch.seatTimeoutMs,
       awaitsRegistry: dispatch.isFindingWorkers(),
       whenStopped: (attempt: AbortedAttempt, then: () => void) =>
         void dispatch.stopped(attempt).then(() => (then(), onChange())),

@@ -36,6 +36,8 @@ export interface QueuePorts extends WorkerPorts {
   /** Why no worker can run the tasks of a backlog. */
   readonly stallOf?: (backlogId: string) => string | undefined
   readonly absences?: QueueAbsences
+  /** Only the leader of a hub knows it. */
+  readonly seatTimeoutMs?: number | undefined
   /** The server shares the leader's thread, so an early dispatch would only delay the commit. */
   readonly hasOwnServer?: boolean
   /** See `DispatchMachine.foresee`. */

@@ -16,7 +16,7 @@ import {
   type ItemStatus,
   type TaskCommand,
 } from '../../model/messages.ts'
-import { isStricter, withChanges } from '../../model/queue-settings.ts'
+import { isStricter, withChanges, type QueueChanges } from '../../model/queue-settings.ts'
 import type { AdmissionState, EndingState } from '../../state/queue-state.ts'
 import { auditSettings } from './actions.ts'
 import { DUPLICATE_CHECK_MS, remember } from './dead-letters.ts'
@@ -219,7 +219,9 @@ function applyCommand(
 ): ItemStatus[] {
   const isForced = inboxAtMs !== undefined
   if (command.type === 'configure') {
-    const problem = isForced ? undefined : queueProblem(state, command.queue)
+    const problem = isForced
+      ? undefined
+      : (queueProblem(state, command.queue) ?? leaseProblem(state, command.changes))
     if (problem !== undefined) return [[index, 'refused', problem]]
     const queue = state.ledger.catalogue.queue(command.queue)
     const { settings: before, periodChanges } = queue
@@ -257,4 +259,11 @@ function applyCommand(
     return [[index, 'refused', NO_ROOM, state.tasks.kinds[row]!.queue.name]]
   deliverEvent(state, row, [command.event, line], inboxAtMs)
   return []
+}
+
+/** No lease outlasts the seat of its worker. */
+function leaseProblem({ ports }: AdmissionState, { leaseMs }: QueueChanges): string | undefined {
+  const { seatTimeoutMs = Infinity } = ports
+  if ((leaseMs ?? 0) <= seatTimeoutMs) return undefined
+  return `leaseMs can be at most ${seatTimeoutMs}, because the hub gives up a worker after that time; raise its --worker-timeout`
 }
