@@ -49,7 +49,7 @@ export class AbsenceView {
     const { holdings } = this.#sources
     // Finding the worker of a task costs time in a large cluster.
     const holder = this.#unreachable.length === 0 ? undefined : holdings.holderOf(backlogId, ticket)
-    return holder && this.#absenceOf(holder.workerId, [holdings.tenureOf(backlogId, ticket)])
+    return holder && this.#absenceOf(nodeIdOf(holder.workerId), [holdings.tenureOf(backlogId, ticket)])
   }
 
   /** The absent workers that have tasks of this queue, each with the time at which its last such task moves. */
@@ -101,9 +101,8 @@ export class AbsenceView {
     else logger.log('warn', 'a worker cannot be reached', { ...fields, address: formatEndpoint(endpoint) })
   }
 
-  #absenceOf(workerId: string, tenures: readonly Tenure[]): Absence | undefined {
+  #absenceOf(nodeId: string, tenures: readonly Tenure[]): Absence | undefined {
     const { clock, links, leases } = this.#sources
-    const nodeId = nodeIdOf(workerId)
     const outage = links.outageOf(nodeId)
     if (outage === undefined) return undefined
     const nowMs = clock.nowMs()
@@ -119,7 +118,7 @@ export class AbsenceView {
       movesAtMs = Math.max(movesAtMs, Math.min(atMs, sessionEndsAtMs))
     }
     return {
-      workerId,
+      workerId: nodeId,
       agoMs: nowMs - sinceMs,
       movesInMs: movesAtMs === -Infinity ? undefined : Math.max(0, movesAtMs - nowMs),
     }

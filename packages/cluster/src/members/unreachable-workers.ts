@@ -2,6 +2,7 @@ import { isRecord, parseJson, type Endpoint } from '@conclave/core'
 
 /** A worker from which the leader does not hear. It may be dead, frozen or cut off. Times are in milliseconds since 1970. */
 export interface WorkerAbsence {
+  /** The id of its node, as in `ClusterStatus.workers`. */
   readonly workerId: string
   /** When the leader last heard from the worker. After a change of leader, it may be the time of that change. */
   readonly sinceMs: number

@@ -359,7 +359,7 @@ describe('leases - people', () => {
       })
       expect(await task.info()).toMatchObject({
         state: 'running',
-        absence: { workerId: w.worker.id, ...absence },
+        absence: { workerId: w.worker.id.split('/')[0], ...absence },
       })
       expect((await next.info()).waits).toContainEqual(wait)
       expect((await queue.stats()).waits).toContainEqual(wait)

@@ -2,7 +2,7 @@ import { z } from 'zod'
 
 /** A worker from which the leader does not hear. It may be dead, frozen or cut off. */
 export const Absence = z.object({
-  workerId: z.string().describe('The id of the node. For a task, `/` and its queue may follow.'),
+  workerId: z.string().describe('The id of the node.'),
   sinceMs: z.number().describe('When the leader last heard from the worker, in milliseconds since 1970.'),
   movesAtMs: z
     .number()
