@@ -1,0 +1,140 @@
+import { execFileSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { TestProcess, type TestProcessOptions } from '@conclave/testing'
+import { ContainedProcess, CONTAINER } from './contained-process.ts'
+
+/** The command `conclave`, for `Hosts.start`. Tests load this file from its source, and benchmarks from `dist`. */
+export const CONCLAVE = [
+  process.execPath,
+  fileURLToPath(
+    import.meta.url.replace(/bench\/(dist\/)?support\/[^/]+$/, 'packages/conclave/bin/conclave.js'),
+  ),
+]
+
+/** Forwards connections. One end is a Unix socket, which all network namespaces share. */
+const RELAY = `
+import { connect, createServer } from 'node:net'
+const [entrance, target] = JSON.parse(process.argv[1])
+createServer(client => {
+  const server = connect(target)
+  for (const [from, to] of [[client, server], [server, client]]) from.on('error', () => to.destroy()).pipe(to)
+}).listen(entrance, () => console.log('ready'))
+`
+
+/** No host has this address, so the switch loses what is sent to it. */
+const NOBODY = '02:00:00:00:00:00'
+
+type StartOptions = TestProcessOptions & { readonly hostName?: string }
+
+let networks = 0
+
+/** Several hosts on one switch, each with its own name, address and processes. Only root can create them. */
+export class Hosts implements Disposable {
+  readonly #name = `conclave-${process.pid}-${networks++}`
+  readonly #switch = `${this.#name}-switch`
+  readonly #count: number
+
+  constructor(count: number) {
+    this.#count = count
+    ip('netns', 'add', this.#switch)
+    ip('-n', this.#switch, 'link', 'add', 'switch', 'type', 'bridge')
+    ip('-n', this.#switch, 'link', 'set', 'switch', 'up')
+    for (let host = 0; host < count; host++) {
+      const name = this.#namespaceOf(host)
+      const port = `port${host}`
+      ip('netns', 'add', name)
+      const cable = ['link', 'add', 'cable', 'type', 'veth', 'peer', 'name', port, 'netns', this.#switch]
+      ip('-n', name, ...cable)
+      ip('-n', this.#switch, 'link', 'set', port, 'master', 'switch', 'up')
+      ip('-n', name, 'address', 'add', `${addressOf(host)}/24`, 'dev', 'cable')
+      ip('-n', name, 'link', 'set', 'cable', 'up')
+      ip('-n', name, 'link', 'set', 'lo', 'up')
+    }
+  }
+
+  #namespaceOf(host: number): string {
+    return `${this.#name}-${host}`
+  }
+
+  /** Starts a `conclave` command on a host. */
+  conclave(host: number, ...args: string[]): TestProcess {
+    return this.start(host, [...CONCLAVE, ...args])
+  }
+
+  /** Starts a program on a host, whose default host name is `host-<number>`. */
+  start(host: number, command: readonly string[], options: StartOptions = {}): TestProcess {
+    return new TestProcess('ip', [...this.#entranceOf(host, options), ...command], options)
+  }
+
+  /** Like `start`, but the program has its own pid namespace. */
+  startContained(host: number, command: readonly string[], options: StartOptions = {}): ContainedProcess {
+    return new ContainedProcess('ip', [...this.#entranceOf(host, options), ...CONTAINER, ...command], options)
+  }
+
+  #entranceOf(host: number, { hostName = `host-${host}` }: StartOptions): readonly string[] {
+    const named = ['unshare', '--uts', 'sh', '-c', `hostname ${hostName} && exec "$0" "$@"`]
+    return ['netns', 'exec', this.#namespaceOf(host), ...named]
+  }
+
+  /** Lets the test itself reach a server on a host through a Unix socket at the path `socket`. */
+  reach(host: number, port: number, socket: string): Promise<TestProcess> {
+    return this.#relay(host, { path: socket }, { host: addressOf(host), port })
+  }
+
+  /** Lets the hosts reach the test's server with this Unix socket at a port of one host. */
+  offer(host: number, port: number, socket: string): Promise<TestProcess> {
+    return this.#relay(host, { host: addressOf(host), port }, { path: socket })
+  }
+
+  async #relay(host: number, entrance: object, target: object): Promise<TestProcess> {
+    const args = ['--input-type=module', '-e', RELAY, JSON.stringify([entrance, target])]
+    const relay = this.start(host, [process.execPath, ...args])
+    await relay.line(line => line === 'ready' || undefined)
+    return relay
+  }
+
+  /** The ids of all processes on a host. */
+  processesOn(host: number): readonly number[] {
+    return ip('netns', 'pids', this.#namespaceOf(host)).split('\n').filter(Boolean).map(Number)
+  }
+
+  /** Runs `ip` on a host. Spaces separate the arguments. */
+  ip(host: number, command: string): string {
+    return ip('-n', this.#namespaceOf(host), ...command.split(' '))
+  }
+
+  /** Pulls the cable of a host. Its processes go on. */
+  disconnect(host: number): void {
+    ip('-n', this.#namespaceOf(host), 'link', 'set', 'cable', 'down')
+  }
+
+  /** Plugs the cable in again. */
+  connect(host: number): void {
+    ip('-n', this.#namespaceOf(host), 'link', 'set', 'cable', 'up')
+  }
+
+  /** Loses all packets from one host to another, but none in the other direction. */
+  losePackets(from: number, to: number): void {
+    const neighbour = [addressOf(to), 'lladdr', NOBODY, 'dev', 'cable', 'nud', 'permanent']
+    ip('-n', this.#namespaceOf(from), 'neighbour', 'replace', ...neighbour)
+  }
+
+  /** Ends the loss of packets from a host. */
+  deliverPackets(from: number): void {
+    ip('-n', this.#namespaceOf(from), 'neighbour', 'flush', 'dev', 'cable', 'nud', 'permanent')
+  }
+
+  [Symbol.dispose](): void {
+    for (let host = 0; host < this.#count; host++) ip('netns', 'delete', this.#namespaceOf(host))
+    ip('netns', 'delete', this.#switch)
+  }
+}
+
+/** The address of a host. Each test run has its own network. */
+export function addressOf(host: number): string {
+  return `10.9.0.${host + 1}`
+}
+
+function ip(...args: string[]): string {
+  return execFileSync('ip', args, { encoding: 'utf8' })
+}
