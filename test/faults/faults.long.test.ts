@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { FAULTS } from './support/faults.ts'
 import { mixFaults } from './support/mix.ts'
-import { HAS_HANDLERS, HAS_STORES } from './support/site.ts'
+import { HAS_HANDLERS, HAS_STORES, type SetUp } from './support/site.ts'
 import { Trial } from './support/trial.ts'
 
 /** `npm run test:chaos` sets these. Without them, the mix has one round, and no store. */
@@ -49,11 +49,14 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
 // CI has no time for a second mix. `test/hub` has the single faults of a hub.
 if (IS_CHAOS) {
   const options = { tags: ['root'], timeout: MIX_TIMEOUT_MS }
-  test('faults on hosts - a mix around a hub', options, () => sufferMix({ hubs: 1 }))
+  test('faults on hosts - a mix around a hub with its own server', options, () => sufferMix({ hubs: 1 }))
+  test('faults on hosts - a mix around a hub with a remote server', options, () =>
+    sufferMix({ hubs: 1, hasRemoteServer: true }),
+  )
   test('faults on hosts - a mix around three hubs', options, () => sufferMix({ hubs: 3 }))
 }
 
-async function sufferMix(setUp: { hasStore?: boolean; hubs?: number }): Promise<void> {
+async function sufferMix(setUp: SetUp & { hasStore?: boolean }): Promise<void> {
   await using trial = await Trial.start({ ...setUp, isVerbose: IS_CHAOS })
   trial.fillQueue()
   const endMs = performance.now() + Number(SECONDS ?? 0) * 1_000
@@ -61,7 +64,7 @@ async function sufferMix(setUp: { hasStore?: boolean; hubs?: number }): Promise<
   do {
     await mixFaults(trial, seed++)
     await trial.untilHealthy()
-    expect(trial.leaseProblems()).toEqual([])
+    expect(trial.problemsSoFar()).toEqual([])
   } while (performance.now() < endMs)
   expect(await trial.finish()).toEqual([])
 }

@@ -4,10 +4,15 @@ import { HOSTS, NODE_PORTS, type Site } from './site.ts'
 
 /** A fault that lasts until it is undone. */
 export interface Fault {
-  /** The host to hit: by the role of its server, or by whether the leader of the cluster runs there. */
-  readonly target: 'follower' | 'quorumLeader' | 'clusterLeader' | 'worker' | 'any'
+  /** The host to hit: by the role of its server, or by what runs there. */
+  readonly target:
+    'follower' | 'quorumLeader' | 'clusterLeader' | 'leadingHub' | 'busyRunner' | 'worker' | 'any'
   /** The holders that lose their rights: `near` and the command, all on the host, or all on all hosts. */
   readonly losers: 'near' | 'host' | 'everybody'
+  /** In a mix, the fault lasts at least this long. */
+  readonly minMs?: number
+  /** In a mix, the fault also lasts until another leader has assigned a task. */
+  readonly awaitsLeader?: boolean
   readonly begin: (site: Site, host: number) => Undo
 }
 
@@ -88,6 +93,6 @@ export function freeze({ services }: Site, name: string): Undo {
   return () => process.signal('SIGCONT')
 }
 
-function all(undos: readonly Undo[]): Undo {
+export function all(undos: readonly Undo[]): Undo {
   return () => undos.forEach(undo => undo())
 }

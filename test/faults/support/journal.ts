@@ -1,6 +1,7 @@
-import { closeSync, openSync, readSync } from 'node:fs'
+import { appendFileSync, closeSync, openSync, readSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { QueueHistory, type QueueEntry } from './queue-history.ts'
+import { RunHistory, type RunEntry } from './run-history.ts'
 
 /** A holder has a valid lease at `atMs`. */
 export interface Beat {
@@ -20,6 +21,9 @@ export interface Beat {
 export type Entry =
   | Beat
   | QueueEntry
+  | { readonly type: 'run'; readonly event: RunEntry; readonly atMs: number }
+  /** The hub that leads the cluster. */
+  | { readonly type: 'leads'; readonly nodeId: string }
   /** A handler of `programs/worker.mjs` has returned. */
   | { readonly type: 'handled'; readonly worker: string; readonly queue: string }
   | { readonly type: 'probed'; readonly worker: string }
@@ -49,6 +53,8 @@ export function journalTimeMs(): number {
 export class History {
   readonly jobs = new Map<string, JobHistory>()
   readonly queues = new QueueHistory()
+  readonly runs = new RunHistory()
+  leadingHub: string | undefined
   /** The successful attempts of handlers. */
   readonly handled: Extract<Entry, { type: 'handled' }>[] = []
   /** The worker of each task that only this worker could run. */
@@ -71,6 +77,8 @@ export class History {
     else if (entry.type === 'unreadable') this.jobs.get(entry.job)!.failure = entry.reason
     else if (entry.type === 'handled') this.handled.push(entry)
     else if (entry.type === 'probed') this.probed.push(entry.worker)
+    else if (entry.type === 'run') this.runs.add(entry.event, entry.atMs)
+    else if (entry.type === 'leads') this.leadingHub = entry.nodeId
     else this.queues.add(entry)
   }
 }
@@ -86,6 +94,11 @@ export class Journal implements Disposable {
   constructor(path: string) {
     this.path = path
     this.#file = openSync(path, 'a+')
+  }
+
+  /** Adds what only the test knows about the runs of handlers. */
+  note(event: RunEntry): void {
+    appendFileSync(this.path, `${JSON.stringify({ type: 'run', event, atMs: journalTimeMs() })}\n`)
   }
 
   /** Everything that has been written so far. */

@@ -22,7 +22,12 @@ const WALL_HOST = 4
 export const HUB_HOST = 5
 const HUB_PORT = 7000
 /** Some faults of a mix are shorter than this, and some are longer. */
-const WORKER_TIMEOUT = '8s'
+const WORKER_TIMEOUT_MS = 8_000
+/** Handlers must outlast the restart of a hub whose server is slow. */
+const LONG_WORKER_TIMEOUT_MS = 30_000
+/** The server of a single hub with `--connect` has this host. */
+const SERVER_HOST = HUB_HOST + 1
+const SLOW_PORT = SERVER_PORT + 1
 
 /** `near` knows only the server of its host, so it shares that server's fate. `roaming` knows all servers. */
 export const HOLDER_KINDS = ['near', 'roaming'] as const
@@ -45,9 +50,22 @@ const COMMAND = join(CLONE, 'packages/conclave/bin/conclave.js')
 export const HAS_HANDLERS = existsSync(join(CLONE, 'packages/cluster/src/node/handlers'))
 export const HAS_STORES = existsSync(join(CLONE, 'packages/conclave/src/library/s3'))
 
+const EFFECTS: Partial<Record<NodeJS.Signals, 'dead' | 'frozen' | 'thawed'>> = {
+  SIGKILL: 'dead',
+  SIGSTOP: 'frozen',
+  SIGCONT: 'thawed',
+}
+
 const programOf = (name: string): string => fileURLToPath(new URL(`../programs/${name}`, import.meta.url))
 const serverOf = (host: number): string => `${addressOf(host)}:${SERVER_PORT}`
 const ALL_SERVERS = HOSTS.map(serverOf).join()
+
+export interface SetUp {
+  /** So many hubs take the place of the ensemble. */
+  readonly hubs?: number
+  /** The single hub uses a server on another host, whose answers a fault can delay. */
+  readonly hasRemoteServer?: boolean
+}
 
 /** What the nodes of a host lose when the host is replaced: their address, their host name and their disk. */
 interface Machine {
@@ -62,6 +80,8 @@ interface Machine {
  */
 export class Site implements AsyncDisposable {
   readonly hubs: number
+  readonly hasRemoteServer: boolean
+  readonly workerTimeoutMs: number
   readonly hosts: Hosts
   readonly firewall: Firewall
   readonly services = new Services()
@@ -71,12 +91,15 @@ export class Site implements AsyncDisposable {
   /** The processes that are no services. */
   readonly #others: TestProcess[] = []
   #machineCount = 0
+  #runnerCount = 0
   #s3: S3Server | undefined
   #hubUrl: string | undefined
 
-  constructor(hubs = 0) {
+  constructor({ hubs = 0, hasRemoteServer = false }: SetUp = {}) {
     this.hubs = hubs
-    this.hosts = new Hosts(HUB_HOST + hubs)
+    this.hasRemoteServer = hasRemoteServer
+    this.workerTimeoutMs = hasRemoteServer ? LONG_WORKER_TIMEOUT_MS : WORKER_TIMEOUT_MS
+    this.hosts = new Hosts(hasRemoteServer ? SERVER_HOST + 1 : HUB_HOST + hubs)
     this.firewall = new Firewall(this.hosts, [...HOSTS, CLIENT_HOST], WALL_HOST)
   }
 
@@ -124,6 +147,7 @@ export class Site implements AsyncDisposable {
       this.hubs === 1
         ? []
         : ['--peers', addresses.join(), '--store', this.#pathOf('store'), '--memory', '2GB']
+    const server = this.hasRemoteServer ? await this.#startRemoteServer() : []
     this.#hubUrl = url
     for (const hub of addresses.keys()) {
       const place = [
@@ -140,14 +164,41 @@ export class Site implements AsyncDisposable {
         'hub',
         ...place,
         ...peers,
+        ...server,
         '--worker-timeout',
-        WORKER_TIMEOUT,
+        `${this.workerTimeoutMs}ms`,
       ]
       this.services.start(`hub ${hub}`, () =>
         this.hosts.start(HUB_HOST + hub, command, { env: { ...env, ...QUICK_JAVA } }),
       )
     }
     await this.untilHubsServe()
+  }
+
+  /** Resolves to the options for the hub. */
+  async #startRemoteServer(): Promise<readonly string[]> {
+    const server = [process.execPath, COMMAND, 'server', '--data-dir', this.#pathOf('server')]
+    this.services.start('server', () => this.hosts.start(SERVER_HOST, server))
+    const options = {
+      host: addressOf(SERVER_HOST),
+      port: SLOW_PORT,
+      serverPort: SERVER_PORT,
+      flag: this.#pathOf('slow'),
+    }
+    const relay = this.hosts.start(SERVER_HOST, [
+      process.execPath,
+      programOf('slow-relay.mjs'),
+      JSON.stringify(options),
+    ])
+    this.#others.push(relay)
+    await relay.line(line => line === 'ready' || undefined)
+    return ['--connect', `${options.host}:${SLOW_PORT}`, '--store', this.#pathOf('store')]
+  }
+
+  /** Lets the remote server take long to read the registry of workers. Returns a function that ends this. */
+  slowRegistry(): () => void {
+    writeFileSync(this.#pathOf('slow'), '')
+    return () => rmSync(this.#pathOf('slow'))
   }
 
   async untilHubsServe(): Promise<void> {
@@ -230,9 +281,18 @@ export class Site implements AsyncDisposable {
     return HAS_HANDLERS ? [`${host}-roaming-worker-${this.#machines[host]!.number}`] : []
   }
 
+  /** The names of the workers with `programs/runner.mjs` on a host: one, if the site has a hub. */
+  runnersOn(host: number): readonly string[] {
+    return this.hasHub ? [`${host}-runner-${this.#machines[host]!.number}`] : []
+  }
+
   /** The names of the holders and workers of a host. */
   nodesOn(host: number): readonly string[] {
-    return [...HOLDER_KINDS.map(kind => this.holderOn(host, kind)), ...this.workersOn(host)]
+    return [
+      ...HOLDER_KINDS.map(kind => this.holderOn(host, kind)),
+      ...this.workersOn(host),
+      ...this.runnersOn(host),
+    ]
   }
 
   /** The address on which the nodes of a host listen. */
@@ -274,6 +334,11 @@ export class Site implements AsyncDisposable {
     return hasQueues ? this.#startClient('producer.mjs', {}) : undefined
   }
 
+  /** Starts `programs/feeder.mjs`, if the site has a hub. */
+  feeder(): TestProcess | undefined {
+    return this.hasHub ? this.#startClient('feeder.mjs', {}) : undefined
+  }
+
   /** Starts `programs/restorer.mjs`, unless the clone is from before backups. A hub serves no second cluster to restore. */
   restorer(): TestProcess | undefined {
     const hasBackups = existsSync(join(CLONE, 'packages/cluster/src/backup'))
@@ -304,6 +369,10 @@ export class Site implements AsyncDisposable {
     this.#machines[host] = machine
     this.hosts.ip(host, `address add ${machine.address}/24 dev cable`)
     for (const [index, name] of this.nodesOn(host).entries()) {
+      if (this.runnersOn(host).includes(name)) {
+        this.services.start(name, () => this.#startRunner(host, name, `machine-${number}`))
+        continue
+      }
       const kind = HOLDER_KINDS[index]
       const options = {
         library: LIBRARY,
@@ -319,6 +388,20 @@ export class Site implements AsyncDisposable {
       const command = [process.execPath, program, JSON.stringify(options)]
       this.services.start(name, () => this.hosts.start(host, command, { hostName: `machine-${number}` }))
     }
+  }
+
+  /** A runner cannot write that it is killed or frozen, so the site does. */
+  #startRunner(host: number, name: string, hostName: string): TestProcess {
+    const worker = `${name}#${this.#runnerCount++}`
+    const options = { library: LIBRARY, connect: this.#hubUrl, journal: this.journal.path, worker }
+    const command = [process.execPath, programOf('runner.mjs'), JSON.stringify(options)]
+    const runner = this.hosts.startContained(host, command, { hostName })
+    runner.onSignal = signal => {
+      const type = EFFECTS[signal]
+      if (type !== undefined) this.journal.note({ type, worker })
+    }
+    void runner.ended.then(() => this.journal.note({ type: 'dead', worker }))
+    return runner
   }
 
   #pathOf(name: string): string {

@@ -1,10 +1,12 @@
 import { eventually, type TestProcess } from '@conclave/testing'
 import { onTestFailed } from 'vitest'
+import { addressOf } from '../../cluster/support/hosts.ts'
 import { checkLeases, checkResults } from './checker.ts'
 import type { Fault } from './faults.ts'
 import { journalTimeMs, type Holding } from './journal.ts'
 import { checkQueues } from './queue-checker.ts'
-import { HOLDER_KINDS, HOSTS, PATIENCE_MS, Site } from './site.ts'
+import { checkRuns, waitsOf } from './run-checker.ts'
+import { HOLDER_KINDS, HOSTS, HUB_HOST, PATIENCE_MS, Site, type SetUp } from './site.ts'
 
 /** The rights that the favourite keeps. See `programs/holder.mjs`. */
 const KEPT_RIGHTS = ['lock', 'lock with maxStallMs', 'election', 'semaphore', 'read-write lock', 'schedule']
@@ -12,6 +14,10 @@ const PARTITIONS = 6
 const MIN_STORED_BYTES = 8 << 20
 /** A holding without a heartbeat for this long counts as over. The checker does not depend on it. */
 const SILENCE_MS = 1_000
+/** A key waits for a lost worker's timeout, and at most this much longer: for the election of a leader on a busy machine. */
+const SLACK_MS = 15_000
+/** A worker that dies around the planned stop of a single hub keeps its keys for this long. */
+const GRACE_MS = 180_000
 
 /** A site under streams of jobs, queued tasks and flows. It aims faults at holders, and waits for their effects instead of for a time. */
 export class Trial implements AsyncDisposable {
@@ -21,27 +27,34 @@ export class Trial implements AsyncDisposable {
   readonly #isVerbose: boolean
   #stream: TestProcess | undefined
   #producer: TestProcess | undefined
+  #feeder: TestProcess | undefined
   #crowder: TestProcess | undefined
   #backlogger: TestProcess | undefined
   #largeJobs = 0
+  #boundMs = 0
 
-  private constructor(isVerbose: boolean, hubs: number) {
-    this.site = new Site(hubs)
+  private constructor(isVerbose: boolean, setUp: SetUp) {
+    this.site = new Site(setUp)
     this.#isVerbose = isVerbose
     onTestFailed(() => void process.stderr.write(`${this.#events.join('')}${this.site.services.logs()}\n`))
   }
 
   /**
    * Resolves when every right has a holder. `isVerbose`: print each event at once, and not only after a failure. `hasStore`: keep a
-   * backlog in a store on S3. `hubs`: so many hubs take the place of the ensemble.
+   * backlog in a store on S3.
    */
-  static async start({ isVerbose = false, hasStore = false, hubs = 0 } = {}): Promise<Trial> {
-    const trial = new Trial(isVerbose, hubs)
+  static async start({
+    isVerbose = false,
+    hasStore = false,
+    ...setUp
+  }: SetUp & { isVerbose?: boolean; hasStore?: boolean } = {}): Promise<Trial> {
+    const trial = new Trial(isVerbose, setUp)
     try {
       if (hasStore) await trial.site.startStore()
       await trial.site.start()
       trial.#stream = trial.site.submitter('stream')
       trial.#producer = trial.site.producer()
+      trial.#feeder = trial.site.feeder()
       await trial.untilHealthy()
       if (hasStore) await trial.#fillStore()
     } catch (error) {
@@ -75,9 +88,32 @@ export class Trial implements AsyncDisposable {
     this.tell('a backlog in the store')
   }
 
+  /** From now on, a hub serves and a healthy worker exists. The wait of each key counts from here. */
+  boundWaits({ hasGrace = false } = {}): void {
+    this.#boundMs = (hasGrace ? GRACE_MS : this.site.workerTimeoutMs) + SLACK_MS
+    this.site.journal.note({ type: 'calm', boundMs: this.#boundMs })
+  }
+
+  /** Until `boundWaits`, perhaps no hub serves. */
+  excuseWaits(): void {
+    this.site.journal.note({ type: 'trouble' })
+  }
+
+  /** Resolves when another hub than `former` leads, and a handler has begun since. */
+  async untilSuccessorAssigns(former: string | undefined): Promise<void> {
+    const { journal } = this.site
+    await this.#until('a new leader', () => (journal.read().leadingHub === former ? ['an election'] : []))
+    const earlier = journal.read().runs.all.length
+    await this.#until('a task from the new leader', () =>
+      journal.read().runs.all.length > earlier ? [] : ['a start'],
+    )
+  }
+
   /** Chooses the host for a fault. `choice` decides between two hosts that fit. */
   async targetOf({ target }: Fault, choice = 0): Promise<number> {
     if (target === 'any') return HOSTS[choice]!
+    if (target === 'leadingHub') return this.#leadingHub()
+    if (target === 'busyRunner') return this.#busyRunners()[choice]!
     const isAboutServers = target === 'quorumLeader' || target === 'follower'
     const leader = isAboutServers ? await this.site.quorumLeader() : await this.#clusterLeader()
     const isLeaderMeant = target === 'quorumLeader' || target === 'clusterLeader'
@@ -156,10 +192,11 @@ export class Trial implements AsyncDisposable {
     this.tell('  end: a backup and a restore')
   }
 
-  /** Resolves when every holder takes part, every worker runs a task, every partition has an owner, and a new job, task and flow have their results. */
+  /** Resolves when every holder takes part, every worker runs a task, every key goes on, every partition has an owner, and a new job, task and flow have their results. */
   async untilHealthy(): Promise<void> {
     this.site.favour('nobody')
     await this.site.untilHubsServe()
+    await this.#untilKeysGoOn()
     const silentHolders = this.#silentHolders(HOSTS)
     const idleWorkers = this.#idleWorkers()
     const earlierJobs = this.site.journal.read().jobs.size
@@ -180,26 +217,53 @@ export class Trial implements AsyncDisposable {
     })
   }
 
-  /** What the checker finds in the leases so far. */
-  leaseProblems(): readonly string[] {
-    return checkLeases(this.site.journal.read())
+  /** What the checkers find in the leases and in the runs of handlers so far. */
+  problemsSoFar(): readonly string[] {
+    const history = this.site.journal.read()
+    return [...checkLeases(history), ...checkRuns(history.runs)]
   }
 
   /** Ends the streams. Returns everything that the checker finds. */
   async finish(): Promise<readonly string[]> {
-    const streams = [this.#stream!, this.#producer ?? [], this.#crowder ?? [], this.#backlogger ?? []].flat()
+    const streams = [this.#stream!, this.#producer, this.#feeder, this.#crowder, this.#backlogger].filter(
+      each => each !== undefined,
+    )
     for (const stream of streams) stream.signal('SIGTERM')
     for (const stream of streams) await this.#run(stream)
     if (this.#backlogger) this.tell(this.#backlogger.stdout.trim())
     const history = this.site.journal.read()
-    const { holdings, jobs, queues, handled } = history
+    const { holdings, jobs, queues, handled, runs } = history
     this.tell(
       `checked ${holdings.length} leases, ${jobs.size} jobs, and ${queues.lives.size} tasks and flows`,
     )
     this.tell(
       `handlers have run ${handled.length} tasks, from ${[...new Set(handled.map(({ queue }) => queue))].join(', ')}`,
     )
-    return [...checkLeases(history), ...checkResults(history), ...(this.#producer ? checkQueues(queues) : [])]
+    if (this.#feeder) {
+      const aborted = runs.all.filter(({ stop }) => stop?.how === 'abort').length
+      const longestMs = waitsOf(runs).reduce((most, { forMs }) => Math.max(most, forMs), 0)
+      this.tell(
+        `checked ${runs.all.length} runs, ${aborted} of them aborted; a key has waited ${longestMs} ms at most`,
+      )
+    }
+    return [...this.problemsSoFar(), ...checkResults(history), ...(this.#producer ? checkQueues(queues) : [])]
+  }
+
+  /** The next fault would excuse a key that still waits. */
+  async #untilKeysGoOn(): Promise<void> {
+    const feeder = this.#feeder
+    if (feeder === undefined) return
+    const sinceMs = journalTimeMs()
+    const waiting = (): readonly string[] => {
+      if (!feeder.isRunning) return []
+      const { all, lanes } = this.site.journal.read().runs
+      const moving = all.filter(({ start, stop }) => stop === undefined || start.atMs > sinceMs)
+      return lanes.size === 0
+        ? ['a first task']
+        : [...lanes].filter(lane => !moving.some(run => run.lane === lane))
+    }
+    await this.#until('all keys go on', waiting, this.#boundMs + PATIENCE_MS)
+    if (!feeder.isRunning) throw new Error(`the feeder has ended: ${feeder.stderr}`)
   }
 
   /** Lists what has no result among the adds behind the first `earlier`. */
@@ -239,19 +303,34 @@ export class Trial implements AsyncDisposable {
     return Number.parseInt(holder)
   }
 
+  /** The hosts, beginning with the host that runs the most tasks of order keys. */
+  #busyRunners(): readonly number[] {
+    const running = this.site.journal
+      .read()
+      .runs.all.filter(({ stop, exclusion }) => stop === undefined && exclusion === 'key')
+    const counts = HOSTS.map(host => running.filter(({ worker }) => Number.parseInt(worker) === host).length)
+    return HOSTS.toSorted((a, b) => counts[b]! - counts[a]!)
+  }
+
+  #leadingHub(): Promise<number> {
+    const find = (): number | undefined =>
+      HOSTS.find(hub => this.site.journal.read().leadingHub?.includes(`@${addressOf(HUB_HOST + hub)}:`))
+    return eventually(find, { what: 'the leading hub', timeoutMs: PATIENCE_MS })
+  }
+
   #present(): readonly Holding[] {
     const nowMs = journalTimeMs()
     return this.site.journal.read().holdings.filter(({ untilMs }) => untilMs > nowMs - SILENCE_MS)
   }
 
   /** Waits until nothing is missing. */
-  async #until(what: string, missing: () => readonly string[]): Promise<void> {
+  async #until(what: string, missing: () => readonly string[], timeoutMs = PATIENCE_MS): Promise<void> {
     const isComplete = (): boolean => {
       const left = missing()
       if (left.length > 0) throw new Error(`missing: ${left.join(', ')}`)
       return true
     }
-    await eventually(isComplete, { what, timeoutMs: PATIENCE_MS, everyMs: 200 })
+    await eventually(isComplete, { what, timeoutMs, everyMs: 200 })
     this.tell(what)
   }
 
