@@ -1,6 +1,7 @@
 // Measures the time from the SIGKILL of a leader to the next leader, with and without an agent, and from the SIGKILL of a
 // worker until another one runs its task: `npm run bench -- failover`. For nodes that are alone on their hosts, it measures the
 // time until a new job has its result, because the role of the leader waits for the session timeout.
+// The part `hubs` lets one of three hubs fail, and the part `workers` loses the workers of hubs.
 
 import { fileURLToPath } from 'node:url'
 import { connectCluster, type Cluster } from '@conclave/cluster'
@@ -16,6 +17,7 @@ import {
 import { Choice, readArguments } from './arguments.ts'
 import { RunningTask } from './cluster/running-task.ts'
 import { measureThreeHubs } from './hub/failover.ts'
+import { measureLostWorkers } from './hub/lost-workers.ts'
 
 const NODES = 4
 /** The cluster of the programs in `cluster`. */
@@ -23,7 +25,7 @@ const CLUSTER = 'bench'
 const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
 const { parts, kills, rounds } = readArguments('npm run bench -- failover', {
-  parts: new Choice(['nodes', 'hubs']),
+  parts: new Choice(['nodes', 'hubs', 'workers']),
   kills: 20,
   rounds: 5,
 })
@@ -34,6 +36,7 @@ else {
   if (parts.includes('nodes')) await measureOn('Apache ZooKeeper', await ApacheZooKeeper.start())
   if (parts.includes('hubs')) await measureThreeHubs(rounds)
 }
+if (parts.includes('workers')) await measureLostWorkers(rounds, findZooKeeper() !== undefined)
 
 async function measureOn(
   engine: string,
