@@ -64,8 +64,7 @@ export async function mixFaults(trial: Trial, seed: number): Promise<void> {
   ])
   if (!hitsHubs) return
   await trial.site.untilHubsServe()
-  const has = (words: string): boolean => plans.some(({ name }) => name.startsWith(words))
-  trial.boundWaits({ hasGrace: hubs === 1 && has('restart a hub') && has('kill all holders') })
+  trial.boundWaits()
 }
 
 async function stopStore(trial: Trial, how: 'kill' | 'freeze', durationMs: number): Promise<void> {

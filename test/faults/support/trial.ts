@@ -16,8 +16,6 @@ const MIN_STORED_BYTES = 8 << 20
 const SILENCE_MS = 1_000
 /** A key waits for a lost worker's timeout, and at most this much longer: for the election of a leader on a busy machine. */
 const SLACK_MS = 15_000
-/** A worker that dies around the planned stop of a single hub keeps its keys for this long. */
-const GRACE_MS = 180_000
 
 /** A site under streams of jobs, queued tasks and flows. It aims faults at holders, and waits for their effects instead of for a time. */
 export class Trial implements AsyncDisposable {
@@ -31,7 +29,6 @@ export class Trial implements AsyncDisposable {
   #crowder: TestProcess | undefined
   #backlogger: TestProcess | undefined
   #largeJobs = 0
-  #boundMs = 0
 
   private constructor(isVerbose: boolean, setUp: SetUp) {
     this.site = new Site(setUp)
@@ -89,9 +86,8 @@ export class Trial implements AsyncDisposable {
   }
 
   /** From now on, a hub serves and a healthy worker exists. The wait of each key counts from here. */
-  boundWaits({ hasGrace = false } = {}): void {
-    this.#boundMs = (hasGrace ? GRACE_MS : this.site.workerTimeoutMs) + SLACK_MS
-    this.site.journal.note({ type: 'calm', boundMs: this.#boundMs })
+  boundWaits(): void {
+    this.site.journal.note({ type: 'calm', boundMs: this.site.workerTimeoutMs + SLACK_MS })
   }
 
   /** Until `boundWaits`, perhaps no hub serves. */
@@ -262,7 +258,7 @@ export class Trial implements AsyncDisposable {
         ? ['a first task']
         : [...lanes].filter(lane => !moving.some(run => run.lane === lane))
     }
-    await this.#until('all keys go on', waiting, this.#boundMs + PATIENCE_MS)
+    await this.#until('all keys go on', waiting)
     if (!feeder.isRunning) throw new Error(`the feeder has ended: ${feeder.stderr}`)
   }
 
@@ -324,13 +320,13 @@ export class Trial implements AsyncDisposable {
   }
 
   /** Waits until nothing is missing. */
-  async #until(what: string, missing: () => readonly string[], timeoutMs = PATIENCE_MS): Promise<void> {
+  async #until(what: string, missing: () => readonly string[]): Promise<void> {
     const isComplete = (): boolean => {
       const left = missing()
       if (left.length > 0) throw new Error(`missing: ${left.join(', ')}`)
       return true
     }
-    await eventually(isComplete, { what, timeoutMs, everyMs: 200 })
+    await eventually(isComplete, { what, timeoutMs: PATIENCE_MS, everyMs: 200 })
     this.tell(what)
   }
 
