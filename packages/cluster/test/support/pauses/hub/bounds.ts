@@ -4,8 +4,9 @@ import type { Plan } from './plans.ts'
 
 /** How long a key may wait after the loss of a worker, and after the loss of one hub of three. */
 const BOUND_MS = { worker: 17_000, hub: 22_000 }
-/** The grace of three minutes takes the place of the lease of 15 s. */
-const GRACE_MS = 180_000 - 15_000
+/** Both bounds contain this lease. A queue's own lease or the grace takes its place. */
+const LEASE_MS = 15_000
+const GRACE_MS = 180_000
 /** Without a fault, only a cancellation delays a key. */
 const USUAL_MS = 2_500
 /** A worker needs this long to link to a hub that has returned, which ends its grace. */
@@ -51,10 +52,14 @@ function deadlineOf({ sinceMs, next }: Gap, journal: Journal, timeline: Timeline
   const anchors = outages.map(({ target, kind, fromMs, toMs }) =>
     isHub(target) && (plan.hubs === 1 || kind.endsWith('Writes')) ? toMs : fromMs,
   )
-  const graceMs = hasGrace({ sinceMs, next }, journal, { ...timeline, outages }) ? GRACE_MS : 0
+  const tenureMs = hasGrace({ sinceMs, next }, journal, { ...timeline, outages })
+    ? GRACE_MS
+    : (next.task.lane.leaseMs ?? LEASE_MS)
   const readyMs = Math.max(sinceMs, addedAtMs.get(next.task.name) ?? Infinity)
   const slowMs = plan.answerMs * (hasLostHub ? ANSWERS.takeover : ANSWERS.move)
-  return Math.max(readyMs + USUAL_MS, Math.max(...anchors) + boundMs + graceMs) + slowMs + slotWaitMs
+  return (
+    Math.max(readyMs + USUAL_MS, Math.max(...anchors) + boundMs - LEASE_MS + tenureMs) + slowMs + slotWaitMs
+  )
 }
 
 /** Only an at-most-once task has the grace, and a task that a lost worker ran when a single hub stopped in order. */

@@ -4,6 +4,10 @@ export interface LaneScript {
   readonly tasks: readonly (number | 'long')[]
   /** Makes the lane a queue with this limit. `Infinity`: its tasks have neither a key nor a limit. */
   readonly concurrency?: number
+  /** The tasks share a `key`, and the limit is a `keyConcurrency`. */
+  readonly isPerKey?: true
+  /** The lease of that queue. */
+  readonly leaseMs?: number
   readonly options?: { readonly attempts: number; readonly maxLosses?: number }
   readonly ignoresSignal?: true
   /** The producer cancels the first task this long after the adds. */
@@ -54,6 +58,17 @@ export const HUB_STORIES: Readonly<Record<string, HubStory>> = {
       middle: { tasks: ['long', 1_000], cancelAfterMs: 3_000 },
       late: { tasks: ['long', 1_000], cancelAfterMs: 9_000 },
       single: { tasks: ['long', 1_000], concurrency: 1, cancelAfterMs: 3_000 },
+    },
+  },
+  settings: {
+    title: 'queues have leases of their own, and limits for keys',
+    slots: 2,
+    lanes: {
+      costly: { tasks: [500, 'long', 100], concurrency: 1, leaseMs: 22_000 },
+      dropped: { tasks: ['long', 1_000], concurrency: 1, leaseMs: 22_000, cancelAfterMs: 3_000 },
+      perKey: { tasks: [500, 'long', 100], concurrency: 1, isPerKey: true },
+      once: { tasks: ['long', 1_000], options: ONCE, cancelAfterMs: 3_000 },
+      onceLimited: { tasks: [1_000, 'long', 100], concurrency: 1, options: ONCE },
     },
   },
   crowd: {

@@ -11,6 +11,8 @@ export interface Lane {
   readonly name: string
   readonly limit: number
   readonly isOrdered: boolean
+  /** The queue's own lease. */
+  readonly leaseMs?: number | undefined
 }
 
 export interface JournalTask {

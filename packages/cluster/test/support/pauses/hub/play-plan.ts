@@ -85,8 +85,13 @@ class Performance {
     const [world, journal, { lanes, slots }] = [this.#world, this.#journal, this.#story]
     const producer = await world.connect('producer')
     const queues = new Set(Object.entries(lanes).map(lane => queueOf(...lane)))
-    for (const [name, { concurrency = Infinity }] of Object.entries(lanes))
-      if (concurrency < Infinity) await producer.queue(name).configure({ concurrency })
+    for (const [name, { concurrency = Infinity, isPerKey, leaseMs }] of Object.entries(lanes)) {
+      const settings = {
+        [isPerKey ? 'keyConcurrency' : 'concurrency']: concurrency,
+        ...(leaseMs && { leaseMs }),
+      }
+      if (concurrency < Infinity) await producer.queue(name).configure(settings)
+    }
     for (const name of WORKERS) {
       const application = await world.connect(name)
       for (const queue of queues) {
@@ -105,9 +110,9 @@ class Performance {
 
   /** Resolves when all tasks of the lane have ended. */
   async #produce(producer: Application, laneName: string, script: LaneScript): Promise<void> {
-    const { concurrency, options, ignoresSignal, cancelAfterMs } = script
+    const { concurrency, options, ignoresSignal, cancelAfterMs, isPerKey, leaseMs } = script
     const [world, journal] = [this.#world, this.#journal]
-    const lane = { name: laneName, limit: concurrency ?? 1, isOrdered: concurrency === undefined }
+    const lane = { name: laneName, limit: concurrency ?? 1, isOrdered: concurrency === undefined, leaseMs }
     const isAtMostOnce = options?.attempts === 1 && options.maxLosses === undefined
     const queue = producer.queue(queueOf(laneName, script))
     const produce = async (length: number | 'long', place: number): Promise<void> => {
@@ -120,6 +125,7 @@ class Performance {
         const task = await queue.add('run', name, {
           ...options,
           ...(lane.isOrdered && { orderKey: laneName }),
+          ...(isPerKey && { key: laneName }),
         })
         this.#addedAtMs.set(name, world.clock.nowMs())
         if (isCancelled) await world.sleep(cancelAfterMs).then(() => producer.host.run(() => task.cancel()))
