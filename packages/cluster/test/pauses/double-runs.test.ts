@@ -16,7 +16,7 @@ async function begin(world: HubWorld, runMs: number, options: { attempts?: numbe
   const task = await second.queue().add('run', 'task', options)
   await world.until(() => journal.runs.length === 1)
   await work(second)
-  return { journal, first, task }
+  return { journal, first, second, task }
 }
 
 test.each([1, 3] as const)(
@@ -63,5 +63,20 @@ test('double runs - a task that was aborted with WORKER_CUT_OFF runs again with 
     first.reconnect()
     expect(await task.result()).toBe('task')
     expect(journal.runs.map(({ end }) => end)).toEqual(['WORKER_CUT_OFF', 'ended'])
+    expect(journal.violations).toEqual([])
+  }))
+
+test('double runs - a cancellation that reaches a hub before the registry keeps the key of an absent worker', () =>
+  withHub(async world => {
+    const { journal, first, second, task } = await begin(world, 60_000, { orderKey: 'key' })
+    journal.tasks.set('next', { ...journal.tasks.get('task')!, name: 'next', place: 1, runMs: 100 })
+    const next = await second.queue().add('run', 'next', { orderKey: 'key' })
+    await world.hub.stop()
+    first.cutOff()
+    world.answerMs = 400
+    await Promise.all([world.hub.start(), task.cancel()])
+    await world.sleep(30_000)
+    first.reconnect()
+    expect(await next.result()).toBe('next')
     expect(journal.violations).toEqual([])
   }))
