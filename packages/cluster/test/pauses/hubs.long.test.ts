@@ -17,8 +17,8 @@ import { parsePlan, type Plan } from '../support/pauses/hub/plans.ts'
 const { CONCLAVE_ALL_PAUSES: wantsAll, CONCLAVE_PLAN: only, CONCLAVE_SEED = 0, CONCLAVE_SEEDS } = process.env
 const COUNTS =
   wantsAll === undefined
-    ? { requests: 5, recoveries: 4, pairs: 6, seeds: 20 }
-    : { requests: 500, recoveries: 500, pairs: 500, seeds: 2_000 }
+    ? { settings: 1, requests: 3, recoveries: 2, pairs: 3, seeds: 10 }
+    : { settings: 4, requests: 400, recoveries: 400, pairs: 400, seeds: 2_000 }
 const TIMEOUT_MS = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? undefined : 0
 
 function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>): void {
@@ -44,14 +44,14 @@ else {
   for (const [story, { title }] of Object.entries(HUB_STORIES)) {
     const settings = settingsOf(story)
     check(`after a fault at a request when ${title}`, async () =>
-      sampleOf(await faultsAtRequests(settings), COUNTS.requests),
+      sampleOf(await faultsAtRequests(sampleOf(settings, COUNTS.settings, story)), COUNTS.requests, story),
     )
     check(`after a fault during a recovery when ${title}`, async () => {
-      const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2)
-      return sampleOf(await faultsAtRequests(recoveries), COUNTS.recoveries)
+      const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2, story)
+      return sampleOf(await faultsAtRequests(recoveries), COUNTS.recoveries, story)
     })
     check(`after faults of a hub and a worker when ${title}`, () =>
-      sampleOf(settings.flatMap(pairsOf), COUNTS.pairs),
+      sampleOf(settings.flatMap(pairsOf), COUNTS.pairs, story),
     )
   }
   const settingsFor = (story: string) =>

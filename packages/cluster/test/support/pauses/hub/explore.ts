@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib'
 import { messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
 import { between, choose } from '../../seeds.ts'
@@ -138,9 +139,9 @@ export function planOfSeed(seed: number): Plan {
   return { story, hubs, answerMs, seed, steps: [step(DELAYS_MS.slice(0, 5)), step(DELAYS_MS)] }
 }
 
-/** Returns so many of the plans, and always the same. */
-export function sampleOf(plans: readonly Plan[], count: number): Plan[] {
-  const random = seededRandom(plans.length)
+/** Returns so many of the plans, and always the same for one `name`. */
+export function sampleOf(plans: readonly Plan[], count: number, name = ''): Plan[] {
+  const random = seededRandom(crc32(name))
   const ranked = plans.map(plan => ({ plan, rank: random.float() })).sort((a, b) => a.rank - b.rank)
   return ranked.slice(0, count).map(({ plan }) => plan)
 }
