@@ -21,6 +21,18 @@ const COUNTS =
     : { settings: 4, requests: 400, recoveries: 400, pairs: 400, seeds: 2_000 }
 const TIMEOUT_MS = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? undefined : 0
 
+/** The sample of CI misses these cases. */
+const RARE_PLANS = {
+  'a worker returns with a limited task that an earlier leader has cancelled':
+    'settings,3,0,311,1065:a.cutOff.14000,474:hub1.vanish.500',
+  'a limited task is cancelled before the registry is read':
+    'cancel,1,400,0,1700:hub.stop.500,2500:a.freeze.25000',
+  'a worker with an at-most-once task falls silent': 'once,1,0,0,500:b.vanish.0',
+  'a cancelled task shares a dead worker with at-most-once tasks':
+    'settings,1,400,0,1700:a.kill.0,0:hub.loseWrites.3000',
+  'a new leader cancels the task of a frozen worker': 'cancel,1,0,0,500:hub.loseWrites.3000,0:a.freeze.25000',
+}
+
 function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>): void {
   test(
     `hubs - no rule breaks ${title}`,
@@ -58,6 +70,7 @@ else {
     wantsAll === undefined ? settingsOf(story).slice(0, 1) : Object.keys(HUB_STORIES).flatMap(settingsOf)
   check('after each fault of a worker', () => settingsFor('keys').flatMap(singlesOf))
   check('when all workers link again during a fault of the hub', () => settingsFor('once').flatMap(relinksOf))
+  for (const [title, plan] of Object.entries(RARE_PLANS)) check(`if ${title}`, () => [parsePlan(plan)])
   check('after two random faults', () =>
     Array.from({ length: Number(CONCLAVE_SEEDS ?? COUNTS.seeds) }, (_, at) =>
       planOfSeed(Number(CONCLAVE_SEED) + at),
