@@ -107,6 +107,8 @@ export type DispatchEvent<Write> =
     }
   /** The worker has returned all tasks of a strict recall. */
   | { readonly type: 'recalled'; readonly workerId: string; readonly hasMore?: true | undefined }
+  /** The answer to `confirmReleases`. */
+  | { readonly type: 'releasesConfirmed'; readonly workerId: string }
   /** Somebody has begun to wait for tasks that may run already. */
   | { readonly type: 'resultsAwaited'; readonly only?: AwaitedTask }
   /** Running attempts have begun or ceased to wait for other tasks. */
@@ -165,6 +167,8 @@ export type DispatchEffect<Write> =
       readonly backlogIds: readonly string[]
       readonly isStrict?: true
     }
+  /** The node must say when it has aborted the attempts that the leader has released so far. */
+  | { readonly type: 'confirmReleases'; readonly workerId: string }
   /** The worker must report the results of lazy assignments at once. */
   | { readonly type: 'hurry'; readonly workerId: string; readonly only?: AwaitedTask | undefined }
   /** The attempt must stop waiting. */

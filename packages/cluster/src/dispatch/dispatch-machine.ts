@@ -179,7 +179,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'connectFailed':
         return this.#table.stopAwaiting(event.workerId)
       case 'workerLinked':
-        return this.#workerLinked(event)
+        return this.#nodeLinked(event)
+      case 'releasesConfirmed':
+        return this.#absences.onKnown(event.workerId)
       case 'workerLeaving':
         workers.get(event.workerId)?.dismiss()
         return void this.#effects.push({ type: 'dismiss', workerId: event.workerId })
@@ -293,13 +295,26 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (workers.some(worker => worker.canRun(entry.backlog.spec))) entry.stalled = undefined
   }
 
-  #workerLinked({ held, pools, ...linked }: LinkedWorker): void {
+  /** An absentee may bring attempts that an earlier leader has ended. Their queues stay reserved until those attempts abort. */
+  #nodeLinked(node: LinkedWorker): void {
+    const { workerId, pools } = node
+    const usesLimits = [node, ...(pools ?? [])].map(each => this.#workerLinked(each)).includes(true)
+    if (pools !== undefined)
+      for (const other of this.#table.neighboursOf(workerId))
+        if (!other.linked) this.#absences.onGone(other.workerId)
+    if (usesLimits && this.holdings.isAbsentee(workerId))
+      this.#effects.push({ type: 'confirmReleases', workerId })
+    else this.#absences.onKnown(workerId)
+    this.#forgetStalls()
+  }
+
+  /** Returns whether the worker must drop tasks that count towards a limit. */
+  #workerLinked({ held, pools: _pools, ...linked }: LinkedWorker): boolean {
     const { workerId, incarnation } = linked
     const { workers } = this.#table
     this.#table.stopAwaiting(workerId)
     if (workers.has(workerId) && workers.get(workerId)!.incarnation !== incarnation)
       this.#absences.onGone(workerId)
-    this.#absences.onKnown(workerId)
     const heldIndexes = new Map(
       held.map(({ backlogId, items }) => [backlogId, new Set(items.map(([index]) => index))]),
     )
@@ -315,6 +330,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     )
     workers.set(workerId, worker)
     worker.linkedAtMs = this.#nowMs
+    let usesLimits = false
     for (const { backlogId, items } of held) {
       const backlog = this.#wanted(backlogId, workerId)
       if (backlog === undefined) continue
@@ -324,18 +340,14 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
         else unwanted.push(item[0])
       }
+      usesLimits ||= unwanted.length > 0 && backlog.isLimited === true
       this.#release(workerId, backlogId, unwanted, { isLost: true, awaitsCommit: isQueued(backlog) })
       this.#recallIfPaused(backlog, [worker])
       // The next leader relies on the record of this node's tasks.
       if (worker.isSelf && backlog.spec.queue !== undefined) this.#shortenBegun(worker, backlog)
     }
     for (const backlog of new Set(unsent.map(([each]) => each))) this.#shortenBegun(worker, backlog)
-    if (pools !== undefined) {
-      for (const pool of pools) this.#workerLinked(pool)
-      for (const other of this.#table.neighboursOf(workerId))
-        if (!other.linked) this.#absences.onGone(other.workerId)
-    }
-    this.#forgetStalls()
+    return usesLimits
   }
 
   /** Two attempts at a queued task would repeat each other's steps, and break the order or the limits of its queue. */

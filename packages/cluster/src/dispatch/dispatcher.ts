@@ -20,7 +20,7 @@ import { InheritedWorkers } from './inherited-workers.ts'
 import { linkedNodeOf, linkedPoolOf, type Standing } from './introductions.ts'
 import { JournalMail } from './journal-mail.ts'
 import type { Leases } from './leases.ts'
-import { OpenAborts, type AbortedAttempt } from './open-aborts.ts'
+import { OpenAborts, type AbortedAttempt, type AbortProof } from './open-aborts.ts'
 import { OpenRecalls } from './open-recalls.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
 import { WorkerOutbox } from './worker-outbox.ts'
@@ -116,8 +116,8 @@ export class Dispatcher<Write> {
       send: (workerId, message, lines) => this.#links.send(workerId, message, lines),
     }
     this.#aborts = new OpenAborts({
-      missingNodes: queue => this.#inherited.missingOf(queue),
-      mayOutlastLease: nodeId => this.#machine.holdings.hasRecordOfOneAttempt(nodeId),
+      inherited: this.#inherited,
+      mayOutlastLease: (nodeId, queue) => this.#machine.holdings.hasRecordOfOneAttempt(nodeId, queue),
       isGone: nodeId => this.#links.isGone(nodeId),
       linkOf: nodeId => this.#linkIds.get(nodeId),
       ask: (nodeId, holder) => this.#tellAbort(nodeId, holder),
@@ -181,7 +181,7 @@ export class Dispatcher<Write> {
     })
     await this.#recalls.confirmed(REPORT_MS)
     const lists = this.#machine.holdings.queuedTasks()
-    const isComplete = this.#machine.holdings.areKnown
+    const isComplete = this.#machine.holdings.areKnown && this.#aborts.isEmpty
     const answering = lists.flatMap(({ begun: { workerId } }) =>
       this.#linkIds.has(workerId) && !this.#recalls.isOpen(workerId) ? nodeIdOf(workerId) : [],
     )
@@ -226,7 +226,7 @@ export class Dispatcher<Write> {
   }
 
   /** See `OpenAborts`. */
-  stopped(attempt: AbortedAttempt): Promise<unknown> {
+  stopped(attempt: AbortedAttempt): Promise<AbortProof> {
     return this.#aborts.stopped(attempt)
   }
 
@@ -419,6 +419,13 @@ export class Dispatcher<Write> {
         const { workerId, backlogId: jobId, index, reason } = effect
         logger.log('error', 'a task is in a deadlock', { workerId, jobId, index, reason })
         return this.#send(workerId, { type: 'deadlock', jobId, index, reason })
+      }
+      case 'confirmReleases': {
+        const { workerId } = effect
+        const link = this.#linkIds.get(workerId)
+        return void this.#tellAbort(workerId, undefined).then(() => {
+          if (this.#linkIds.get(workerId) === link) this.step({ type: 'releasesConfirmed', workerId })
+        })
       }
       case 'hurry':
         return this.#send(effect.workerId, { type: 'hurry', only: effect.only })

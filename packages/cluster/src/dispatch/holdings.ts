@@ -58,13 +58,11 @@ export class Holdings {
     )
   }
 
-  /** Whether an earlier leader has recorded a task with one attempt for this node. */
-  hasRecordOfOneAttempt(nodeId: string): boolean {
-    return this.#agenda
-      .all()
-      .some(
-        ({ backlog, begunBy }) => backlog.spec.hasOneAttempt && [...begunBy].map(nodeIdOf).includes(nodeId),
-      )
+  /** Whether an earlier leader has recorded a task of this queue with one attempt for this node. */
+  hasRecordOfOneAttempt(nodeId: string, queue: string): boolean {
+    return [...this.#agenda.ofQueue(queue)].some(
+      ({ backlog, begunBy }) => backlog.spec.hasOneAttempt && [...begunBy].map(nodeIdOf).includes(nodeId),
+    )
   }
 
   isAbsentee(nodeId: string): boolean {

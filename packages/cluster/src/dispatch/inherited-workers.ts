@@ -10,6 +10,11 @@ export class InheritedWorkers {
   readonly #missing = new Map<string, RegisteredWorker | undefined>()
   readonly #found = deferred<void>()
 
+  /** Resolves when the leader has read the registry. */
+  get found(): Promise<void> {
+    return this.#found.promise
+  }
+
   /** Returns whether the node is inherited. */
   add(nodeId: string, registered: RegisteredWorker | undefined): boolean {
     if (this.isFinding) this.#missing.set(nodeId, registered)
@@ -30,9 +35,8 @@ export class InheritedWorkers {
     this.#missing.delete(nodeId)
   }
 
-  /** Resolves to the missing nodes that serve this queue. */
-  async missingOf(queue: string): Promise<string[]> {
-    await this.#found.promise
+  /** The missing nodes that serve this queue. */
+  missingOf(queue: string): string[] {
     return [...this.#missing].flatMap(([nodeId, payload]) =>
       payload !== undefined && servesQueue(payload, queue) ? nodeId : [],
     )

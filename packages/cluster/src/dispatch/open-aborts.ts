@@ -1,10 +1,13 @@
 import { deferred } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
 import type { Lapse } from './dispatch-events.ts'
+import type { InheritedWorkers } from './inherited-workers.ts'
 
 /** An attempt whose task has ended without its worker, for example by a cancellation. */
 export interface AbortedAttempt {
   readonly queue: string
+  /** An earlier leader has aborted the attempt, so no record says any more which worker had it. */
+  readonly isInherited?: true
   /** Absent if a worker may have the attempt from an earlier leader. */
   readonly holder?: {
     readonly workerId: string
@@ -15,11 +18,13 @@ export interface AbortedAttempt {
   }
 }
 
+/** `lapsed`: the attempt has had time to stop, because its worker has lost it. `told`: its signal has just aborted. */
+export type AbortProof = 'lapsed' | 'told'
+
 export interface OpenAbortsPorts {
-  /** Resolves to the nodes that may run tasks of this queue, and have not linked in this term. */
-  readonly missingNodes: (queue: string) => Promise<readonly string[]>
-  /** Whether an earlier leader has recorded tasks of this node that may outlast its lease. */
-  readonly mayOutlastLease: (nodeId: string) => boolean
+  readonly inherited: Pick<InheritedWorkers, 'found' | 'missingOf'>
+  /** Whether an earlier leader has recorded tasks of this node and queue that may outlast the lease. */
+  readonly mayOutlastLease: (nodeId: string, queue: string) => boolean
   readonly isGone: (nodeId: string) => boolean
   /** Another object for each link. */
   readonly linkOf: (nodeId: string) => object | undefined
@@ -32,19 +37,24 @@ export class OpenAborts {
   readonly #ports: OpenAbortsPorts
   readonly #lapses = new Map<string, Lapse>()
   /** A bulk action may cancel the first task of each of a million keys, so they share the wait of their queue. */
-  readonly #withoutHolder = new Map<string, Promise<unknown>>()
+  readonly #withoutHolder = new Map<string, Promise<AbortProof>>()
   #changed = deferred<void>()
+  #count = 0
 
   constructor(ports: OpenAbortsPorts) {
     this.#ports = ports
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0
+  }
+
   /** Call this when the end of the task is durable. */
-  stopped(attempt: AbortedAttempt): Promise<unknown> {
-    const { queue, holder } = attempt
-    if (holder !== undefined) return this.#stoppedOn(nodeIdOf(holder.workerId), attempt)
-    if (!this.#withoutHolder.has(queue)) this.#withoutHolder.set(queue, this.#stoppedAnywhere(attempt))
-    return this.#withoutHolder.get(queue)!
+  stopped(attempt: AbortedAttempt): Promise<AbortProof> {
+    if (attempt.holder !== undefined) return this.#await(attempt)
+    const name = `${attempt.isInherited === true} ${attempt.queue}`
+    if (!this.#withoutHolder.has(name)) this.#withoutHolder.set(name, this.#await(attempt))
+    return this.#withoutHolder.get(name)!
   }
 
   /** The node has linked, has gone, or has lost its lease. */
@@ -55,23 +65,35 @@ export class OpenAborts {
     this.#changed = deferred()
   }
 
-  async #stoppedAnywhere(attempt: AbortedAttempt): Promise<unknown> {
-    const nodeIds = await this.#ports.missingNodes(attempt.queue)
-    return Promise.all(nodeIds.map(nodeId => this.#stoppedOn(nodeId, attempt)))
+  async #await(attempt: AbortedAttempt): Promise<AbortProof> {
+    const { inherited } = this.#ports
+    const { holder, queue } = attempt
+    this.#count++
+    // Until then, a living worker would count as gone.
+    await inherited.found
+    const nodeIds = holder === undefined ? inherited.missingOf(queue) : [nodeIdOf(holder.workerId)]
+    let last: AbortProof = 'told'
+    await Promise.all(nodeIds.map(async nodeId => (last = await this.#stoppedOn(nodeId, attempt))))
+    this.#count--
+    return last
   }
 
-  async #stoppedOn(nodeId: string, attempt: AbortedAttempt): Promise<void> {
+  async #stoppedOn(nodeId: string, attempt: AbortedAttempt): Promise<AbortProof> {
     const { isGone, linkOf, ask } = this.#ports
-    while (!isGone(nodeId) && !this.#hasLapsed(nodeId, attempt)) {
+    while (!isGone(nodeId)) {
+      if (this.#hasLapsed(nodeId, attempt)) return 'lapsed'
       const link = linkOf(nodeId)
       await (link === undefined ? this.#changed.promise : ask(nodeId, attempt.holder))
-      if (link !== undefined && linkOf(nodeId) === link) return
+      if (link !== undefined && linkOf(nodeId) === link) break
     }
+    return 'told'
   }
 
-  #hasLapsed(nodeId: string, { queue, holder }: AbortedAttempt): boolean {
+  #hasLapsed(nodeId: string, { queue, holder, isInherited }: AbortedAttempt): boolean {
     const lapse = this.#lapses.get(nodeId)
-    if (lapse === undefined || lapse.hasGrace || lapse.except.includes(queue)) return false
-    return !(holder?.outlastsLease ?? this.#ports.mayOutlastLease(nodeId))
+    if (lapse === undefined || lapse.except.includes(queue)) return false
+    if (holder !== undefined) return !lapse.hasGrace && !holder.outlastsLease
+    // Only recorded tasks outlast a lease, and this leader would know the holder of such a task.
+    return isInherited !== true || !(lapse.hasGrace || this.#ports.mayOutlastLease(nodeId, queue))
   }
 }

@@ -149,6 +149,25 @@ describe('leases - an absent worker', () => {
     }),
   )
 
+  test.for([
+    ['order key', {}, KEY],
+    ['debounce key', {}, { debounceKey: 'k' }],
+    ['limit', { concurrency: 1 }, {}],
+  ] as const)(
+    'keeps the %s of a cancelled task from a task that a later leader gets',
+    ([, settings, options]) =>
+      story(async ({ world, queue, w, told, hang, secondsFor }) => {
+        await queue.configure(settings)
+        const task = await hang(options)
+        w.cutOff()
+        await task.cancel()
+        await world.hub.stop()
+        await world.hub.start()
+        expect(await secondsFor(queue.add('next', null, options).then(next => next.result()))).toBe(15)
+        expect(told).toEqual(['hang aborts on w', 'next begins on rival'])
+      }),
+  )
+
   test('frees no key with a late result while the next worker is absent too', () =>
     story(async ({ world, queue, w, told, addWorker }) => {
       const ends = deferred()

@@ -2,7 +2,7 @@ import { logAudit, MAX_TIMER_MS, type Timer } from '@conclave/core'
 import type { QueueAbsences } from '../../dispatch/absence-view.ts'
 import type { Holder } from '../../dispatch/backlog.ts'
 import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
-import type { AbortedAttempt } from '../../dispatch/open-aborts.ts'
+import type { AbortedAttempt, AbortProof } from '../../dispatch/open-aborts.ts'
 import { endingOfJob } from '../../jobs/job-ending.ts'
 import { beginRemoval } from '../../jobs/job-removal.ts'
 import type { ServiceHandler, ServiceSender } from '../../link/worker-link.ts'
@@ -56,7 +56,7 @@ export interface QueueDispatch {
   readonly absences: QueueAbsences
   readonly seatTimeoutMs: number | undefined
   /** See `OpenAborts`. */
-  stopped(attempt: AbortedAttempt): Promise<unknown>
+  stopped(attempt: AbortedAttempt): Promise<AbortProof>
   /** See `DispatchMachine.foresee`. */
   foresee?(backlogId: string, tickets: readonly Ticket[]): Begun | undefined
   tellAttempt(news: Extract<QueueEffect, { type: 'news' }>): void
@@ -117,8 +117,8 @@ export class QueueService {
       absences: dispatch.absences,
       seatTimeoutMs: dispatch.seatTimeoutMs,
       awaitsRegistry: dispatch.isFindingWorkers(),
-      whenStopped: (attempt: AbortedAttempt, then: () => void) =>
-        void dispatch.stopped(attempt).then(() => (then(), onChange())),
+      whenStopped: (attempt: AbortedAttempt, then: (proof: AbortProof) => void) =>
+        void dispatch.stopped(attempt).then(proof => (then(proof), onChange())),
       hasOwnServer: term.nodeId === HUB_NODE_ID,
       foresee: (backlogId: string, tickets: readonly Ticket[]) => dispatch.foresee?.(backlogId, tickets),
       onChange,

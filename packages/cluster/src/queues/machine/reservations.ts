@@ -53,7 +53,7 @@ export class Reservations {
       ready.place(row, ports.now())
       ready.putBack(row)
     }
-    this.#freeQueues(slots)
+    this.#reserveQueues(slots, isFirst)
     ports.onChange()
   }
 
@@ -77,9 +77,7 @@ export class Reservations {
       const kind = tasks.kinds[row]!
       const { all, unsuspected } = slots.get(kind)!
       const { concurrency, keyConcurrency, leaseMs } = kind.queue.settings
-      const isLimited = (concurrency ?? keyConcurrency) !== undefined
-      if (isLimited && all > 0) this.#reserveQueue(kind.queue)
-      const isExclusive = tasks.isSerial(row) || isLimited || leaseMs !== undefined
+      const isExclusive = tasks.isSerial(row) || (concurrency ?? keyConcurrency ?? leaseMs) !== undefined
       if (count(this.#groupOf(row)) > TASKS_PER_SLOT * (isExclusive ? all : unsuspected)) continue
       ready.reserved.add(tasks.tickets[row] as Ticket)
       ready.withdraw(row)
@@ -87,19 +85,19 @@ export class Reservations {
     }
   }
 
-  #reserveQueue(queue: QueueEntry): void {
+  /** A queue without inherited tasks waits too, because a worker may still run a task that was cancelled. */
+  #reserveQueues(slots: ReadonlyMap<KindEntry, Slots>, isFirst: boolean): void {
     const { ready } = this.#state
-    if (this.#resumes.has(queue)) return
-    this.#resumes.set(queue, ready.turns.suspend(queue))
-    ready.reservedQueues.add(queue)
-  }
-
-  #freeQueues(slots: ReadonlyMap<KindEntry, Slots>): void {
-    const needed = new Set([...slots].flatMap(([kind, { all }]) => (all > 0 ? kind.queue : [])))
+    const served = new Set([...slots].flatMap(([kind, { all }]) => (all > 0 ? kind.queue : [])))
+    for (const queue of isFirst ? served : []) {
+      if ((queue.settings.concurrency ?? queue.settings.keyConcurrency) === undefined) continue
+      this.#resumes.set(queue, ready.turns.suspend(queue))
+      ready.reservedQueues.add(queue)
+    }
     for (const [queue, resume] of this.#resumes) {
-      if (needed.has(queue)) continue
+      if (served.has(queue)) continue
       this.#resumes.delete(queue)
-      this.#state.ready.reservedQueues.delete(queue)
+      ready.reservedQueues.delete(queue)
       resume()
     }
   }

@@ -68,6 +68,14 @@ export class OrderKeys {
     this.#kept.set(name, untilMs)
   }
 
+  /** Ends the block of a key of this queue. Returns the first task with that key, or `NONE`. */
+  free(name: string, queue: QueueEntry | undefined): Row {
+    this.#kept.delete(name)
+    if (queue === undefined) return NONE
+    if (!name.startsWith('/')) return this.firstOf(queue, name.slice(queue.name.length + 1))
+    return queue.debounceKeys.liveOf(name.slice(queue.name.length + 2))[0] ?? NONE
+  }
+
   keptUntilMs(row: Row): number {
     return this.#kept.size === 0
       ? 0

@@ -1,11 +1,11 @@
 import type { Holder } from '../../dispatch/backlog.ts'
-import type { AbortedAttempt } from '../../dispatch/open-aborts.ts'
+import type { AbortedAttempt, AbortProof } from '../../dispatch/open-aborts.ts'
 import { isLongLimit } from '../../dispatch/rate-limiter.ts'
 import { isAtMostOnce } from '../../tasks/retry-rules.ts'
 import { ABORT_GRACE_MS } from '../../tasks/task-abort.ts'
 import type { AttemptLog } from '../../tasks/task-event.ts'
 import type { Ticket } from '../../tasks/task-id.ts'
-import type { Row } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'
 import { queueOfKey } from '../ready/order-keys.ts'
@@ -21,7 +21,7 @@ export interface WorkerPorts {
   /** The dispatcher will set `areWorkersFound`. */
   readonly awaitsRegistry?: boolean
   /** Calls `then` when the attempt has stopped: see `OpenAborts`. Default: at once. */
-  readonly whenStopped?: (attempt: AbortedAttempt, then: () => void) => void
+  readonly whenStopped?: (attempt: AbortedAttempt, then: (proof: AbortProof) => void) => void
 }
 
 /** Knows which tasks a worker may be running, also from an earlier leader, and gives up such attempts safely. */
@@ -35,6 +35,7 @@ export class RunningAttempts {
   /** The latest progress of each running attempt that has reported any. */
   readonly progress = new Map<Ticket, AttemptLog['progress']>()
   readonly #tasks: TaskTable
+  readonly #queues: Ledger['catalogue']['queues']
   readonly #log: CommitLog
   readonly #ready: ReadyTasks
   readonly #now: () => number
@@ -55,6 +56,7 @@ export class RunningAttempts {
     ports: WorkerPorts & { readonly now: () => number },
   ) {
     this.#tasks = ledger.tasks
+    this.#queues = ledger.catalogue.queues
     this.#log = log
     this.#ready = ready
     this.#now = ports.now
@@ -63,7 +65,7 @@ export class RunningAttempts {
     this.areWorkersFound = ports.awaitsRegistry !== true
     for (const name of ledger.keptKeys) {
       this.#keep(name)
-      this.#whenStopped({ queue: queueOfKey(name) }, this.#awaitStop(name))
+      this.#whenStopped({ queue: queueOfKey(name), isInherited: true }, this.#awaitStop(name))
     }
   }
 
@@ -124,13 +126,13 @@ export class RunningAttempts {
     const [{ id: backlogId, queue }, index] = [this.#tasks.kinds[row]!, this.#tasks.tickets[row] as Ticket]
     const names = this.#ready.order.namesOf(row)
     const ends = [this.#ready.occupy(row), ...names.map(name => this.#awaitStop(name))]
-    const resolve = (): void => ends.forEach(end => end())
+    const stop = (proof: AbortProof): void => ends.forEach(end => end(proof))
     for (const name of names) {
       this.#log.write(['keep', name])
       this.#keeping.set(name, this.#log.open.serial)
     }
     if (names.length === 0 && (queue.settings.concurrency ?? queue.settings.keyConcurrency) === undefined)
-      return void this.#log.open.effects.push({ type: 'durable', resolve })
+      return void this.#log.open.effects.push({ type: 'durable', resolve: () => stop('told') })
     const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId
     const attempt: AbortedAttempt =
       workerId === undefined
@@ -139,7 +141,7 @@ export class RunningAttempts {
             queue: queue.name,
             holder: { workerId, backlogId, index, outlastsLease: this.outlastsLease(row) },
           }
-    this.#log.open.effects.push({ type: 'durable', resolve: () => this.#whenStopped(attempt, resolve) })
+    this.#log.open.effects.push({ type: 'durable', resolve: () => this.#whenStopped(attempt, stop) })
   }
 
   /** Logs which order keys have waited for long enough. The wait begins again while the worker has not heard of the abort. */
@@ -182,21 +184,31 @@ export class RunningAttempts {
     if (this.progress.size > 0) this.progress.delete(ticket)
   }
 
-  #whenStopped(attempt: AbortedAttempt, then: () => void): void {
-    if (this.#workers.whenStopped === undefined) then()
+  #whenStopped(attempt: AbortedAttempt, then: (proof: AbortProof) => void): void {
+    if (this.#workers.whenStopped === undefined) then('told')
     else this.#workers.whenStopped(attempt, then)
   }
 
   /** Returns the function to call when the attempt has stopped. */
-  #awaitStop(name: string): () => void {
+  #awaitStop(name: string): (proof: AbortProof) => void {
     const unstopped = this.#unstopped.get(name) ?? { count: 0, isLate: false }
     this.#unstopped.set(name, unstopped)
     unstopped.count++
-    return () => {
+    return proof => {
       if (--unstopped.count > 0) return
       this.#unstopped.delete(name)
-      if (unstopped.isLate) this.#keep(name)
+      if (!unstopped.isLate) return
+      if (proof === 'lapsed' && !this.#keeping.has(name)) this.#passNow(name)
+      else this.#keep(name)
     }
+  }
+
+  #passNow(name: string): void {
+    const ready = this.#ready
+    const first = ready.order.free(name, this.#queues.get(queueOfKey(name)))
+    this.#log.beginGroup()
+    this.#log.write(['pass', name])
+    if (first !== NONE && ready.phaseOf(first) === Phase.delayed) ready.place(first, this.#now())
   }
 
   /** The block counts from the abort: when the commit is durable, or when the worker links to this leader. */

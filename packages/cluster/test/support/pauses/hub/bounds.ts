@@ -6,7 +6,8 @@ import type { Plan } from './plans.ts'
 const BOUND_MS = { worker: 17_000, hub: 22_000 }
 /** Both bounds contain this lease. A queue's own lease or the grace takes its place. */
 const LEASE_MS = 15_000
-const GRACE_MS = 180_000
+/** The grace is the timeout of a seat, which the hub keeps until it ends the silent tunnel. */
+const GRACE_MS = 20_000 + 180_000
 /** Without a fault, only a cancellation delays a key. */
 const USUAL_MS = 2_500
 /** A worker needs this long to link to a hub that has returned, which ends its grace. */
