@@ -22,7 +22,9 @@ const SEGMENT = 'cluster/znodes/segment MAX_VALUE_BYTES'
 /** The sources of each row, in the order of its numbers. */
 const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'the silence of a session': ['client/options sessionTimeoutMs'],
-  "the silence of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
+  "the lease of a hub's worker": ['cluster/link/lease-messages DEFAULT_LEASE_MS'],
+  "the grace of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
+  'ended leases of one task': ['cluster/tasks/retry-rules MAX_LAPSES'],
   'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
   'an add to a full queue, without progress': ['cluster/queues/client/queue-connection DEFAULT_WAIT_MS'],
   "a call's wait for the store": ['cluster/queues/leader/cold/store-time STORE_TIME_MS'],
