@@ -29,6 +29,7 @@ import {
   handlersOnEnsemble,
   handlersOnHub,
   handlersOnThreeHubs,
+  hubOfRelease,
 } from './systems/handlers.ts'
 import { startStores, STORES } from './systems/stores.ts'
 
@@ -49,6 +50,7 @@ const SYSTEMS: Readonly<Record<string, System>> = {
   '0.3.0': releaseWith(TASKS, '0.3.0'),
   '0.4.0': releaseWith(TASKS, '0.4.0'),
   'handlers-0.4.0': handlersOfRelease,
+  'hub-0.5.0': hubOfRelease,
 }
 
 const ADD_ROWS = [

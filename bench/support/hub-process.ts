@@ -1,8 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
-
-const BIN = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+import { THIS_BUILD, type Build } from '../cluster/builds.ts'
 
 export interface HubProcess extends AsyncDisposable {
   /** The URL for applications. */
@@ -13,9 +12,13 @@ export interface HubProcess extends AsyncDisposable {
 }
 
 /** Runs `conclave hub` with its defaults. */
-export async function startHubProcess(execArgv: readonly string[] = []): Promise<HubProcess> {
+export async function startHubProcess(
+  execArgv: readonly string[] = [],
+  build: Build = THIS_BUILD,
+): Promise<HubProcess> {
+  const bin = join(build, 'packages/conclave/bin/conclave.js')
   const [folder, port] = [temporaryFolder(), await freePort()]
-  const made = execFileSync(process.execPath, [BIN, 'hub', 'init', '--address', `127.0.0.1:${port}`], {
+  const made = execFileSync(process.execPath, [bin, 'hub', 'init', '--address', `127.0.0.1:${port}`], {
     encoding: 'utf8',
   })
   const env = Object.fromEntries(
@@ -23,7 +26,7 @@ export async function startHubProcess(execArgv: readonly string[] = []): Promise
   )
   const start = async (): Promise<TestProcess> => {
     const args = ['hub', '--data', folder.path, '--port', String(port), '--dashboard-port', '0']
-    const hub = new TestProcess(process.execPath, [...execArgv, BIN, ...args], { env })
+    const hub = new TestProcess(process.execPath, [...execArgv, bin, ...args], { env })
     await eventually(() => hub.stderr.includes('The hub serves'), { what: 'the start of the hub' })
     return hub
   }

@@ -58,6 +58,17 @@ export const handlersOnHub: System = {
   },
 }
 
+export const hubOfRelease: System = {
+  name: 'Conclave 0.5.0, hub',
+  kind: 'reference',
+  install() {},
+  async start(execArgv) {
+    const build = await buildRelease(RELEASES['0.5.0'])
+    const hub = await startHubProcess(execArgv, build)
+    return deploy(hub, [hub.pid], execArgv, build)
+  },
+}
+
 export const handlersOnEnsemble: System = {
   name: 'Conclave, three Apache servers',
   kind: 'reference',
