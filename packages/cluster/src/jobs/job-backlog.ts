@@ -12,7 +12,7 @@ import { EvenPlacement } from '../dispatch/even-placement.ts'
 import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
 import { RateLimiter, type PastStarts } from '../dispatch/rate-limiter.ts'
 import type { Begun, RecordedResult } from '../znodes/segment.ts'
-import type { AttemptResult } from '../tasks/outcome.ts'
+import { isInterrupted, type AttemptResult } from '../tasks/outcome.ts'
 import { hasOneAttempt, workerLostError, type Loss } from '../tasks/retry-rules.ts'
 import type { TaskError } from '../tasks/task-error.ts'
 import { checkpointOf } from './checkpoint.ts'
@@ -256,7 +256,9 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     if (this.states.of(index) === TaskState.gathered) return 'hold'
     const isAssigned = this.isAssigned(index)
     if (!isAssigned && !this.states.isUnassigned(index)) return 'release'
-    const planned = end === 'failed' ? this.#retries.plan([index, attempt], 'thrown') : undefined
+    // An interrupted attempt does not count, but its record raises the fencing token.
+    const cause = end === 'failed' ? 'thrown' : isInterrupted(result) ? 'lostWaiting' : undefined
+    const planned = cause && this.#retries.plan([index, attempt], cause)
     if (end !== 'returned' && planned === undefined) {
       this.#gather({ index, end: end === 'succeeded' ? end : 'failed', attempt, workerId, json, codeVersion })
       // The next record of the worker's tasks could be durable before this result, so it must still name the task.

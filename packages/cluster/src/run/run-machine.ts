@@ -437,5 +437,5 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
 function abortedEndOf({ aborted, isBegun, attempt }: Run): Ending | undefined {
   if (aborted?.ending !== RETURNED || !isBegun) return aborted?.ending
   if (!mayBeginAgain(attempt)) return INTERRUPTED
-  return attempt.spec.queue === undefined ? RETURNED : interruptionOf(aborted.reason)
+  return attempt.spec.lane === 'call' ? RETURNED : interruptionOf(aborted.reason)
 }

@@ -3,6 +3,7 @@
 import { LeaderElection } from '@conclave/recipes'
 import { expect, test } from 'vitest'
 import { decodeRows } from '../../src/jobs/failed-attempts.ts'
+import { interruptionOf } from '../../src/tasks/task-abort.ts'
 import { electLeader, submit } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'
@@ -103,6 +104,20 @@ test('leader - counts each failed attempt once and raises the token, although th
   expect(second!.token).toBeGreaterThan(first!.token || lease.fencingToken)
   expect(third!.token).toBeGreaterThan(second!.token)
   expect(failures).toEqual([])
+  await leader.close()
+})
+
+test('leader - raises the token after an interrupted attempt, which does not count', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const { leader, worker, lease } = await start(coordination)
+  const job = await submit(coordination, 1, { attempts: 2 })
+  await coordination.until(() => worker.assigned.length === 1, 'the assignment')
+  const { end, json } = interruptionOf('leaving')
+  worker.link!.send({ type: 'results', jobId: job.id, items: [[0, 1, end, 1]] }, [json])
+  await coordination.until(() => worker.assigned.length === 2, 'the next assignment')
+  const [, second] = attemptsOf(worker)
+  expect(second!.attempt).toBe(1)
+  expect(second!.token).toBeGreaterThan(lease.fencingToken)
   await leader.close()
 })
 
