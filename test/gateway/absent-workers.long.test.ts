@@ -33,6 +33,7 @@ test('dashboard - shows an absent worker everywhere, and declares it dead after 
   await open('queues/q')
   await page.locator('.troubles').getByText(sentence).first().waitFor()
   await page.locator('.queued').getByText(sentence).first().waitFor()
+  await page.locator('.backlog').getByText(sentence).waitFor()
   await page.getByText('2 min 50 s').waitFor()
   await takePicture(page, 'absent-queue')
 

@@ -382,6 +382,7 @@ describe('leases - people', () => {
       })
       expect((await next.info()).waits).toContainEqual(wait)
       expect((await queue.stats()).waits).toContainEqual(wait)
+      expect(await queue.backlogByKey()).toMatchObject([{ key: 'k', absence }])
       expect((await cluster.status()).workers.flatMap(each => each.absence ?? [])).toMatchObject([absence])
       expect(world.logged('a worker is absent')).toHaveLength(1)
     }),

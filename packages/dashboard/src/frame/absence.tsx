@@ -19,7 +19,6 @@ export function moveOf({ movesAtMs }: AbsenceProps['absence']): string {
 
 /** Names an absent worker, since when it is absent, and when its work moves. */
 export function AbsenceText({ absence }: AbsenceProps): JSX.Element {
-  // A task names its worker as `node/queue`.
   const nodeId = absence.workerId
   return (
     <span class="absence">

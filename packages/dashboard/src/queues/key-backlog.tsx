@@ -1,5 +1,6 @@
 import type { KeyBacklogDetails } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { AbsenceText } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
 import { Failure } from '../frame/failure.tsx'
 import { number, shortTime } from '../frame/format.ts'
@@ -35,7 +36,7 @@ export function KeyBacklog({ queue, view }: Pick<SectionProps, 'queue' | 'view'>
           </tr>
         </thead>
         <tbody>
-          {keys.map(({ key, waiting, delayed, running, oldestAddedAtMs }) => {
+          {keys.map(({ key, waiting, delayed, running, oldestAddedAtMs, absence }) => {
             const state = waiting > 0 ? 'waiting' : delayed > 0 ? 'delayed' : 'running'
             return (
               <tr key={key}>
@@ -47,6 +48,11 @@ export function KeyBacklog({ queue, view }: Pick<SectionProps, 'queue' | 'view'>
                   >
                     {key}
                   </a>
+                  {absence !== undefined && (
+                    <div>
+                      Worker <AbsenceText absence={absence} />
+                    </div>
+                  )}
                 </td>
                 <td class="wide">
                   <div class="bar">

@@ -1,5 +1,6 @@
 import { parseDay, parseList } from '@conclave/core'
 import { z } from 'zod'
+import { Absence } from './absence.ts'
 import { time } from './quantities.ts'
 import { ErrorDetails } from './task-error.ts'
 
@@ -65,6 +66,7 @@ export const KeyBacklogDetails = z.object({
   running: Count,
   oldestAddedAtMs: TimeMs,
   isEstimate: z.literal(true).optional().describe('The figures for the tasks in the store are estimated.'),
+  absence: Absence.optional().describe('Set if an absent worker has the first task of this order key.'),
 })
 export type KeyBacklogDetails = z.infer<typeof KeyBacklogDetails>
 

@@ -1,3 +1,4 @@
+import type { WorkerAbsence } from '../../members/unreachable-workers.ts'
 import type { TaskError } from '../../tasks/task-error.ts'
 import type { QueueFailure } from './views.ts'
 
@@ -26,6 +27,8 @@ export interface KeyBacklog {
   readonly oldestAddedAtMs: number
   /** Set if the store has too many tasks of small keys to read them all. The figures are then estimated. */
   readonly isEstimate?: true | undefined
+  /** Set while an absent worker has the first task of this order key. */
+  readonly absence?: WorkerAbsence | undefined
 }
 
 /**

@@ -23,7 +23,7 @@ import { absenceOfTask, waitsOfTask, type WaitsState } from './waits.ts'
 /** All that a search may see of the state. */
 export interface SearchState {
   readonly ledger: Readonly<
-    Pick<Ledger, 'pages' | 'shelves' | 'outcomes' | 'outcomePages' | 'archive' | 'nextTicket'>
+    Pick<Ledger, 'catalogue' | 'pages' | 'shelves' | 'outcomes' | 'outcomePages' | 'archive' | 'nextTicket'>
   >
   readonly tasks: Readonly<Pick<TaskTable, TaskColumn | `${'fields' | 'place' | 'size' | 'input' | 'row'}Of`>>
   readonly ready: WaitsState['ready'] & Pick<ReadyTasks, 'startedAtMsOf' | 'tracks'>

@@ -31,7 +31,7 @@ const ABSENT = {
 } as const
 
 export interface WaitsState {
-  readonly ledger: Pick<Ledger, 'shelves'>
+  readonly ledger: Pick<Ledger, 'shelves' | 'catalogue'>
   readonly tasks: Pick<TaskTable, 'ids' | 'tickets' | 'kinds' | 'placeOf'>
   readonly ready: Pick<
     ReadyTasks,
@@ -101,6 +101,12 @@ export function absenceOfTask(state: WaitsState, row: Row): WorkerAbsence | unde
   const { tasks, ports } = state
   const absence = ports.absences?.ofTask(tasks.kinds[row]!.id, tasks.tickets[row]!)
   return absence && inServerTime(state, absence)
+}
+
+/** Absent unless an absent worker has, or may have, the first task of this order key. */
+export function absenceOfKey(state: WaitsState, queue: string, key: string): WorkerAbsence | undefined {
+  const first = state.ledger.catalogue.queues.get(queue)?.orderKeys.get(key)?.head ?? NONE
+  return first === NONE ? undefined : absentFirstOf(state, first, key)[0]?.absence
 }
 
 /** A key can quote an input. Its placeholder still shows that not the whole queue waits. */

@@ -10,6 +10,7 @@ import { ShelfFilter } from '../../admin/search/shelf-filter.ts'
 import type { Cursor, Group, Source, Topic } from '../../admin/search/source.ts'
 import type { Query } from '../../admin/search/task-matching.ts'
 import { viewOf, type LiveTask, type SearchState, type Subject } from '../../admin/search/task-views.ts'
+import { absenceOfKey } from '../../admin/search/waits.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import { placeOf } from '../../ledger/shelf-digest.ts'
 import { Shelf } from '../../ledger/shelf.ts'
@@ -124,7 +125,8 @@ export class Searches {
     if (groups === undefined) return UNFINISHED
     return groups.map(group => {
       const { name, waiting, delayed, running, firstAtMs } = group
-      return { key: name, waiting, delayed, running, oldestAddedAtMs: firstAtMs, isEstimate }
+      const absence = absenceOfKey(this.#state, queue, name)
+      return { key: name, waiting, delayed, running, oldestAddedAtMs: firstAtMs, isEstimate, absence }
     })
   }
 
