@@ -139,6 +139,9 @@ export interface Backlog extends Supply {
   readonly hasAtMostOnce: boolean
   /** Whether the task stays with its worker when a lease ends, because an abort would fail it. */
   outlastsLease(index: number): boolean
+  /** When these attempts began, as far as that is known. A later leader passes each to `restoreStart`. */
+  startsOf?(items: readonly Item[]): [index: number, atMs: number][]
+  restoreStart?(index: number, atMs: number): void
   /** Whether something may wait for the end of this task. Absent: always. */
   isAwaited?(index: number): boolean
   /** Higher than the token of each attempt that has failed. Absent: the leader's token is high enough. */

@@ -241,6 +241,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const known = workers.get(begun.workerId)
     const worker = known?.incarnation === begun.incarnation ? known : WorkerLoad.missing(begun, this.#nowMs)
     for (const item of items) if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
+    for (const [index, atMs] of begun.starts ?? [])
+      if (worker.begin(backlog.spec.id, index)) backlog.restoreStart?.(index, atMs)
     if (known === undefined) workers.set(begun.workerId, worker)
     else if (known !== worker) this.#absences.lose([worker])
   }

@@ -158,7 +158,11 @@ export class Dispatcher<Write> {
   }
 
   onLapse(nodeId: string, lapse: Lapse): void {
-    this.#options.logger.log('warn', 'the lease of a worker has ended', { workerId: nodeId })
+    this.#options.logger.log('warn', 'a lease of a worker has ended', {
+      workerId: nodeId,
+      longerLeases: lapse.except.join(', ') || undefined,
+      hasGrace: lapse.hasGrace || undefined,
+    })
     this.#links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
     this.#aborts.onChange(nodeId, lapse)
@@ -170,8 +174,8 @@ export class Dispatcher<Write> {
   }
 
   /**
-   * Stops assigning, and records the queued tasks that each worker has begun. Resolves to the nodes that have such tasks and have
-   * answered, and to whether the records are complete.
+   * Stops assigning, and records the queued tasks that each worker has. Resolves to the linked nodes that have such tasks and no
+   * unrecorded ones, and to whether the records are complete.
    */
   async recordWorkers(): Promise<{ readonly nodeIds: string[]; readonly isComplete: boolean }> {
     this.step({ type: 'stopping' })
@@ -182,11 +186,11 @@ export class Dispatcher<Write> {
     await this.#recalls.confirmed(REPORT_MS)
     const lists = this.#machine.holdings.queuedTasks()
     const isComplete = this.#machine.holdings.areKnown && this.#aborts.isEmpty
-    const answering = lists.flatMap(({ begun: { workerId } }) =>
-      this.#linkIds.has(workerId) && !this.#recalls.isOpen(workerId) ? nodeIdOf(workerId) : [],
+    const recorded = lists.flatMap(({ begun: { workerId } }) =>
+      this.#linkIds.has(workerId) && !this.#mayHaveEndedTasks(workerId) ? nodeIdOf(workerId) : [],
     )
     await Promise.all(lists.map(({ backlogId, begun }) => this.#options.store.keepBegun(backlogId, begun)))
-    return { nodeIds: [...new Set(answering)], isComplete }
+    return { nodeIds: [...new Set(recorded)], isComplete }
   }
 
   /** Sends entries of its journal to a running attempt. */
@@ -250,6 +254,12 @@ export class Dispatcher<Write> {
     this.#links.close()
     this.absences.close()
     this.#options.leases.close()
+  }
+
+  /** On a slow link, a recall waits behind large inputs. So does the news that a task has ended without its worker. */
+  #mayHaveEndedTasks(workerId: string): boolean {
+    if (!this.#recalls.isOpen(workerId)) return false
+    return !this.#aborts.isEmpty || this.#machine.holdings.isAbsentee(nodeIdOf(workerId))
   }
 
   #lose(type: 'workerUnlinked' | 'workerGone', workerId: string): void {

@@ -52,9 +52,12 @@ export class Holdings {
   /** The queued tasks of all workers. */
   queuedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
     return [...this.#table.workers.values()].flatMap(worker =>
-      [...worker.inFlight].flatMap(({ spec }) =>
-        spec.queue === undefined ? [] : { backlogId: spec.id, begun: worker.begunOf(spec.id) },
-      ),
+      [...worker.inFlight].flatMap(({ spec }) => {
+        if (spec.queue === undefined) return []
+        const begun = worker.begunOf(spec.id)
+        const starts = this.#agenda.peek(spec.id)?.backlog.startsOf?.(begun.items)
+        return { backlogId: spec.id, begun: { ...begun, starts } }
+      }),
     )
   }
 

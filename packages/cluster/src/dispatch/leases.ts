@@ -16,11 +16,17 @@ import { HUB_NODE_ID } from '../znodes/layout.ts'
 import { encodeRecord } from '../znodes/record-format.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { Lapse } from './dispatch-events.ts'
-import { LeaseMachine, type LeaseEffect, type LeaseEvent, type LeaseMemory } from './lease-machine.ts'
+import {
+  LeaseMachine,
+  SILENT_MS,
+  type LeaseEffect,
+  type LeaseEvent,
+  type LeaseMemory,
+} from './lease-machine.ts'
 import { decodeLeaseRecord, type LeaseRecord } from './lease-record.ts'
 
 /** A worker that has not confirmed its grace after this time may still get it. */
-const CONFIRM_MS = 1_000
+const CONFIRM_MS = SILENT_MS
 
 export interface LeasesOptions extends Term {
   readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
@@ -43,6 +49,8 @@ interface Renewals {
   /** Refuses a link that has not come yet. */
   readonly cancel: () => void
   link?: LinkEnd
+  /** What the worker has said last. */
+  hasGrace: boolean
   /** Resolves when the worker has its grace. */
   confirmed?: Deferred<void>
 }
@@ -128,7 +136,7 @@ export class Leases {
       }
     })
     if (expected === undefined) return undefined
-    const renewals: Renewals = { cancel: expected.cancel }
+    const renewals: Renewals = { cancel: expected.cancel, hasGrace: false }
     this.#renewals.set(nodeId, renewals)
     return { ticket: expected.ticket, term: this.#term, leaseMs: this.#machine.offeredMs }
   }
@@ -142,14 +150,19 @@ export class Leases {
     if (renewals.link !== undefined) this.#runner!.step({ type: 'unlinked', nodeId })
   }
 
-  /** Lets these workers keep their recorded tasks beyond the lease. Resolves when they know. */
+  /** Lets these workers keep their recorded tasks beyond the lease, unless they are silent. Resolves when they know. */
   async announceStop(nodeIds: readonly string[], recordedTerm: string | undefined): Promise<void> {
-    const graced = nodeIds.filter(nodeId => this.#renewals.get(nodeId)?.link !== undefined)
+    const { platform, logger } = this.#options
+    const graced = nodeIds.filter(
+      nodeId => this.#renewals.get(nodeId)?.link !== undefined && !this.#machine.isSilent(nodeId),
+    )
     this.#runner!.step({ type: 'stopping', graced, recordedTerm })
     await this.#announced.promise
     const confirmed = graced.map(async nodeId => this.#renewals.get(nodeId)?.confirmed?.promise)
-    const patience = abortAfter(this.#options.platform.clock, CONFIRM_MS)
-    await orAborted(Promise.all(confirmed), patience).catch(() => {})
+    await orAborted(Promise.all(confirmed), abortAfter(platform.clock, CONFIRM_MS)).catch(() => {})
+    for (const workerId of nodeIds)
+      if (this.#renewals.get(workerId)?.hasGrace === false)
+        logger.log('warn', 'a worker has not confirmed its grace, so its tasks may abort', { workerId })
   }
 
   close(): void {
@@ -180,7 +193,9 @@ export class Leases {
     if (type !== 'renew' || sentAt.length !== 2 || !sentAt.every(Number.isFinite))
       throw new LinkError('a malformed renewal of a lease')
     if (term !== this.#term) throw new LinkError('the renewal of a lease is meant for another leader')
-    if (hasGrace) this.#renewals.get(nodeId)!.confirmed?.resolve()
+    const renewals = this.#renewals.get(nodeId)!
+    renewals.hasGrace = hasGrace
+    if (hasGrace) renewals.confirmed?.resolve()
     this.#runner!.step({ type: 'asked', nodeId, request })
   }
 

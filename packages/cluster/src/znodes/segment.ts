@@ -74,6 +74,8 @@ export interface Begun {
   /** How many of its tasks the worker can have begun. Absent: 1. */
   readonly slots?: number | undefined
   readonly items: readonly (readonly [index: number, attempt: number])[]
+  /** The known starts of queued tasks, by the clock of the queues. Only a hub that stops records them. */
+  readonly starts?: readonly (readonly [index: number, atMs: number])[] | undefined
 }
 
 /** Replaces the list of one process. A new process comes first, and the lists without an open task go. */

@@ -48,6 +48,7 @@ const story = (
   options?: HubWorldOptions,
 ) => withHub(async world => tell(await start(world)), options)
 const KEY = { orderKey: 'k' }
+const NO_GRACE = 'a worker has not confirmed its grace, so its tasks may abort'
 
 describe('leases - an absent worker', () => {
   test.for(['kill', 'freeze', 'cutOff'] as const)('loses its key with the lease, and no attempt: %s', fault =>
@@ -289,6 +290,63 @@ describe('leases - a single hub', () => {
       w.reconnect()
       await world.sleep(200_000)
       expect(told).toEqual([])
+    }))
+
+  test.for(['is slow', 'stalls'])('gives a grace to a worker whose link %s', fault =>
+    story(async ({ world, w, told, hang }) => {
+      await hang(KEY)
+      if (fault === 'is slow') w.host.latencyMs = 700
+      else w.cutOff()
+      await world.sleep(500)
+      await Promise.all([world.hub.stop(), world.sleep(2_500).then(() => w.reconnect())])
+      await world.sleep(60_000)
+      await world.hub.start()
+      await world.sleep(200_000)
+      expect(told).toEqual([])
+      expect(world.logged(NO_GRACE)).toEqual([])
+    }),
+  )
+
+  test('gives no grace to a silent worker, and says so', () =>
+    story(async ({ world, w, hang, secondsFor }) => {
+      const task = await hang(KEY)
+      w.freeze()
+      await world.sleep(4_000)
+      await world.hub.stop()
+      await world.hub.start()
+      expect(world.logged(NO_GRACE)).toHaveLength(1)
+      expect(await secondsFor(task.result())).toBeLessThanOrEqual(16)
+    }))
+
+  test('gives no grace to a worker that may not have heard of a cancellation', () =>
+    story(async ({ world, queue, w, told, hang }) => {
+      await queue.configure({ concurrency: 2 })
+      await queue.add('hang', null)
+      await world.sleep(1_000)
+      told.length = 0
+      const cancelled = await hang({})
+      w.cutOff()
+      void cancelled.cancel().catch(() => {})
+      await world.sleep(100)
+      await world.hub.stop()
+      await world.hub.start()
+      await world.sleep(16_000)
+      expect(told).toEqual(['hang aborts on w', 'hang aborts on w', 'hang begins on rival'])
+    }))
+
+  test('tells the next leader when the tasks of a grace began', () =>
+    story(async ({ world, cluster, w, hang }) => {
+      const task = await hang(KEY)
+      const { startedAtMs } = await task.info()
+      await world.hub.stop()
+      w.kill()
+      await world.sleep(20_000)
+      await world.hub.start()
+      await world.sleep(5_000)
+      expect(await task.info()).toMatchObject({ state: 'running', startedAtMs, absence: expect.any(Object) })
+      await cluster.declareDead(w.worker.id)
+      await task.result()
+      expect((await task.info()).history[0]).toMatchObject({ state: 'lost', startedAtMs })
     }))
 
   test('on an ensemble announces its stop if it is the last hub', () =>

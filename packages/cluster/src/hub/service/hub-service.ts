@@ -23,7 +23,7 @@ import { checkValueBytes, valueHandlers } from './value-handlers.ts'
 import { workHandlers } from './work-handlers.ts'
 
 /** Platforms kill a process as early as five seconds after SIGTERM. */
-const ANNOUNCE_MS = 3_500
+const ANNOUNCE_MS = 4_500
 
 /** @internal */
 export interface HubServiceOptions {

@@ -192,6 +192,19 @@ export class KindBacklog implements Backlog {
     if (this.isPaced) this.#state.ports.onChange()
   }
 
+  startsOf(items: readonly Item[]): [ticket: number, atMs: number][] {
+    const { ready } = this.#state
+    return items.flatMap(([ticket]): [number, number][] => {
+      const row = this.#rowOf(ticket)
+      const hasBegun = row !== NONE && ready.phaseOf(row) === Phase.running
+      return hasBegun ? [[ticket, Math.floor(ready.startedAtMsOf(row))]] : []
+    })
+  }
+
+  restoreStart(ticket: number, atMs: number): void {
+    this.begin(ticket, Math.max(0, this.#state.ports.now() - atMs))
+  }
+
   /** The machine owns all timers. Wake it, because a rate limit may just have set a timer. */
   advance(): number {
     this.#state.ports.onChange()
