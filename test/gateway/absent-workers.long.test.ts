@@ -14,7 +14,7 @@ test('dashboard - shows an absent worker everywhere, and declares it dead after 
   page.setDefaultTimeout(PATIENCE_MS)
   const open = (address: string) => page.evaluate(`location.hash = ${JSON.stringify(address)}`)
   const button = page.getByRole('button', { name: 'Declare dead' })
-  const sentence = new RegExp(`${nodeId} has been absent since .+, and its work moves at `)
+  const sentence = new RegExp(`${nodeId} has been absent since .+, and its work moves by `)
 
   await page.goto(dashboardUrl)
   await open(`overview/${nodeId}`)

@@ -10,7 +10,7 @@ const TIME = String.raw`\d{4}-[\d-]+T[\d:]+Z`
 const SLOW = { tags: ['slow'] }
 
 const sentence = (nodeId: string) =>
-  `${nodeId}(/q)? has been absent since ${TIME}, and its work moves at ${TIME}`
+  `${nodeId}(/q)? has been absent since ${TIME}, and its work moves by ${TIME}`
 const shape = (workerId: string) => ({
   workerId: matchers.stringContaining(workerId),
   sinceMs: matchers.any(Number),
@@ -32,7 +32,7 @@ test.concurrent(
     await absent.cutOff()
     await using drain = start(['drain', nodeId], env)
 
-    const wait = `worker ${nodeId}(/q)?, absent since ${TIME}; its work moves at ${TIME}`
+    const wait = `worker ${nodeId}(/q)?, absent since ${TIME}; its work moves by ${TIME}`
     const texts = {
       status: `${sentence(nodeId)}[^]*it waits: .*${wait}`,
       nodes: `${nodeId} +worker +absent [^]*${sentence(nodeId)}`,

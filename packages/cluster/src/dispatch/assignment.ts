@@ -21,6 +21,8 @@ export function stallOf(spec: BacklogSpec, workers: readonly WorkerLoad[]): stri
   if (serving.some(worker => worker.withholds(spec) && worker.hasLabels(needs)))
     return `the nodes that could run '${task}' fail their health checks`
   if (knowing.length > 0) return `no node with the task '${task}' has the labels ${needs.join(', ')}`
+  if (serving.some(worker => worker.knows(spec)))
+    return `the workers with the task '${task}' are not connected`
   if (serving.length === 0 && queue !== undefined) return `no node or worker serves the queue '${queue}'`
   if (handlerQueue !== undefined) return `no worker of the queue '${handlerQueue}' has the task '${task}'`
   const known = [...new Set(serving.flatMap(worker => worker.tasksFor(queue)))].sort()

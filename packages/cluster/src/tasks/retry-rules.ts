@@ -105,8 +105,10 @@ export function isSuspect(policy: RetryPolicy, { attempts = 0, doubts }: Attempt
 }
 
 export function workerLostError(attempt: number, isLapse: boolean = false): TaskError {
-  const what = isLapse ? 'the worker stayed away beyond its lease' : 'the worker process died'
-  return { name: 'WorkerLostError', message: `${what} in attempt ${attempt} at this task` }
+  const message = isLapse
+    ? `the worker stayed away beyond its lease in attempt ${attempt} at this task`
+    : `the worker process died in attempt ${attempt} at this task, or was cut off or blocked`
+  return { name: 'WorkerLostError', message }
 }
 
 /** How long a task waits after this many failed attempts. `random` is from 0 to 1. */

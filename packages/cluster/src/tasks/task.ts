@@ -47,7 +47,8 @@ export interface TaskContext extends Omissible<
   readonly workerId: string
   /**
    * Higher than the token of each earlier attempt at this task. Pass it with every write to an external store, and let the
-   * store refuse a lower number than it has seen for this task. Different tasks have no order.
+   * store refuse a lower number than it has seen for this task. Different tasks have no order. A call that is not
+   * durable has only the leader's token.
    */
   readonly fencingToken: bigint
   /**

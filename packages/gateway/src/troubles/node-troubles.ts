@@ -72,7 +72,7 @@ function describeAbsence({ workerId, sinceMs, movesAtMs }: Absence): string {
   const work =
     movesAtMs === undefined
       ? 'Its work, if any, moves as soon as another worker can run it.'
-      : `Its work moves at ${timeOf(movesAtMs)}.`
+      : `Its work moves by ${timeOf(movesAtMs)}.`
   return `The leader has not heard from ${workerId} since ${timeOf(sinceMs)}. ${work}`
 }
 

@@ -64,7 +64,7 @@ export function describeUnreachable({ nodeId, address, port, unreachable, absenc
   return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (start that node with another --host)${since}`
 }
 
-/** `web-3 has been absent since 2030-01-01T00:00:00Z, and its work moves at 2030-01-01T00:00:15Z`. */
+/** `web-3 has been absent since 2030-01-01T00:00:00Z, and its work moves by 2030-01-01T00:00:15Z`. */
 export function describeAbsence(absence: WorkerAbsence): string {
   return `${absence.workerId} has been absent since ${timeOf(absence.sinceMs)}, and ${describeMove(absence)}`
 }
@@ -72,7 +72,7 @@ export function describeAbsence(absence: WorkerAbsence): string {
 export function describeMove({ movesAtMs }: WorkerAbsence): string {
   return movesAtMs === undefined
     ? 'its work, if any, moves as soon as another worker can run it'
-    : `its work moves at ${timeOf(movesAtMs)}`
+    : `its work moves by ${timeOf(movesAtMs)}`
 }
 
 /** The command that ends the wait for an absent worker. It lacks `--force`, so that its warning comes first. */
