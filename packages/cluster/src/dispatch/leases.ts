@@ -49,10 +49,6 @@ interface Renewals {
   /** Refuses a link that has not come yet. */
   readonly cancel: () => void
   link?: LinkEnd
-  /** What the worker has said last. */
-  hasGrace: boolean
-  /** Resolves when the worker has its grace. */
-  confirmed?: Deferred<void>
 }
 
 /** Gives leases to the workers of a hub, as the `LeaseMachine` decides. Call `load` and `start` before all other methods. */
@@ -63,6 +59,8 @@ export class Leases {
   readonly #term: string
   readonly #renewals = new Map<string, Renewals>()
   readonly #announced = deferred<void>()
+  /** The workers that have a durable grace, and have not confirmed it. */
+  readonly #unconfirmed = new Map<string, Deferred<void>>()
   /** The queues whose lease is too long, with that lease. */
   readonly #warned = new Map<string, number>()
   #record: LeaseRecord | undefined
@@ -132,11 +130,11 @@ export class Leases {
       renewals.link = link
       return {
         onMessage: header => this.#renewals.get(nodeId) === renewals && this.#onRequest(nodeId, header),
-        onClose: () => renewals.confirmed?.resolve(),
+        onClose: () => {},
       }
     })
     if (expected === undefined) return undefined
-    const renewals: Renewals = { cancel: expected.cancel, hasGrace: false }
+    const renewals: Renewals = { cancel: expected.cancel }
     this.#renewals.set(nodeId, renewals)
     return { ticket: expected.ticket, term: this.#term, leaseMs: this.#machine.offeredMs }
   }
@@ -158,10 +156,10 @@ export class Leases {
     )
     this.#runner!.step({ type: 'stopping', graced, recordedTerm })
     await this.#announced.promise
-    const confirmed = graced.map(async nodeId => this.#renewals.get(nodeId)?.confirmed?.promise)
+    const confirmed = graced.map(async nodeId => this.#unconfirmed.get(nodeId)?.promise)
     await orAborted(Promise.all(confirmed), abortAfter(platform.clock, CONFIRM_MS)).catch(() => {})
     for (const workerId of nodeIds)
-      if (this.#renewals.get(workerId)?.hasGrace === false)
+      if (this.#unconfirmed.has(workerId) || (!graced.includes(workerId) && this.#renewals.has(workerId)))
         logger.log('warn', 'a worker has not confirmed its grace, so its tasks may abort', { workerId })
   }
 
@@ -193,9 +191,12 @@ export class Leases {
     if (type !== 'renew' || sentAt.length !== 2 || !sentAt.every(Number.isFinite))
       throw new LinkError('a malformed renewal of a lease')
     if (term !== this.#term) throw new LinkError('the renewal of a lease is meant for another leader')
-    const renewals = this.#renewals.get(nodeId)!
-    renewals.hasGrace = hasGrace
-    if (hasGrace) renewals.confirmed?.resolve()
+    if (hasGrace) {
+      this.#unconfirmed.get(nodeId)?.resolve()
+      this.#unconfirmed.delete(nodeId)
+    }
+    // The announcement may have been lost with an earlier link.
+    if (this.#unconfirmed.has(nodeId)) this.#send(nodeId, { type: 'grace' })
     this.#runner!.step({ type: 'asked', nodeId, request })
   }
 
@@ -207,8 +208,7 @@ export class Leases {
         return this.#send(effect.nodeId, { type: 'renewed', sentAt: effect.sentAt, ...effect.terms })
       case 'grace':
         for (const nodeId of effect.nodeIds) {
-          const renewals = this.#renewals.get(nodeId)
-          if (renewals?.link !== undefined) renewals.confirmed = deferred()
+          this.#unconfirmed.set(nodeId, deferred())
           this.#send(nodeId, { type: 'grace' })
         }
         return this.#announced.resolve()

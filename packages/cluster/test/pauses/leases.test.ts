@@ -292,13 +292,17 @@ describe('leases - a single hub', () => {
       expect(told).toEqual([])
     }))
 
-  test.for(['is slow', 'stalls'])('gives a grace to a worker whose link %s', fault =>
+  test.for(['is slow', 'stalls', 'stalls and breaks'])('gives a grace to a worker whose link %s', fault =>
     story(async ({ world, w, told, hang }) => {
       await hang(KEY)
       if (fault === 'is slow') w.host.latencyMs = 700
       else w.cutOff()
       await world.sleep(500)
-      await Promise.all([world.hub.stop(), world.sleep(2_500).then(() => w.reconnect())])
+      const stopped = world.hub.stop()
+      await world.sleep(2_500)
+      if (fault === 'stalls and breaks') w.breakTunnel()
+      w.reconnect()
+      await stopped
       await world.sleep(60_000)
       await world.hub.start()
       await world.sleep(200_000)
