@@ -113,6 +113,12 @@ test(
     await eventually(async () => /^conclave_store_up\{.*\} 1$/m.test(await metrics()), SLOWLY)
     await eventually(async () => (await cluster.store.get()).objects?.pages === 0, SLOWLY)
 
+    // After the outage, the result first goes to a node's disk. An upload that ends after `off` would miss the count of bytes.
+    const resultBytes = JSON.stringify(text + text).length
+    await eventually(
+      async () => (await s3.objects('shop')).some(({ bytes }) => bytes === resultBytes),
+      SLOWLY,
+    )
     // The large result stays for an hour, so the nodes take it back.
     await cluster.store.off()
     await eventually(async () => (await cluster.store.get()).state === 'none', SLOWLY)
