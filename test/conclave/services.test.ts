@@ -1,7 +1,14 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { EmbeddedServerProcess, eventually, freePort, TemporaryFolder, TestProcess } from '@conclave/testing'
+import {
+  EmbeddedServerProcess,
+  eventually,
+  FaultProxy,
+  freePort,
+  TemporaryFolder,
+  TestProcess,
+} from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 
@@ -75,6 +82,30 @@ describe('conclave services', () => {
       expect(await owner.ended).toEqual({ code: 7, signal: null })
       watcher.signal('SIGINT')
       expect(await watcher.ended).toEqual({ code: 0, signal: null })
+    },
+  )
+
+  test.concurrent(
+    'register - says "is listed" only when a slow server has the instance',
+    async ({ onTestFinished }) => {
+      await using proxy = await FaultProxy.start(server.endpoint)
+      await using zk = await ZooKeeper.connect(server.connectString)
+      proxy.delay(200)
+      const options = [
+        '--connect',
+        proxy.connectString,
+        '--session-timeout',
+        '10s',
+        '--path',
+        '/slow',
+        '--id',
+        'a',
+      ]
+      const failsOnce = 'test -e checked || { touch checked; false; }'
+      const owner = services('register', 'web', ...options, '--check', failsOnce, '--', 'sleep', '600')
+      onTestFinished(async () => (owner.signal('SIGTERM'), void (await owner.ended)))
+      await eventually(() => owner.stderr.includes('is listed'))
+      expect(await zk.exists('/slow/web/a')).not.toBeNull()
     },
   )
 

@@ -64,6 +64,7 @@ export class Registration<Payload = unknown> {
   #standIn: PersistentNode | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
+  #followed: Promise<void> = Promise.resolve()
   #cancelLeaveOnClose = (): void => {}
 
   /** Use `ServiceRegistry.register` instead. */
@@ -94,6 +95,11 @@ export class Registration<Payload = unknown> {
     return lend(this.#monitor?.current) ?? { isHealthy: true, problem: undefined }
   }
 
+  /** Within a listener of `health`: resolves when the registry shows that change, or has refused it. @internal */
+  get followed(): Promise<void> {
+    return this.#followed
+  }
+
   /** Calls the listener when the instance becomes healthy or unhealthy. The returned function removes it. */
   on(name: 'health', listener: (health: Health) => void): () => void {
     return this.#events.on(name, listener)
@@ -116,7 +122,11 @@ export class Registration<Payload = unknown> {
         limitsOf(options),
         async signal => {
           if (this.#monitor !== undefined) await orAborted(this.#monitor.start(), signal)
-          await this.#follow({ signal })
+          // The next check may end before a slow server answers.
+          for (let wasHealthy: boolean | undefined; wasHealthy !== this.health.isHealthy;) {
+            wasHealthy = this.health.isHealthy
+            await this.#follow({ signal })
+          }
         },
       )
       this.#refuseWhileClosing()
@@ -128,7 +138,7 @@ export class Registration<Payload = unknown> {
     this.#monitor?.on('checked', health => {
       if (this.#zk.state === 'closed') return void this.unregister()
       // If the server refuses this, the next check tries it again.
-      this.#follow().catch(() => {})
+      this.#followed = this.#follow().catch(() => {})
       if (health.isHealthy !== isHealthy) this.#events.emit('health', { ...health })
       isHealthy = health.isHealthy
     })

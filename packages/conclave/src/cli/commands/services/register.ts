@@ -117,7 +117,11 @@ async function register(
         const what = `${serviceName} ${registration.instance.id} at ${place}`
         say(isHealthy ? `${what} is listed.` : `${what} is not listed, because a check fails: ${problem}`)
       }
-      registration.on('health', tell)
+      // A script that reads "is listed" expects to find the instance.
+      registration.on('health', ({ isHealthy }) => {
+        if (isHealthy) void registration.followed.then(() => registration.health.isHealthy && tell())
+        else tell()
+      })
       if (registration.health.isHealthy) tell()
       else nodeClock.setTimer(MAX_START_MS, () => registration.health.isHealthy || tell(), { unref: true })
     } catch (error) {
