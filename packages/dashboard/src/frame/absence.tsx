@@ -12,9 +12,9 @@ interface AbsenceProps {
   readonly absence: NonNullable<Node['absence']>
 }
 
-/** `at 09:00:15`: when the work of an absent worker moves. */
+/** `by 09:00:15`: when the work of an absent worker moves. */
 export function moveOf({ movesAtMs }: AbsenceProps['absence']): string {
-  return movesAtMs === undefined ? 'as soon as another worker can run it' : `at ${shortTime(movesAtMs)}`
+  return movesAtMs === undefined ? 'as soon as another worker can run it' : `by ${shortTime(movesAtMs)}`
 }
 
 /** Names an absent worker, since when it is absent, and when its work moves. */
