@@ -42,7 +42,7 @@ export {
   type StrategyFunction,
 } from './provider/strategies.ts'
 export { reachableAddress } from './reachable-address.ts'
-export { Registration } from './registration.ts'
+export { Registration, untilFollowed } from './registration.ts'
 export type { ServiceDescription } from './service-description.ts'
 export {
   decodeInstance,

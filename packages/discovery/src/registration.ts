@@ -42,6 +42,13 @@ interface Registered<Payload> {
 
 const OPTIONS: OptionNames<RegisterOptions> = { server: true, noticeMs: true, signal: true, timeoutMs: true }
 
+const followings = new WeakMap<object, Promise<void>>()
+
+/** Within a listener of `health`: resolves when the registry shows that change, or has refused it. @internal */
+export async function untilFollowed(registration: Registration): Promise<void> {
+  await followings.get(registration)
+}
+
 /**
  * Keeps an instance registered until `unregister` or the client's `close`, also in new sessions. With health checks, the instance is
  * listed only while it is healthy.
@@ -64,7 +71,6 @@ export class Registration<Payload = unknown> {
   #standIn: PersistentNode | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
-  #followed: Promise<void> = Promise.resolve()
   #cancelLeaveOnClose = (): void => {}
 
   /** Use `ServiceRegistry.register` instead. */
@@ -93,11 +99,6 @@ export class Registration<Payload = unknown> {
   /** The result of the health checks. An instance without checks is always healthy. */
   get health(): Health {
     return lend(this.#monitor?.current) ?? { isHealthy: true, problem: undefined }
-  }
-
-  /** Within a listener of `health`: resolves when the registry shows that change, or has refused it. @internal */
-  get followed(): Promise<void> {
-    return this.#followed
   }
 
   /** Calls the listener when the instance becomes healthy or unhealthy. The returned function removes it. */
@@ -138,7 +139,8 @@ export class Registration<Payload = unknown> {
     this.#monitor?.on('checked', health => {
       if (this.#zk.state === 'closed') return void this.unregister()
       // If the server refuses this, the next check tries it again.
-      this.#followed = this.#follow().catch(() => {})
+      const following = this.#follow().catch(() => {})
+      followings.set(this, following)
       if (health.isHealthy !== isHealthy) this.#events.emit('health', { ...health })
       isHealthy = health.isHealthy
     })

@@ -91,7 +91,7 @@ async function register(
   options: RegisterOptions,
   command: Command,
 ): Promise<void> {
-  const { reachableAddress, ServiceRegistry } = await import('@conclave/discovery')
+  const { reachableAddress, ServiceRegistry, untilFollowed } = await import('@conclave/discovery')
   const { port, id, tag: tags, zone, weight } = options
   await withSession(options, command, async (zk, signals) => {
     const address = options.address ?? (await reachableAddress(zk))
@@ -119,7 +119,7 @@ async function register(
       }
       // A script that reads "is listed" expects to find the instance.
       registration.on('health', ({ isHealthy }) => {
-        if (isHealthy) void registration.followed.then(() => registration.health.isHealthy && tell())
+        if (isHealthy) void untilFollowed(registration).then(() => registration.health.isHealthy && tell())
         else tell()
       })
       if (registration.health.isHealthy) tell()
