@@ -127,15 +127,13 @@ ls /
 
 /** The output of each operation, without events and without what differs from run to run. */
 function outputs(output: string): string[] {
+  // Another thread of `zkCli` prints an event in two writes, and the output of operations can come between them.
   return output
+    .replace(/\n(?:WATCHER::|WatchedEvent .*)\n/g, '')
+    .replace(/^event: .*\n/gm, '')
     .replace(/^Connecting to .*\nWelcome .*\nJLine .*\n/, '')
+    .replace(/^((?:cZxid|mZxid|pZxid|ctime|mtime|ephemeralOwner) = ).*$/gm, '$1...')
     .split('=====\n')
-    .map(each =>
-      each
-        .replace(/\n*WATCHER::\n\n.*\n/g, '')
-        .replace(/^event: .*\n/gm, '')
-        .replace(/^((?:cZxid|mZxid|pZxid|ctime|mtime|ephemeralOwner) = ).*$/gm, '$1...'),
-    )
 }
 
 test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'] }, async () => {
