@@ -5,6 +5,13 @@ import { joinShown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { briefValue, cut, exactDuration, timeOf } from './text.ts'
 
+const TONES: Readonly<Partial<Record<string, Tone>>> = {
+  succeeded: 'good',
+  interrupted: 'warning',
+  failed: 'bad',
+  lost: 'bad',
+}
+
 const ACTIONS = { cancel: 'cancelled', retry: 'retried', change: 'changed', restart: 'restarted' } as const
 
 interface Row {
@@ -51,19 +58,13 @@ function rowOf(entry: HistoryDetails): Row {
       detail: entry.detail,
     }
   const { attempt, state, startedAtMs, endedAtMs, error, progress } = entry
+  const outcome = entry.isInterrupted === true ? 'interrupted' : state
   const details = [error && headlineOf(error), progress !== undefined && `progress ${briefValue(progress)}`]
   return {
     atMs: startedAtMs ?? endedAtMs,
     tookMs: startedAtMs === undefined || endedAtMs === undefined ? undefined : endedAtMs - startedAtMs,
-    what: `attempt ${attempt} ${entry.isInterrupted === true ? 'interrupted' : state}`,
-    tone:
-      entry.isInterrupted === true
-        ? 'warning'
-        : state === 'succeeded'
-          ? 'good'
-          : state === 'failed' || state === 'lost'
-            ? 'bad'
-            : undefined,
+    what: `attempt ${attempt} ${outcome}`,
+    tone: TONES[outcome],
     who: entry.workerId,
     code: entry.codeVersion,
     detail: details.filter(Boolean).join('; '),
