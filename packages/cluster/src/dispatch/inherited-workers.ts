@@ -6,7 +6,7 @@ import { servesQueue } from '../members/worker-payload.ts'
 export class InheritedWorkers {
   /** Set until the leader has read the registry. */
   isFinding = true
-  /** Those that have not linked yet. Nodes before 0.5.0 publish too little to wait for them. */
+  /** The inherited nodes that have not linked yet. Nodes before 0.5.0 publish too little to wait for them. */
   readonly #missing = new Map<string, RegisteredWorker | undefined>()
   readonly #found = deferred<void>()
 

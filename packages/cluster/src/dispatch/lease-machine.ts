@@ -20,7 +20,7 @@ export interface LeaseMemory {
 }
 
 export interface LeaseMachineOptions {
-  /** That of the earlier leaders. */
+  /** The last record that an earlier leader has written. */
   readonly record: LeaseRecord | undefined
   readonly memory: LeaseMemory
   /** Any time after the leader has taken office. */
@@ -65,7 +65,7 @@ interface Holder {
   heardAtMs: number
   /** The latest request without an answer. */
   sentAt: Moment | undefined
-  /** The queues whose leases still ran when the worker was last given up. Absent unless it is given up. */
+  /** The queues whose leases still ran when the worker was last given up. Set only while it is given up. */
   except: readonly string[] | undefined
   isSilent: boolean
 }
@@ -122,7 +122,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     return this.#effects
   }
 
-  /** Absent for a worker without a lease. */
+  /** Returns `undefined` for a worker without a lease. */
   heardAtMsOf(nodeId: string): number | undefined {
     return this.#holders.get(nodeId)?.heardAtMs
   }

@@ -30,7 +30,7 @@ const CONFIRM_MS = SILENT_MS
 
 export interface LeasesOptions extends Term {
   readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
-  /** Default: that of the earlier leader. Only a hub has this setting. */
+  /** Default: the earlier leader's lease. Only a hub has this setting. */
   readonly leaseMs?: number | undefined
   /** No lease outlasts the seat of its worker. */
   readonly seatTimeoutMs?: number | undefined
@@ -115,7 +115,7 @@ export class Leases {
     return this.#machine
   }
 
-  /** When the worker loses the tasks of this queue unless it renews its lease. Absent for a worker without a lease. */
+  /** When the worker loses the tasks of this queue unless it renews its lease. `undefined` if it has no lease. */
   endsAtMsOf(nodeId: string, queue: string | undefined): number | undefined {
     const heardAtMs = this.#machine.heardAtMsOf(nodeId)
     if (heardAtMs === undefined) return undefined

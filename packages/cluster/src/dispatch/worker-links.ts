@@ -159,7 +159,7 @@ export class WorkerLinks {
     return this.#peers.get(workerId)?.isOpen === true
   }
 
-  /** Absent unless the worker is unreachable or silent, or has not linked yet. */
+  /** Returns `undefined` unless the worker is unreachable or silent, or has not linked yet. */
   outageOf(workerId: string): { readonly sinceMs: number; readonly sessionTimeoutMs: number } | undefined {
     const peer = this.#peers.get(workerId)
     if (peer === undefined || (peer.hasLinked && !this.#isListed(workerId, peer))) return undefined

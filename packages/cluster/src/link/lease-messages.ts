@@ -23,7 +23,7 @@ export type Moment = readonly [nowMs: number, wallMs: number]
 
 export interface LeaseRequest {
   readonly type: 'renew'
-  /** That of the offer. */
+  /** Repeats `LeaseOffer.term`. */
   readonly term: string
   readonly sentAt: Moment
   /** The worker still relies on the grace of a hub that has stopped. */

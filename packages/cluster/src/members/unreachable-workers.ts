@@ -7,8 +7,8 @@ export interface WorkerAbsence {
   /** When the leader last heard from the worker. After a change of leader, it may be the time of that change. */
   readonly sinceMs: number
   /**
-   * About when the work goes to other workers, unless this worker returns. Absent if nothing waits for a time: the worker has no
-   * work, or the work moves as soon as another worker can run it.
+   * About when the work goes to other workers, unless this worker returns. Not set if the worker has no
+   * work, or if the work moves as soon as another worker can run it.
    */
   readonly movesAtMs?: number | undefined
 }

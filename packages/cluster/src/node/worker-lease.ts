@@ -30,7 +30,7 @@ interface Linked {
  */
 export class WorkerLease {
   readonly state: LeaseState = new LeaseState()
-  /** Gets the attempts that must stop. It is called repeatedly while the worker has no lease. */
+  /** Receives the test for attempts that must stop. It is called repeatedly while the worker has no lease. */
   onLapse: ((mustStop: (attempt: Attempt) => boolean) => void) | undefined
   /** Whether the registry may tell leaders that this worker obeys a lease. */
   isOffered = true

@@ -35,7 +35,7 @@ export interface WorkerInfo extends WorkerPayload {
   readonly port: number
   /** Why the leader cannot connect to this worker. Absent if it can. */
   readonly unreachable?: string | undefined
-  /** Since when it is unreachable, and when its last task moves. Absent under a leader before 0.6.0. */
+  /** Since when it is unreachable, and when its last task moves. Leaders before 0.6.0 do not report this. */
   readonly absence?: WorkerAbsence | undefined
 }
 

@@ -96,14 +96,14 @@ export function waitsOfQueue(state: WaitsState, queue: QueueEntry, stats: QueueS
   ]
 }
 
-/** Absent unless an absent worker has the task. */
+/** Returns `undefined` unless an absent worker has the task. */
 export function absenceOfTask(state: WaitsState, row: Row): WorkerAbsence | undefined {
   const { tasks, ports } = state
   const absence = ports.absences?.ofTask(tasks.kinds[row]!.id, tasks.tickets[row]!)
   return absence && inServerTime(state, absence)
 }
 
-/** Absent unless an absent worker has, or may have, the first task of this order key. */
+/** Returns `undefined` unless an absent worker has, or may have, the first task of this order key. */
 export function absenceOfKey(state: WaitsState, queue: string, key: string): WorkerAbsence | undefined {
   const first = state.ledger.catalogue.queues.get(queue)?.orderKeys.get(key)?.head ?? NONE
   return first === NONE ? undefined : absentFirstOf(state, first, key)[0]?.absence
