@@ -29,12 +29,15 @@ test.concurrent(
       code: 2,
       stderr: expect.stringContaining('is not absent'),
     })
+    const job = await absent.runJob()
     await absent.cutOff()
     await using drain = start(['drain', nodeId], env)
 
     const wait = `worker ${nodeId}(/q)?, absent since ${TIME}; its work moves by ${TIME}`
     const texts = {
-      status: `${sentence(nodeId)}[^]*it waits: .*${wait}`,
+      status: `${sentence(nodeId)}[^]*${job.id} .*\n +it waits: ${sentence(nodeId)}[^]*it waits: .*${wait}`,
+      'jobs list': `Job ${job.id} waits: ${sentence(nodeId)}`,
+      [`jobs show ${job.id}`]: `absence +${sentence(nodeId)}`,
       nodes: `${nodeId} +worker +absent [^]*${sentence(nodeId)}`,
       top: sentence(nodeId),
       doctor: `${sentence(nodeId)}.\n  Check that process ${absent.pid} on .* 'conclave declare-dead ${nodeId}'`,
@@ -86,19 +89,21 @@ test.concurrent(
       (await ask(scope, `/nodes/${id}/declare-dead`, { method: 'POST', body: JSON.stringify(body) })).status
     await eventually(async () => (await ask('figures', '/cluster')).ok)
     expect(await declare('operate', { confirm: true })).toBe(400)
+    const job = await absent.runJob()
     const { sinceMs, movesAtMs } = await absent.cutOff()
-    expect((movesAtMs! - sinceMs) / LEASE_MS).toBeCloseTo(1)
+    expect(movesAtMs! - sinceMs).toBeGreaterThanOrEqual(LEASE_MS)
 
     const absence = shape(nodeId)
     const waits = expect.arrayContaining([expect.objectContaining({ reason: 'absentWorker', absence })])
     for (const scope of ['read', 'figures']) {
       const read = async <Body>(path: string): Promise<Body> => (await ask(scope, path)).json() as never
       await eventually(async () => (await read<ClusterView>('/cluster')).absentWorkers!.length > 0)
-      const { absentWorkers, troubles } = await read<ClusterView>('/cluster')
+      const { absentWorkers, troubles, jobs } = await read<ClusterView>('/cluster')
       expect(absentWorkers).toEqual([{ ...absence, host: absent.host, pid: absent.pid }])
       expect(troubles!.filter(({ kind }) => kind.startsWith('node'))).toMatchObject([
         { kind: 'nodeUnreachable', title: `${nodeId} is absent` },
       ])
+      expect([jobs, await read(`/jobs/${job.id}`)]).toMatchObject([[{ absence }], { absence }])
       expect(await read(`/tasks/${first.id}`)).toMatchObject({ state: 'running', absence })
       expect(await read(`/tasks/${second.id}`)).toMatchObject({ waits })
       expect(await read('/queues/q')).toMatchObject({ waits, settings: { leaseMs: LEASE_MS } })
@@ -110,7 +115,8 @@ test.concurrent(
     expect(await declare('operate', { confirm: false })).toBe(400)
     expect(await declare('operate', { confirm: true }, 'nobody')).toBe(400)
     await expect(absent.cluster.declareDead(nodeId)).rejects.toThrow("'operate'")
-    expect((await first.info()).absence).toEqual(absence)
+    const ofTask = (await first.info()).absence!
+    expect((ofTask.movesAtMs! - ofTask.sinceMs) / LEASE_MS).toBeCloseTo(1)
 
     await absent.replace()
     expect(await declare('operate', { confirm: true })).toBe(204)

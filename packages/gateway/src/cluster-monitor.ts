@@ -1,7 +1,7 @@
 import type { Cluster, ClusterObserver, JobInfo } from '@conclave/cluster'
 import { type Clock, type Timer } from '@conclave/core'
 import type { NodeTasks } from './contract/recent-tasks.ts'
-import type { ClusterView, Figures, JobView } from './contract/view.ts'
+import type { ClusterView, Figures, JobCondition } from './contract/view.ts'
 import { ClusterModel } from './model/cluster-model.ts'
 import type { TrendRecorder } from './queues/trend-recorder.ts'
 import type { ServerMonitor } from './servers/server-monitor.ts'
@@ -78,7 +78,7 @@ export class ClusterMonitor {
     return this.#model.recentTasks
   }
 
-  conditionOf(job: JobInfo): Pick<JobView, 'phase' | 'stalled'> {
+  conditionOf(job: JobInfo): JobCondition {
     return this.#model.conditionOf(job, this.#clock.wallMs())
   }
 

@@ -1,4 +1,5 @@
 import { aborted } from 'node:util'
+import { deferred } from '@conclave/core'
 import { eventually, FaultProxy } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { hubScene } from './scene.ts'
@@ -15,7 +16,10 @@ export async function absenceScene(leaseMs: number | null = LEASE_MS) {
   await queue.configure({ leaseMs })
   const connect = scene.url.replace(`:${scene.proxy.endpoint.port}`, `:${proxy.endpoint.port}`)
   const remote = await connectCluster({ connect })
-  await remote.queue('q').work({ run: (_input, { signal }) => aborted(signal, remote) })
+  const holding = deferred()
+  const run = (_input, { signal }) => aborted(signal, remote)
+  const hold = (input, context) => (holding.resolve(), run(input, context))
+  await remote.queue('q').work({ run, hold }, { concurrency: 2 })
   const first = await queue.add('run', 1, { orderKey: 'k' })
   const second = await queue.add('run', 2, { orderKey: 'k' })
   await eventually(async () => (await first.info()).state === 'running')
@@ -37,6 +41,12 @@ export async function absenceScene(leaseMs: number | null = LEASE_MS) {
       proxy.refuse()
       proxy.cut()
       return eventually(async () => (await cluster.status()).workers[0]?.absence)
+    },
+    /** Resolves when the worker runs the only attempt at the job's task. */
+    async runJob() {
+      const job = await cluster.submit('q#hold', [0], { attempts: 1 })
+      await holding.promise
+      return job
     },
     async replace() {
       await queue.work({ run: () => 'moved' })

@@ -1,12 +1,19 @@
 import { formatEndpoint, type Clock, type Logger, type Timer } from '@conclave/core'
 import { nodeIdOf } from '../link/messages.ts'
-import { absenceAt, type UnreachableWorker, type WorkerAbsence } from '../members/unreachable-workers.ts'
+import {
+  absenceAt,
+  type PublishedAbsences,
+  type UnreachableWorker,
+  type WorkerAbsence,
+} from '../members/unreachable-workers.ts'
 import { supposedTenure, type Holdings, type Tenure } from './holdings.ts'
 import type { Leases } from './leases.ts'
 import type { WorkerLinks } from './worker-links.ts'
 
 /** A thousand workers may go and return one by one, so the changes of this time are published together. */
 const PUBLISH_MS = 50
+/** They share one znode with all absent workers. */
+const MAX_PUBLISHED_JOBS = 1_000
 
 /** Like `WorkerAbsence`, without a clock. */
 export interface Absence {
@@ -21,7 +28,7 @@ export interface AbsenceSources {
   readonly holdings: Holdings
   readonly links: Pick<WorkerLinks, 'outageOf'>
   readonly leases: Pick<Leases, 'holders' | 'endsAtMsOf'>
-  readonly publish: (workers: readonly UnreachableWorker[], absences: readonly WorkerAbsence[]) => void
+  readonly publish: (workers: readonly UnreachableWorker[], absences: PublishedAbsences) => void
 }
 
 /** What the queues ask about absent workers. */
@@ -90,7 +97,20 @@ export class AbsenceView {
     })
     this.#timer = undefined
     this.#logged = new Set(tenures.keys())
-    publish(this.#unreachable, absences)
+    publish(this.#unreachable, { absences, jobs: this.#ofJobs(tenures) })
+  }
+
+  /** For each job, the worker for which it waits longest. */
+  #ofJobs(byNode: ReadonlyMap<string, readonly Tenure[]>): PublishedAbsences['jobs'] {
+    const longest = new Map<string, Absence>()
+    for (const [nodeId, all] of byNode)
+      for (const jobId of new Set(all.flatMap(each => each.jobId ?? []))) {
+        const tenures = all.filter(each => each.jobId === jobId)
+        const absence = this.#absenceOf(nodeId, tenures)
+        if ((absence?.movesInMs ?? -1) > (longest.get(jobId)?.movesInMs ?? -1)) longest.set(jobId, absence!)
+      }
+    const nowMs = this.#sources.clock.wallMs()
+    return [...longest].slice(0, MAX_PUBLISHED_JOBS).map(([jobId, each]) => [jobId, absenceAt(nowMs, each)])
   }
 
   #log({ workerId, endpoint, reason }: UnreachableWorker, { sinceMs, movesAtMs }: WorkerAbsence): void {
@@ -110,7 +130,7 @@ export class AbsenceView {
     const sessionEndsAtMs = sinceMs + outage.sessionTimeoutMs
     let movesAtMs = -Infinity
     for (const { queue, isExclusive, outlastsLease, isKnown } of tenures) {
-      const hasGrace = isKnown && queue !== undefined && leases.holders.hasGrace(nodeId)
+      const hasGrace = isKnown && leases.holders.hasGrace(nodeId)
       const leaseEndsAtMs = leases.endsAtMsOf(nodeId, queue) ?? Infinity
       // Other tasks move as soon as the link has ended and a worker can take them.
       if (!isExclusive && (leaseEndsAtMs <= nowMs || leaseEndsAtMs === Infinity)) continue

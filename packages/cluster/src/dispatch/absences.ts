@@ -1,5 +1,5 @@
 // A broken link is no death. An absent worker keeps its exclusive tasks until its lease ends or it is gone, and its other tasks
-// until another worker can run them. A new leader does not know the tasks of an absent worker, so the queues reserve all that it may have.
+// until another worker can run them. A new leader does not know the tasks of an absent worker, so queues and jobs reserve what it may have.
 
 import { servesQueue, type WorkerPayload } from '../members/worker-payload.ts'
 import type { Loss } from '../tasks/retry-rules.ts'
@@ -22,8 +22,9 @@ export interface Absentee {
   onlyQueues?: readonly string[]
 }
 
-/** Whether the absentee may have tasks of this queue. */
-export function mayHaveTasksOf({ payload, onlyQueues }: Absentee, queue: string): boolean {
+/** Whether the absentee may have tasks of this queue. Without a queue, tasks of a job. */
+export function mayHaveTasksOf({ payload, onlyQueues }: Absentee, queue: string | undefined): boolean {
+  if (queue === undefined) return onlyQueues === undefined
   return onlyQueues?.includes(queue) !== false && servesQueue(payload, queue)
 }
 
@@ -43,6 +44,7 @@ export class Absences {
   readonly #ports: AbsencePorts
   readonly #registered = new Set<string>()
   readonly #absentees = new Map<string, Absentee>()
+  readonly #reservedJobs = new Set<string>()
   /** Decided once for each worker, because the remaining tasks would otherwise seem to have run alone. */
   readonly #losses = new WeakMap<WorkerLoad, readonly [HeldTask, Loss][]>()
   /** A thousand workers may return one by one, so most changes wait for the next check. */
@@ -58,12 +60,20 @@ export class Absences {
     return this.#absentees
   }
 
-  /** Whether a worker may have tasks of which the leader is unaware. Without a queue, tasks of any queue. */
-  mayHideTasks(queue?: string): boolean {
+  /** The ids of the jobs that hold tasks back. */
+  get reservedJobs(): string[] {
+    return [...this.#reservedJobs].filter(id => this.#agenda.peek(id)?.backlog.isReserved)
+  }
+
+  /** Whether a worker may have tasks of this queue of which the leader is unaware. Without a queue, tasks of a job. */
+  mayHideTasks(queue: string | undefined): boolean {
     if (this.#table.isFinding) return true
-    for (const absentee of this.#absentees.values())
-      if (queue === undefined || mayHaveTasksOf(absentee, queue)) return true
+    for (const absentee of this.#absentees.values()) if (mayHaveTasksOf(absentee, queue)) return true
     return false
+  }
+
+  onBacklog({ spec, isReserved }: Backlog): void {
+    if (isReserved === true) this.#reservedJobs.add(spec.id)
   }
 
   get needsCheck(): boolean {
@@ -105,7 +115,7 @@ export class Absences {
     const isLost = ({ spec, item }: HeldTask): boolean => {
       const backlog = this.#agenda.peek(spec.id)?.backlog
       if (backlog?.isExclusive(item) !== true || backlog.outlastsLease(item[0])) return false
-      return spec.queue === undefined || (!hasGrace && !except.includes(spec.queue))
+      return !hasGrace && !except.some(queue => queue === spec.queue)
     }
     this.lose(this.#table.neighboursOf(nodeId), isLost, true)
     this.onAbsent(nodeId, false, nowMs)
@@ -136,6 +146,7 @@ export class Absences {
 
   /** Call this before each assignment. */
   reserve(nowMs: number): void {
+    if (this.#reservedJobs.size > 0) this.#freeJobs(nowMs)
     if (this.#reservations !== 'due') return
     this.#reservations = 'current'
     this.#ports.reserveFor([...this.#absentees.values()])
@@ -171,6 +182,13 @@ export class Absences {
       // An attempt that has not counted would be lost again under the next leader.
       for (const backlog of spared) this.#ports.onSpared(worker, backlog)
     }
+  }
+
+  #freeJobs(nowMs: number): void {
+    if (this.#table.foundAtMs === Infinity || this.mayHideTasks(undefined)) return
+    for (const id of this.#reservedJobs) this.#agenda.touch(id)?.backlog.endReservation?.()
+    this.#reservedJobs.clear()
+    this.#agenda.update(nowMs)
   }
 
   #loseMovable(workers: readonly WorkerLoad[], isWanted: (spec: BacklogSpec) => boolean): void {

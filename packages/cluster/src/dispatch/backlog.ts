@@ -129,8 +129,12 @@ export interface Backlog extends Supply {
   /** No task may start before the next `backlogsAdvanced`, which names the backlogs that compete with this one. */
   readonly awaitsRivals: boolean
   optionsOf(index: number): AttemptOptions
-  /** Whether the tasks of a queue count towards a limit of concurrency. */
+  /** Whether the tasks count towards a limit of concurrency. */
   readonly isLimited?: boolean
+  /** Whether a job holds back exclusive tasks that a worker may have from an earlier leader. Queues have `Reservations`. */
+  readonly isReserved?: boolean
+  /** No worker has such tasks without the leader's knowledge. */
+  endReservation?(): void
   /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
   isExclusive(item: Item): boolean
   /** Whether the task must not begin twice. It gets an idle slot, and only when a record of that is durable. */

@@ -167,6 +167,8 @@ export type DispatchEffect<Write> =
       readonly backlogIds: readonly string[]
       readonly isStrict?: true
     }
+  /** The worker's tasks of this backlog count towards a limit of concurrency, although their assignments may not have said so. */
+  | { readonly type: 'limit'; readonly workerId: string; readonly backlogId: string }
   /** The node must say when it has aborted the attempts that the leader has released so far. */
   | { readonly type: 'confirmReleases'; readonly workerId: string }
   /** The worker must report the results of lazy assignments at once. */

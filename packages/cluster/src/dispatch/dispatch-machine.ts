@@ -152,6 +152,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
           this.#confirm(backlogId, { results, failures: [] })
         return
       case 'backlogsRestricted':
+        for (const backlogId of event.backlogIds) this.#tellLimit(backlogId, workers.values())
         return void this.#effects.push(...recallStrictly(workers.values(), event.backlogIds))
       case 'backlogRenamed': {
         const entry = this.#agenda.peek(event.backlogId)
@@ -229,6 +230,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #add(backlog: Backlog, lists: readonly Begun[]): void {
     const begunBy = new Set(lists.map(({ workerId }) => workerId))
     this.#agenda.add({ backlog, unableSinceMs: this.#table.aloneSinceMs, begunBy, stalled: undefined })
+    this.#absences.onBacklog(backlog)
     for (const begun of lists) this.#awaitWorker(backlog, begun)
   }
 
@@ -255,6 +257,14 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   #recallIfPaused({ state, placement, spec }: Backlog, workers: Iterable<WorkerLoad>): void {
     if (state === 'paused' && placement.isMovable) this.#effects.push(...recallStrictly(workers, [spec.id]))
+  }
+
+  /** A queue can get its limit while tasks run. */
+  #tellLimit(backlogId: string, workers: Iterable<WorkerLoad>): void {
+    if (this.#agenda.peek(backlogId)?.backlog.isLimited !== true) return
+    for (const worker of workers)
+      if (worker.linked && worker.hasTasksOf(backlogId))
+        this.#effects.push({ type: 'limit', workerId: worker.workerId, backlogId })
   }
 
   #forget(backlogId: string): void {
@@ -345,6 +355,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       usesLimits ||= unwanted.length > 0 && backlog.isLimited === true
       this.#release(workerId, backlogId, unwanted, { isLost: true, awaitsCommit: isQueued(backlog) })
       this.#recallIfPaused(backlog, [worker])
+      this.#tellLimit(backlogId, [worker])
       // The next leader relies on the record of this node's tasks.
       if (worker.isSelf && backlog.spec.queue !== undefined) this.#shortenBegun(worker, backlog)
     }
@@ -352,10 +363,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return usesLimits
   }
 
-  /** Two attempts at a queued task would repeat each other's steps, and break the order or the limits of its queue. */
+  /** Two attempts at one task would repeat each other's steps, or break an order or a limit. In other jobs, the first result wins. */
   #mayBeElsewhere(backlog: Backlog, item: Item, wasGivenUp: boolean): boolean {
     const { id, queue } = backlog.spec
-    if (queue === undefined) return false
+    if (queue === undefined && backlog.isLimited !== true) return false
     if (!backlog.isExclusive(item)) return this.#table.isWithLinkedWorker(id, item[0])
     if (this.#table.isInFlight(id, item[0])) return true
     return wasGivenUp && !backlog.isAssigned(item[0]) && this.#absences.mayHideTasks(queue)
@@ -406,10 +417,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (end === 'failed' && postponementOf(result) === undefined)
         health.failed(workerId, backlogId, index, this.#nowMs)
       else if (end === 'succeeded') health.succeeded(workerId, backlogId)
-      // A late result must free no key or limit while another worker may run the task.
-      const isLate =
-        !isOwn && isQueued(backlog) && end !== 'returned' && backlog.isExclusive([index, attempt])
-      const fate = isLate === true ? 'release' : backlog.settle(result, from, this.#nowMs)
+      const isLate = !isOwn && end !== 'returned' && this.#ignoresLate(backlog, [index, attempt])
+      const fate = isLate ? 'release' : backlog.settle(result, from, this.#nowMs)
       if (fate === 'release' && (end !== 'returned' || isInterrupted(result)))
         awaitsCommit = isQueued(backlog)
       if (fate === 'release') unneeded.push(index)
@@ -424,6 +433,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
     }
     this.#release(workerId, backlogId, unneeded, { awaitsCommit })
+  }
+
+  /** A late result must free no key or limit while another worker may run the task. */
+  #ignoresLate(backlog: Backlog, item: Item): boolean {
+    if (isQueued(backlog)) return backlog.isExclusive(item)
+    return this.#mayBeElsewhere(backlog, item, true)
   }
 
   /** Otherwise the next leader could count tasks as lost that the worker no longer has. */

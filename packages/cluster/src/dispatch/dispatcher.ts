@@ -174,17 +174,17 @@ export class Dispatcher<Write> {
   }
 
   /**
-   * Stops assigning, and records the queued tasks that each worker has. Resolves to the linked nodes that have such tasks and no
+   * Stops assigning, and records the `guardedTasks` of each worker. Resolves to the linked nodes that have such tasks and no
    * unrecorded ones, and to whether the records are complete.
    */
   async recordWorkers(): Promise<{ readonly nodeIds: string[]; readonly isComplete: boolean }> {
     this.step({ type: 'stopping' })
     this.step({
       type: 'backlogsRestricted',
-      backlogIds: [...new Set(this.#machine.holdings.queuedTasks().map(each => each.backlogId))],
+      backlogIds: [...new Set(this.#machine.holdings.guardedTasks().map(each => each.backlogId))],
     })
     await this.#recalls.confirmed(REPORT_MS)
-    const lists = this.#machine.holdings.queuedTasks()
+    const lists = this.#machine.holdings.guardedTasks()
     const isComplete = this.#machine.holdings.areKnown && this.#aborts.isEmpty
     const recorded = lists.flatMap(({ begun: { workerId } }) =>
       this.#linkIds.has(workerId) && !this.#mayHaveEndedTasks(workerId) ? nodeIdOf(workerId) : [],
@@ -437,6 +437,8 @@ export class Dispatcher<Write> {
           if (this.#linkIds.get(workerId) === link) this.step({ type: 'releasesConfirmed', workerId })
         })
       }
+      case 'limit':
+        return this.#send(effect.workerId, { type: 'limit', jobId: effect.backlogId })
       case 'hurry':
         return this.#send(effect.workerId, { type: 'hurry', only: effect.only })
       case 'dismiss':

@@ -9,6 +9,7 @@ import type { WorkerTable } from './worker-table.ts'
 /** What decides how long a task stays with an absent worker. Without a queue, the task belongs to a job. */
 export interface Tenure {
   readonly queue: string | undefined
+  readonly jobId?: string | undefined
   readonly isExclusive: boolean
   readonly outlastsLease: boolean
   /** If `false`, a new leader only supposes that the worker has the task. */
@@ -29,7 +30,7 @@ export class Holdings {
 
   /** Whether the leader knows the tasks of all workers. */
   get areKnown(): boolean {
-    return !this.#absences.mayHideTasks()
+    return !this.#table.isFinding && this.#absences.absentees.size === 0
   }
 
   /** The workers that may have begun queued tasks since their last report. */
@@ -49,14 +50,14 @@ export class Holdings {
     return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
   }
 
-  /** The queued tasks of all workers. */
-  queuedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
+  /** What a stopping hub must record: each worker's tasks of all queues, and of the jobs in which it has an exclusive task. */
+  guardedTasks(): { readonly backlogId: string; readonly begun: Begun }[] {
     return [...this.#table.workers.values()].flatMap(worker =>
       [...worker.inFlight].flatMap(({ spec }) => {
-        if (spec.queue === undefined) return []
+        const backlog = this.#agenda.peek(spec.id)?.backlog
         const begun = worker.begunOf(spec.id)
-        const starts = this.#agenda.peek(spec.id)?.backlog.startsOf?.(begun.items)
-        return { backlogId: spec.id, begun: { ...begun, starts } }
+        if (spec.queue === undefined && !begun.items.some(item => backlog?.isExclusive(item))) return []
+        return { backlogId: spec.id, begun: { ...begun, starts: backlog?.startsOf?.(begun.items) } }
       }),
     )
   }
@@ -87,11 +88,15 @@ export class Holdings {
   /** For all tasks of each of these nodes. */
   tenuresOf(nodeIds: Iterable<string>): Map<string, Tenure[]> {
     const byNode = new Map<string, Tenure[]>()
+    const ofJobs = [undefined, ...this.#absences.reservedJobs].map(jobId => ({
+      ...supposedTenure(undefined),
+      jobId,
+    }))
     for (const nodeId of nodeIds) {
       const absentee = this.#absences.absentees.get(nodeId)
       byNode.set(
         nodeId,
-        absentee === undefined ? [] : (absentee.onlyQueues ?? [undefined]).map(supposedTenure),
+        absentee === undefined ? [] : (absentee.onlyQueues?.map(supposedTenure) ?? [...ofJobs]),
       )
     }
     for (const { nodeId, inFlight } of this.#table.workers.values())
@@ -111,5 +116,6 @@ export function supposedTenure(queue: string | undefined): Tenure {
 
 function tenureOf(backlog: Backlog, item: Item): Tenure {
   const [isExclusive, outlastsLease] = [backlog.isExclusive(item), backlog.outlastsLease(item[0])]
-  return { queue: backlog.spec.queue, isExclusive, outlastsLease, isKnown: true }
+  const { id, queue } = backlog.spec
+  return { queue, jobId: queue === undefined ? id : undefined, isExclusive, outlastsLease, isKnown: true }
 }

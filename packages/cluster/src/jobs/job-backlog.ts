@@ -70,6 +70,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   readonly turn = 0
   readonly sharesLimits = false
   readonly awaitsRivals = false
+  readonly isLimited: boolean
   averageRunMs = FIRST_RUN_MS
   fencingToken: bigint | undefined
   protected readonly states: TaskStates
@@ -86,6 +87,8 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   #nextSegment: number
   #checkpointedBytes: number
   #state: BacklogState = 'open'
+  /** Workers may still fill the limit with tasks of an earlier leader. */
+  #isLimitReserved: boolean
   #writing: { readonly results: readonly GatheredResult[]; readonly isLast: boolean } | undefined
   /**
    * Set when the leader gives up tasks. They fail one write at a time, because there can be millions. All given-up tasks
@@ -109,6 +112,9 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
       order,
     }
     this.priority = priority
+    // A limit that all tasks together cannot reach needs no protection.
+    this.isLimited = (options.concurrency ?? Infinity) < job.ends.length && distribution !== 'static'
+    this.#isLimitReserved = this.isLimited && job.isInherited && !isOnce
     this.#maxAssigned = Math.min(options.concurrency ?? Infinity, isOnce ? MAX_RECORDED_TASKS : Infinity)
     this.fencingToken = job.retriedAt
     this.states = new TaskStates(job.ends)
@@ -131,6 +137,15 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
 
   get isPaced(): boolean {
     return this.#limiter !== undefined
+  }
+
+  get isReserved(): boolean {
+    return this.#isLimitReserved || this.#retries.isReserved
+  }
+
+  endReservation(): void {
+    this.#isLimitReserved = false
+    this.#retries.endReservation()
   }
 
   get #isCancelled(): boolean {
@@ -180,7 +195,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   readyCount(nowMs: number): number {
     const { states } = this
     if (this.#state !== 'open' || this.#givenUp !== undefined || nowMs < this.#startsAtMs) return 0
-    if (states.unassigned === 0) return 0
+    if (states.unassigned === 0 || this.#isLimitReserved) return 0
     const isThrottled = states.count(TaskState.setAside) + states.count(TaskState.failing) >= MAX_SET_ASIDE
     return Math.min(
       (isThrottled ? 0 : states.count(TaskState.pending)) + (this.suspect === undefined ? 0 : 1),
@@ -210,7 +225,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   }
 
   isExclusive([, attempt]: Item): boolean {
-    return this.placement.isMovable && attempt >= this.#options.attempts
+    return this.isLimited || (this.placement.isMovable && attempt >= this.#options.attempts)
   }
 
   get hasAtMostOnce(): boolean {

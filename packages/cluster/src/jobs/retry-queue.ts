@@ -3,8 +3,10 @@ import type { Confirmed, Item } from '../dispatch/backlog.ts'
 import { TimeQueue } from '../dispatch/time-queue.ts'
 import { PAGE_TASKS, ROW_BYTES, type AttemptPage, type AttemptRow } from './failed-attempts.ts'
 import {
+  hasOneAttempt,
   isSuspect,
   MAX_LAPSES,
+  mayRunAgain,
   planRetry,
   type FailureCause,
   type PlannedRetry,
@@ -47,6 +49,8 @@ export class RetryQueue {
    * time. So if that worker dies, no other task can be the cause.
    */
   #suspects: number[] = []
+  /** Last attempts that an earlier leader may have given to a worker. They wait for `endReservation`. */
+  readonly #reserved = new Set<number>()
   readonly #histories = new Map<number, History>()
   /** The numbers of the pages that have a znode. */
   readonly #stored = new Set<number>()
@@ -67,8 +71,19 @@ export class RetryQueue {
       if (this.#states.of(index) === TaskState.pending) {
         this.#histories.set(index, { attempts, dueAtMs: writtenAtMs + waitMs, doubts: doubts ?? undefined })
         this.#schedule(index)
+        if (!mayRunAgain(this.#policy, { attempts })) this.#reserved.add(index)
       } else this.#change(number * PAGE_TASKS)
     }
+  }
+
+  get isReserved(): boolean {
+    return this.#reserved.size > 0
+  }
+
+  endReservation(): void {
+    for (const index of this.#reserved)
+      if (this.#states.of(index) === TaskState.setAside) this.#schedule(index)
+    this.#reserved.clear()
   }
 
   /** Returns the number of the next attempt at a task. */
@@ -78,6 +93,7 @@ export class RetryQueue {
 
   /** A worker has this attempt, so the attempts before it have failed. */
   adopt(index: number, attempt: number): void {
+    if (attempt >= this.nextAttempt(index)) this.#reserved.delete(index)
     if (attempt <= this.nextAttempt(index)) return
     this.#histories.set(index, {
       attempts: attempt - 1,
@@ -89,9 +105,11 @@ export class RetryQueue {
   /** Returns what follows this attempt, or `undefined` if the task has failed for good. */
   plan([index, attempt]: Item, cause: FailureCause, isLapse: boolean = false): PlannedRetry | undefined {
     const history = { attempts: attempt - 1, doubts: this.#histories.get(index)?.doubts }
-    // A job stores no count of losses. Only last attempts wait for the end of a lease, so their doubts are that count.
-    const isInDoubt = isLapse && cause !== 'lostWaiting' && (history.doubts ?? 0) < MAX_LAPSES
-    return planRetry(this.#policy, history, isInDoubt ? 'lostInDoubt' : cause, () => this.#random.float())
+    const { attempts, doubts = 0 } = history
+    // A job stores no count of losses, so its doubts serve as that count.
+    if (isLapse && cause !== 'lostWaiting' && doubts < MAX_LAPSES && !hasOneAttempt(this.#policy))
+      return { attempts, doubts: doubts + 1, waitMs: 0 }
+    return planRetry(this.#policy, history, cause, () => this.#random.float())
   }
 
   /** The task is tried again when its failure is durable, and its backoff has ended. */
@@ -110,7 +128,9 @@ export class RetryQueue {
 
   /** The task has its final result. */
   forget(index: number): void {
-    if (this.#histories.size > 0 && this.#histories.delete(index)) this.#change(index)
+    if (this.#histories.size === 0 || !this.#histories.delete(index)) return
+    this.#reserved.delete(index)
+    this.#change(index)
   }
 
   /** The job ends without these tasks. If somebody retries it, they begin with their first attempt. */
@@ -122,6 +142,7 @@ export class RetryQueue {
   add(index: number): void {
     // A worker that was given up has come back with the task, and has returned it.
     if (this.#histories.get(index)?.isUnwritten === true) this.#states.set(index, TaskState.failing)
+    else if (this.#reserved.has(index)) this.#states.set(index, TaskState.setAside)
     else if (isSuspect(this.#policy, this.#histories.get(index) ?? {})) {
       this.#states.set(index, TaskState.setAside)
       this.#suspects.push(index)

@@ -82,6 +82,8 @@ type LeaderBody =
    * Nodes of release 0.2.0 ignore this message.
    */
   | { readonly type: 'recall'; readonly jobIds: readonly string[]; readonly isStrict?: true | undefined }
+  /** Like `isLimited`, for the tasks that the worker already has. Nodes before 0.6.0 ignore this message. */
+  | { readonly type: 'limit'; readonly jobId: string }
   /** Each line is a JSON array of durable entries, for the running attempt with the index at its position. */
   | { readonly type: 'journal'; readonly jobId: string; readonly items: readonly number[] }
   /** The waits of this attempt can never end. */

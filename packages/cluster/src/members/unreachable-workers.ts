@@ -26,6 +26,20 @@ export interface Unreachability {
   readonly absence?: WorkerAbsence
 }
 
+export interface PublishedAbsences {
+  readonly absences: readonly WorkerAbsence[]
+  /** Each job that waits for absent workers, with the worker for which it waits longest. */
+  readonly jobs: readonly (readonly [jobId: string, absence: WorkerAbsence])[]
+}
+
+/** The published list, by the ids of workers and of jobs. */
+export interface Unreachables {
+  readonly workers: ReadonlyMap<string, Unreachability>
+  readonly jobs: ReadonlyMap<string, WorkerAbsence>
+}
+
+const NOBODY: Unreachables = { workers: new Map(), jobs: new Map() }
+
 /** `nowMs` is the time since 1970 at which the durations were taken. */
 export function absenceAt(
   nowMs: number,
@@ -44,30 +58,38 @@ export function absenceAt(
 export function unreachableList(
   fencingToken: bigint,
   workers: readonly UnreachableWorker[],
-  absences: readonly WorkerAbsence[],
+  { absences, jobs }: PublishedAbsences,
 ): unknown {
   const reasons = Object.fromEntries(workers.map(({ workerId, reason }) => [workerId, reason]))
-  return { fencingToken: String(fencingToken), reasons, absences }
+  return { fencingToken: String(fencingToken), reasons, absences, jobs }
 }
 
-/** Returns the workers that the leader of this term cannot reach, by their ids. `data` is the published list. */
-export function unreachableIn(
-  data: Uint8Array | null,
-  fencingToken: bigint | undefined,
-): ReadonlyMap<string, Unreachability> {
+/** Returns the workers that the leader of this term cannot reach. `data` is the published list. */
+export function unreachableIn(data: Uint8Array | null, fencingToken: bigint | undefined): Unreachables {
   const list = parseJson(data)
-  if (!isRecord(list) || !isRecord(list['reasons']) || fencingToken === undefined) return new Map()
+  if (!isRecord(list) || !isRecord(list['reasons']) || fencingToken === undefined) return NOBODY
   // A stand-in, and a leader that has taken its office back, have a higher token than the election shows.
   const token = String(list['fencingToken'])
-  if (!/^\d+$/.test(token) || BigInt(token) < fencingToken) return new Map()
-  const listed: unknown[] = Array.isArray(list['absences']) ? list['absences'] : []
-  const absences = new Map(listed.filter(isAbsence).map(absence => [absence.workerId, absence]))
-  return new Map(
+  if (!/^\d+$/.test(token) || BigInt(token) < fencingToken) return NOBODY
+  const absences = new Map(
+    arrayOf(list['absences'])
+      .filter(isAbsence)
+      .map(absence => [absence.workerId, absence]),
+  )
+  const workers = new Map<string, Unreachability>(
     Object.entries(list['reasons']).map(([workerId, reason]) => {
       const absence = absences.get(workerId)
       return [workerId, { unreachable: String(reason), ...(absence && { absence }) }]
     }),
   )
+  const jobs = arrayOf(list['jobs'])
+    .map(arrayOf)
+    .flatMap(([jobId, absence]) => (isAbsence(absence) ? [[String(jobId), absence] as const] : []))
+  return { workers, jobs: new Map(jobs) }
+}
+
+function arrayOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : []
 }
 
 function isAbsence(value: unknown): value is WorkerAbsence {

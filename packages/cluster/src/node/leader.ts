@@ -181,7 +181,7 @@ export class Leader {
 
   /** Records the tasks of all workers, and lets them keep those through a restart of the only hub. No further task is assigned. */
   async announceStop(): Promise<void> {
-    if (this.#dispatcher.isFindingWorkers || this.queues === undefined) return
+    if (this.#dispatcher.isFindingWorkers) return
     const { nodeIds, isComplete } = await this.#dispatcher.recordWorkers()
     await this.#leases.announceStop(nodeIds, isComplete ? this.#queues.termNumber() : undefined)
   }

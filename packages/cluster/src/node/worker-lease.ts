@@ -1,7 +1,8 @@
 import type { Clock, Connection, Timer } from '@conclave/core'
 import { LeaseLink } from '../link/lease-link.ts'
 import type { LeaseOffer, Moment } from '../link/lease-messages.ts'
-import { isExclusive, mayBeginAgain } from '../run/interruptions.ts'
+import type { StopRule } from '../run/assignments.ts'
+import { mayBeginAgain } from '../run/interruptions.ts'
 import { LeaseState } from '../run/lease-state.ts'
 import type { Attempt } from '../run/run-events.ts'
 
@@ -31,7 +32,7 @@ interface Linked {
 export class WorkerLease {
   readonly state: LeaseState = new LeaseState()
   /** Receives the test for attempts that must stop. It is called repeatedly while the worker has no lease. */
-  onLapse: ((mustStop: (attempt: Attempt) => boolean) => void) | undefined
+  onLapse: ((mustStop: StopRule) => void) | undefined
   /** Whether the registry may tell leaders that this worker obeys a lease. */
   isOffered = true
   readonly #ports: WorkerLeasePorts
@@ -110,7 +111,7 @@ export class WorkerLease {
     this.#timer?.cancel()
     const delayMs = leftMs > 0 ? Math.min(Math.ceil(leftMs), MAX_LOOK_MS) : LAPSED_LOOK_MS
     this.#timer = this.#ports.clock.setTimer(delayMs, () => this.#look(), { unref: true })
-    if (leftMs <= 0) this.onLapse?.(attempt => this.#mustStop(attempt))
+    if (leftMs <= 0) this.onLapse?.((attempt, isExclusive) => this.#mustStop(attempt, isExclusive))
     if (!hasEnded || this.#linked?.renewals === undefined) return
     // The link may still deliver tasks that the leader has given to others since.
     const { link } = this.#linked
@@ -119,10 +120,10 @@ export class WorkerLease {
   }
 
   /** The leader has recorded the tasks of a grace and those that run at most once, so they stay until the seat ends. */
-  #mustStop(attempt: Attempt): boolean {
+  #mustStop(attempt: Attempt, isExclusive: boolean): boolean {
     const { queue, leaderToken } = attempt.spec
     const { state } = this
     if (state.isInGrace(leaderToken) || state.leftMs(this.#now, queue) > 0) return false
-    return mayBeginAgain(attempt) && (isExclusive(attempt) || state.hasOwnLease(queue))
+    return mayBeginAgain(attempt) && (isExclusive || state.hasOwnLease(queue))
   }
 }

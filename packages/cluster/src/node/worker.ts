@@ -21,7 +21,7 @@ import { NodeReporter, type NodeState } from '../observe/node-reporter.ts'
 import type { QueueService } from '../queues/leader/queue-service.ts'
 import type { NodeValues } from '../values/node-values.ts'
 import type { RoleReport } from '../members/node-report.ts'
-import { Assignments } from '../run/assignments.ts'
+import { Assignments, type StopRule } from '../run/assignments.ts'
 import { FailureLog } from '../run/failure-log.ts'
 import type { JobResponder } from '../run/job-questions.ts'
 import type { TaskOutputMode } from '../run/printer.ts'
@@ -162,15 +162,18 @@ export class Worker {
     options.health?.on('turned', () => this.#onHealth())
     // The link may still deliver tasks that the leader has given to others since.
     options.nodeSession.onExpired(() => this.#assignments.leader?.close())
+    const abort = (mustStop: StopRule): void => this.#allAssignments.forEach(each => each.abort(mustStop))
     this.#cutOff = new CutOffWatch({
       clock: platform.clock,
       session: options.nodeSession,
       isStranded: () => !this.isLinked && this.isHolding,
       officeToken: options.officeToken,
-      onCutOff: () => this.#allAssignments.forEach(each => each.abortExclusive()),
+      onCutOff: () =>
+        abort(
+          ({ spec }, isExclusive) => isExclusive || options.lease?.state.hasOwnLease(spec.queue) === true,
+        ),
     })
-    if (options.lease !== undefined)
-      options.lease.onLapse = mustStop => this.#allAssignments.forEach(each => each.abortExclusive(mustStop))
+    if (options.lease !== undefined) options.lease.onLapse = abort
   }
 
   /** Tasks and steps begin only while both the session and the lease are valid. */

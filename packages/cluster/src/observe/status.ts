@@ -13,7 +13,7 @@ import {
   type FleetTarget,
 } from '../znodes/fleet-records.ts'
 import { isEmpty } from '../fleet/shares.ts'
-import { decodeJobRecord, isAboutJob, type JobRecord } from '../jobs/job-record.ts'
+import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
 import { CHANGED, decodeDamage, totalsOf, type Damage } from '../znodes/damage.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../znodes/layout.ts'
@@ -47,6 +47,8 @@ export interface AgentInfo extends AgentRecord {
 /** A job's record, with its id. */
 export interface JobInfo extends JobRecord {
   readonly id: string
+  /** In a status: the absent worker for which the job's tasks wait longest, and when they move. */
+  readonly absence?: WorkerAbsence | undefined
 }
 
 /** The state of a cluster at one moment. */
@@ -148,7 +150,7 @@ export function statusOf(
         const worker = workerOf(znode)
         return worker === undefined
           ? leaveOut('a worker', znode)
-          : [{ ...unreachable.get(worker.nodeId), ...worker }]
+          : [{ ...unreachable.workers.get(worker.nodeId), ...worker }]
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
     agents,
@@ -158,7 +160,9 @@ export function statusOf(
         try {
           const record = decodeJobRecord(znode.data, znode.path)
           damage.push(...failedJobDamage(znode.path, record))
-          return [{ ...record, id: baseName(znode.path) }]
+          const id = baseName(znode.path)
+          const absence = isActive(record.state) ? unreachable.jobs.get(id) : undefined
+          return [{ ...record, id, ...(absence && { absence }) }]
         } catch (error) {
           if (error instanceof NewerFormatError) return refuse(error.message)
           if (!isAboutJob(error)) throw error

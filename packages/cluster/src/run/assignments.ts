@@ -13,6 +13,7 @@ import { RETURNED, type AttemptResult } from '../tasks/outcome.ts'
 import { decodeQueuedInput } from '../tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
+import { isExclusive } from './interruptions.ts'
 import { ProgressReports } from './progress-reports.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'
 import type { TaskRunner } from './task-runner.ts'
@@ -22,6 +23,8 @@ import { WorkerMachine } from './worker-machine.ts'
 
 /** The link to a leader. */
 export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
+
+export type StopRule = (attempt: Attempt, isExclusive: boolean) => boolean
 
 type Runner = Pick<
   TaskRunner,
@@ -39,6 +42,8 @@ export class Assignments {
   readonly #waits = new Map<number, AttemptWait>()
   /** By the id of the job. See `JobName`. */
   readonly #submittedAtMs = new Map<string, number>()
+  /** The ids of the backlogs with a limit of concurrency. */
+  readonly #limited = new Set<string>()
   /** The attempts that have asked other tasks to wait. Until the leader confirms them, it may have sent such tasks. */
   #holds: AttemptOutcome[] = []
   /** The callbacks of the pings without an answer, in order. */
@@ -141,6 +146,8 @@ export class Assignments {
       case 'recall':
         this.#runner.step({ type: 'recall', ownerIds: message.jobIds, isStrict: message.isStrict })
         return message.isStrict && link.send({ type: 'recalled' })
+      case 'limit':
+        return this.#learnLimit(message.jobId, true)
       case 'hurry':
         return this.#hurry(message.only)
       case 'dismiss':
@@ -205,9 +212,13 @@ export class Assignments {
     }
   }
 
-  /** Default: the attempts that must not outlast the session. */
-  abortExclusive(mustStop?: (attempt: Attempt) => boolean): void {
-    if (this.isHolding) this.#runner.step({ type: 'cutOff', mustStop })
+  /** The worker is cut off. It aborts the attempts that must stop, and begins no other. */
+  abort(mustStop: StopRule): void {
+    if (!this.isHolding) return
+    this.#runner.step({
+      type: 'cutOff',
+      mustStop: attempt => mustStop(attempt, isExclusive(attempt, this.#limited.has(attempt.spec.ownerId))),
+    })
   }
 
   /** Gives the tasks that wait for a slot back to the leader. */
@@ -254,6 +265,12 @@ export class Assignments {
     this.#submittedAtMs.set(jobId, submittedAtMs)
   }
 
+  #learnLimit(backlogId: string, isLimited: boolean): void {
+    if (isLimited === this.#limited.has(backlogId)) return
+    for (const id of this.#limited) if (id === backlogId || !this.#machine.holds(id)) this.#limited.delete(id)
+    if (isLimited) this.#limited.add(backlogId)
+  }
+
   #onAssign(message: LeaderMessage & { readonly type: 'assign' }, inputs: readonly string[]): void {
     const {
       jobId,
@@ -266,6 +283,7 @@ export class Assignments {
     } = message
     if (items.length !== inputs.length) throw new LinkError('an assignment without its inputs')
     this.#learnName(message)
+    this.#learnLimit(jobId, message.isLimited === true)
     const next: AttemptSpec = {
       lane: message.isLent === true ? 'lent' : 'assigned',
       ownerId: jobId,
@@ -277,7 +295,6 @@ export class Assignments {
       attempts: message.attempts,
       isPaced: message.isPaced,
       isAtMostOnce: message.isAtMostOnce,
-      isLimited: message.isLimited,
       fencingToken: BigInt(fencingToken),
       leaderToken: this.#leaderToken,
     }

@@ -18,16 +18,13 @@ export function mayBeginAgain({ spec, input }: Pick<Attempt, 'spec' | 'input'>):
   return spec.queue !== undefined && decodeQueuedInput(input).extras?.mayBeLost === true
 }
 
-/** Whether the attempt must have stopped before the worker's lease ends. */
-export function isExclusive({ spec, input }: Attempt): boolean {
-  if (spec.queue === undefined) return false
+/**
+ * Whether the attempt must have stopped before a leader gives it up. `isLimited`: its backlog has a limit of concurrency. The
+ * only attempt in a job never moves, and an abort would fail it, so it stops only for such a limit.
+ */
+export function isExclusive({ spec, number, input }: Attempt, isLimited: boolean): boolean {
+  if (isLimited) return true
+  if (spec.queue === undefined) return number > 1 && number === spec.attempts
   const { orderKey, debounceKey, isLast } = decodeQueuedInput(input).extras ?? {}
-  return (spec.isLimited ?? isLast ?? orderKey ?? debounceKey) !== undefined
-}
-
-/** Whether the attempt must have stopped before the worker's session ends. */
-export function mustStopInTime({ spec, input }: Attempt): boolean {
-  if (spec.queue === undefined) return false
-  const { orderKey, debounceKey } = decodeQueuedInput(input).extras ?? {}
-  return (spec.isAtMostOnce ?? spec.isLimited ?? orderKey ?? debounceKey) !== undefined
+  return (isLast ?? orderKey ?? debounceKey) !== undefined || !mayBeginAgain({ spec, input })
 }

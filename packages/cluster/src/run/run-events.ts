@@ -28,7 +28,6 @@ export interface AttemptSpec {
   readonly isPaced?: true | undefined
   /** See the message `assign`. */
   readonly isAtMostOnce?: true | undefined
-  readonly isLimited?: true | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
 }
@@ -120,7 +119,7 @@ export type RunEvent =
   /** The assigned attempts that have not begun return to the leader. An invalid `session` comes first. */
   | { readonly type: 'sessionExpired' }
   /** The leader may soon give the node's tasks to others. Abort the attempts that must not run twice at once. */
-  | { readonly type: 'cutOff'; readonly mustStop?: ((attempt: Attempt) => boolean) | undefined }
+  | { readonly type: 'cutOff'; readonly mustStop: (attempt: Attempt) => boolean }
   /** Abort all attempts, and end all threads. */
   | { readonly type: 'close' }
   | { readonly type: 'threadLoaded'; readonly thread: number }

@@ -4,7 +4,7 @@ import { holdsOthers } from '../tasks/retry-later.ts'
 import { endOfAborted, interruptionOf, type AbortReason } from '../tasks/task-abort.ts'
 import { AttemptQueue } from './attempt-queue.ts'
 import { blame } from './blame.ts'
-import { INTERRUPTED, mayBeginAgain, mustStopInTime } from './interruptions.ts'
+import { INTERRUPTED, mayBeginAgain } from './interruptions.ts'
 import { LANES } from './run-events.ts'
 import type {
   Attempt,
@@ -116,7 +116,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       case 'sessionExpired':
         return this.#finish([...this.#queues.assigned.remove(), ...this.#queues.lent.remove()], RETURNED)
       case 'cutOff':
-        return this.#cutOff(event.mustStop ?? mustStopInTime)
+        return this.#cutOff(event.mustStop)
       case 'leave':
         if (this.#state === 'leaving')
           this.#abortAtMs = Math.min(this.#abortAtMs, this.#nowMs + event.withinMs)

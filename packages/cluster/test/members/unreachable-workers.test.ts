@@ -11,7 +11,7 @@ test('unreachable workers - are published until they link or the leader is depos
   const { zk } = await coordination.connect()
   const read = async (term: bigint) => {
     const znodeExists = (await zk.exists(layout.unreachable)) !== null
-    return unreachableIn(znodeExists ? (await zk.getData(layout.unreachable)).data : null, term)
+    return unreachableIn(znodeExists ? (await zk.getData(layout.unreachable)).data : null, term).workers
   }
   expect(await read(lease.fencingToken)).toEqual(new Map())
   await leader.start()

@@ -46,6 +46,7 @@ export class SimulatedLeader {
     this.#fencingToken = host.store.fencingToken = ++host.store.zxid
     if (host.store.end === undefined) this.loadJob()
     for (const { id } of host.workers) this.#step({ type: 'workerFound', workerId: id })
+    this.#step({ type: 'registryRead', isRecorded: false })
   }
 
   get wakeAtMs(): number {
@@ -158,6 +159,8 @@ export class SimulatedLeader {
 
   #checkRelease(results: readonly AttemptResult[], released: readonly number[]): void {
     for (const { index, end } of results) {
+      // Under a limit, the leader waits for the other worker that has the task.
+      if (this.#backlog?.isLimited && this.#machine.holdings.holderOf(JOB, index) !== undefined) continue
       if (end === 'succeeded' && released.includes(index))
         assert(this.#host.store.recorded.has(index), 'a result is durable before its release')
     }

@@ -1,5 +1,6 @@
 import type { ClusterView, Figures, JobView } from '@conclave/gateway'
-import { ago, count, duration, number } from '../frame/format.ts'
+import { moveOf } from '../frame/absence.tsx'
+import { ago, count, duration, number, shortTime } from '../frame/format.ts'
 
 export function isRunning({ state }: JobView): boolean {
   return state === 'submitted' || state === 'paused' || state === 'uploading' || state === 'cancelling'
@@ -37,6 +38,8 @@ export function summaryOf(job: JobView, view: ClusterView, figures: Figures | un
   if (state !== 'submitted') return state
   if (job.phase === 'delayed') return 'delayed'
   if (job.stalled !== undefined) return `waiting: ${job.stalled}`
+  if (job.absence !== undefined)
+    return `${job.absence.workerId} has been absent since ${shortTime(job.absence.sinceMs)}, and its work moves ${moveOf(job.absence)}`
   const rate = figures?.jobs[id]?.tasksPerSecond ?? 0
   if (rate > 0) return `${number(rate)} a second, ${duration(((taskCount - recorded) / rate) * 1_000)} left`
   return running > 0 ? `${count(running, 'task')} running` : 'waiting for workers'

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { milliseconds, optional, whole } from './quantities.ts'
 import { ERROR_PARTS } from './task-error.ts'
-import { CodeVersion, JobPhase, Stalled } from './view.ts'
+import { CodeVersion, JobAbsence, JobPhase, Stalled } from './view.ts'
 
 const Count = z.int().min(0)
 
@@ -93,6 +93,7 @@ export const JobDetails = z
       .describe('Present once the job is over.'),
     reason: z.string().optional().describe('Why the leader has abandoned the job.'),
     stalled: Stalled,
+    absence: JobAbsence,
     retriedFrom: Count.optional().describe('Failures before this result segment do not count any more.'),
     leader: z.string().optional().describe('The only node that may lead a job with a fixed leader.'),
     parentId: z.string().optional().describe('The queued task that has started the job with `map`.'),

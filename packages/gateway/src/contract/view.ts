@@ -12,6 +12,9 @@ export const CodeVersion = z
   .optional()
   .describe('A hash of the task modules that the node has loaded, and of their imports.')
 export const Stalled = z.string().optional().describe('Why no node can run the tasks of this waiting job.')
+export const JobAbsence = Absence.optional().describe(
+  'The absent worker for which the tasks of this job wait longest.',
+)
 export const JobPhase = z
   .enum([
     'uploading',
@@ -140,9 +143,11 @@ export const JobView = z
     finishedAtMs: z.number().nullable(),
     reason: z.string().optional(),
     stalled: Stalled,
+    absence: JobAbsence,
   })
   .meta({ id: 'JobView' })
 export type JobView = z.infer<typeof JobView>
+export type JobCondition = Pick<JobView, 'phase' | 'stalled' | 'absence'>
 
 /** Something that happened to a node. */
 export const TimelineEvent = z

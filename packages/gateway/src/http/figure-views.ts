@@ -119,12 +119,24 @@ const clusterView: View = only<ClusterView>(
       ['id', 'host', 'role', 'state', 'absence', 'queues', 'codeVersion', 'labels', 'fencingToken'],
       { reason: hidden, loadError: hidden, healthProblem: hidden },
     ),
-    jobs: numbersAnd<JobView>(['id', 'task', 'state', 'phase', 'stalled'], { reason: hidden }),
+    jobs: numbersAnd<JobView>(['id', 'task', 'state', 'phase', 'stalled', 'absence'], { reason: hidden }),
   },
 )
 
 const job = numbersAnd<JobDetails>(
-  ['id', 'task', 'state', 'phase', 'stalled', 'needs', 'distribution', 'encoding', 'leader', 'parentId'],
+  [
+    'id',
+    'task',
+    'state',
+    'phase',
+    'stalled',
+    'absence',
+    'needs',
+    'distribution',
+    'encoding',
+    'leader',
+    'parentId',
+  ],
   { reason: hidden },
 )
 

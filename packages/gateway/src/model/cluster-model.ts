@@ -11,7 +11,7 @@ import type {
   Failover,
   Figures,
   FailoverStep,
-  JobView,
+  JobCondition,
   Term,
   TimelineEvent,
 } from '../contract/view.ts'
@@ -226,7 +226,7 @@ export class ClusterModel {
     }
   }
 
-  conditionOf(job: JobInfo, nowMs: number): Pick<JobView, 'phase' | 'stalled'> {
+  conditionOf(job: JobInfo, nowMs: number): JobCondition {
     return this.#jobs.conditionOf(job, nowMs, this.#isLed)
   }
 

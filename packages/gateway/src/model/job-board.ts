@@ -1,5 +1,5 @@
 import { jobPhaseOf, type JobInfo, type JobProgress } from '@conclave/cluster'
-import type { Figures, JobView } from '../contract/view.ts'
+import type { Figures, JobCondition, JobView } from '../contract/view.ts'
 
 /** The rate is measured over at least this time, because a shorter time would make it too inexact. */
 const MIN_RATE_MS = 500
@@ -12,10 +12,12 @@ interface Measured extends JobProgress {
 /** The jobs of a cluster: their records on the servers, and their progress in the leader's reports. */
 export class JobBoard {
   #jobs: readonly JobInfo[] = []
+  #absences: ReadonlyMap<string, JobInfo['absence']> = new Map()
   #progress = new Map<string, Measured>()
 
   onRecords(jobs: readonly JobInfo[]): void {
     this.#jobs = jobs
+    this.#absences = new Map(jobs.map(({ id, absence }) => [id, absence]))
     const open = new Set(jobs.flatMap(({ id, end }) => (end === undefined ? id : [])))
     for (const id of this.#progress.keys()) if (!open.has(id)) this.#progress.delete(id)
   }
@@ -35,10 +37,14 @@ export class JobBoard {
     }
   }
 
-  /** What the job does, and why no node can run its tasks, as the leader has last reported. */
-  conditionOf(job: JobInfo, nowMs: number, isLed: boolean): Pick<JobView, 'phase' | 'stalled'> {
+  /** What the job does, and why its tasks wait, as the leader has last reported. */
+  conditionOf(job: JobInfo, nowMs: number, isLed: boolean): JobCondition {
     const stalled = job.state === 'submitted' ? this.#progress.get(job.id)?.stalled : undefined
-    return { phase: jobPhaseOf(job, nowMs, !isLed || stalled !== undefined), stalled }
+    return {
+      phase: jobPhaseOf(job, nowMs, !isLed || stalled !== undefined),
+      stalled,
+      absence: this.#absences.get(job.id),
+    }
   }
 
   /** The newest first. */

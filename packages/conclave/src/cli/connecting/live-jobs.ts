@@ -1,4 +1,5 @@
 import type { JobInfo, JobPhase } from '@conclave/cluster'
+import { describeAbsence } from '../terminal/output.ts'
 import type { Tone } from '../terminal/shown.ts'
 import type { LiveNodes } from './live-nodes.ts'
 
@@ -28,6 +29,7 @@ export async function liveJobsOf(jobs: readonly JobInfo[], live?: LiveNodes): Pr
   const isLed = report !== undefined || (live?.status.leader ?? null) !== null
   const reported = new Map(report?.jobs.map(progress => [progress.jobId, progress]))
   const unreported = report !== undefined && report.omittedJobs === undefined ? 0 : undefined
+  const absences = new Map(live?.status.jobs.map(({ id, absence }) => [id, absence]))
   const nowMs = Date.now()
   return jobs.map(job => {
     const { end } = job
@@ -35,8 +37,20 @@ export async function liveJobsOf(jobs: readonly JobInfo[], live?: LiveNodes): Pr
     const stalled = progress?.stalled
     const phase = jobPhaseOf(job, nowMs, !isLed || stalled !== undefined)
     const done = end === undefined ? (progress?.recorded ?? unreported) : end.succeeded + end.failed
-    return { ...job, phase, done, failed: (end ?? progress)?.failed ?? unreported, stalled }
+    return {
+      ...job,
+      phase,
+      done,
+      failed: (end ?? progress)?.failed ?? unreported,
+      stalled,
+      absence: absences.get(job.id),
+    }
   })
+}
+
+/** Why tasks of the job do not go on. */
+export function waitsOf({ stalled, absence }: LiveJob): string[] {
+  return [stalled ?? [], absence === undefined ? [] : describeAbsence(absence)].flat()
 }
 
 export function describePhase({ phase }: LiveJob): string {

@@ -8,11 +8,12 @@ import {
   describePhase,
   liveJobsOf,
   toneOfPhase,
+  waitsOf,
   withoutCounts,
   type LiveJob,
 } from '../../connecting/live-jobs.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
-import { count, duration, jsonLine, say, toJson } from '../../terminal/output.ts'
+import { count, describeAbsence, duration, jsonLine, say, toJson } from '../../terminal/output.ts'
 import { joinShown, type Shown } from '../../terminal/shown.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
@@ -103,7 +104,7 @@ async function list(options: JobValues, command: Command): Promise<void> {
     const listed = await withProgress(jobs, cluster, signal)
     if (options.json === true) return print(toJson(listed.map(withoutCounts)))
     await printRows(COLUMNS, listed, { ...options, whenEmpty: 'The cluster has no jobs.' })
-    for (const { id, stalled } of listed) if (stalled !== undefined) say(`Job ${id} waits: ${stalled}`)
+    for (const job of listed) for (const wait of waitsOf(job)) say(`Job ${job.id} waits: ${wait}`)
   })
 }
 
@@ -158,6 +159,7 @@ function describeRecord(job: LiveJob): Shown {
     ...job,
     ...job.end,
     state: describePhase(job),
+    absence: job.absence && describeAbsence(job.absence),
     phase: undefined,
     end: undefined,
   })

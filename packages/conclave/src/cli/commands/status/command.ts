@@ -18,6 +18,7 @@ import {
   describePhase,
   liveJobsOf,
   toneOfPhase,
+  waitsOf,
   withoutCounts,
   type LiveJob,
 } from '../../connecting/live-jobs.ts'
@@ -137,7 +138,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,
-      ...(job.stalled === undefined ? [] : [shown`    ${paint(`it waits: ${job.stalled}`, 'warning')}`]),
+      ...waitsOf(job).map(wait => shown`    ${paint(`it waits: ${wait}`, 'warning')}`),
     ]),
     ...describeQueues(status.queues),
     ...describeStore(status.store),
