@@ -1,24 +1,10 @@
 // Import this first. It replaces the two modules that work in other threads, where no virtual clock can wait for them.
 
+import './virtual-zlib.ts'
 import { vi } from 'vitest'
 import { SHELF_LIMITS } from '../../../src/queues/shelf/shelf-limits.ts'
 
 vi.mock('../../../src/run/thread-handle.ts', () => import('./virtual-thread.ts'))
-
-vi.mock('node:zlib', async original => {
-  const zlib = await original<typeof import('node:zlib')>()
-  const inThisThread =
-    convert =>
-    (...parameters) => {
-      const callback = parameters.pop()
-      callback(null, convert(...parameters))
-    }
-  return {
-    ...zlib,
-    deflateRaw: inThisThread(zlib.deflateRawSync),
-    inflateRaw: inThisThread(zlib.inflateRawSync),
-  }
-})
 
 // A dozen tasks are a backlog for the store.
 Object.assign(SHELF_LIMITS, { ledgerBytes: 4_000, frontBytes: 2_000, shelfBytes: 4_000 })
