@@ -18,12 +18,12 @@ export class CallFailedError extends ConclaveError {
   }
 }
 
-/** Every node that ran the call has died. The task may have had effects. */
+/** Every node that ran the call has died, or could no longer be reached. The task may have had effects. */
 export class CallLostError extends ConclaveError {
   override readonly name = 'CallLostError'
-  constructor(task: string, attempts: number) {
+  constructor(task: string, attempts: number, reason?: string) {
     const nodes = attempts === 1 ? 'the node' : `${attempts} nodes, one after the other,`
-    super(`${nodes} died while running '${task}'; it may end its process`, {
+    super(reason ?? `${nodes} died while running '${task}'; it may end its process`, {
       code: 'CALL_LOST',
       outcome: 'unknown',
     })

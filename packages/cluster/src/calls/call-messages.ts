@@ -7,19 +7,24 @@ export type CallerMessage =
       readonly callId: string
       readonly task: string
       readonly attempt: number
+      /**
+       * The earlier links on which the caller has sent this attempt. With this field, the call outlasts its link, and the node
+       * keeps the answer until a `cancel`. Only a node that names its links gets it.
+       */
+      readonly earlierLinks?: readonly string[] | undefined
     }
-  /** Nobody waits for the answer any more. */
-  | { readonly type: 'cancel'; readonly callId: string }
+  /** Nobody waits for the answers to these calls any more. */
+  | { readonly type: 'cancel'; readonly callId: string; readonly others?: readonly string[] | undefined }
 
 /** What a node answers. */
 export type CallAnswer = {
   readonly type: 'answer'
   readonly callId: string
   /**
-   * `full`: the node has too many calls. `leaving`: it leaves the cluster, or the pool takes no calls now.
-   * In both cases the call has not run to its end.
+   * `full`: the node has too many calls. `leaving`: it leaves the cluster, or the pool takes no calls now. In both cases the call
+   * has not run to its end. `lost`: the attempt may have begun on an earlier link, and the node has no answer.
    */
-  readonly end: 'succeeded' | 'failed' | 'full' | 'leaving'
+  readonly end: 'succeeded' | 'failed' | 'full' | 'leaving' | 'lost'
   /** With `full`: the node takes no call at all, because a health check fails for this reason. */
   readonly healthProblem?: string
 }

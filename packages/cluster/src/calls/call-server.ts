@@ -1,8 +1,10 @@
+import type { Clock, Timer } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
 import type { ServiceHandler } from '../link/worker-link.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec } from '../run/run-events.ts'
 import type { TaskRunner } from '../run/task-runner.ts'
 import type { CallAnswer, CallerMessage } from './call-messages.ts'
+import { KeptAnswers } from './kept-answers.ts'
 
 /** The limit of calls in flight, unless the node has more slots. Further calls are refused, so that their callers try other nodes. */
 const MAX_CALLS = 1_000
@@ -10,11 +12,19 @@ const MAX_INPUT_BYTES = 64 * 1024 * 1024
 /** Many calls are I/O-bound, so even a worker with one slot runs several calls at a time. */
 export const MIN_CALL_SLOTS = 4
 
+/** After the end of a link, the node counts ticks. So a thread that was blocked first lets its callers link again. */
+const TICK_MS = 250
+/** How long a call runs without its caller, and how long the caller can still learn how the call has ended. */
+export const UNLINKED_MS = { run: 5_000, answer: 60_000 }
+
 export type CallRunner = Pick<TaskRunner, 'reserveIds' | 'step'>
 
 type Send = (answer: CallAnswer, lines?: readonly string[]) => void
 
 export interface CallServerOptions {
+  readonly clock: Clock
+  /** Identifies this process. */
+  readonly incarnation: string
   readonly runner: CallRunner
   /** Returns `undefined` unless the pool has a handler for the task. */
   readonly runnerOfPool?: (pool: string, task: string) => CallRunner | undefined
@@ -30,50 +40,82 @@ interface OpenCall {
   readonly runner: CallRunner
   readonly attempt: Attempt
   readonly inputBytes: number
-  send: Send
+  /** Whether the caller asks again after a broken link. */
+  readonly isResumable: boolean
+  link: CallerLink
+}
+
+interface CallerLink {
+  readonly id: string
+  readonly send: Send
+  /** Set once the link has ended. */
+  unlinkedMs?: number
 }
 
 /** Runs the calls of other processes, and answers them directly. */
 export class CallServer {
   readonly #options: CallServerOptions
   readonly #calls = new Map<string, OpenCall>()
+  readonly #answers = new KeptAnswers()
+  /** The node knows all calls that have come on these links, except for those that their callers have cancelled. */
+  readonly #links = new Map<string, CallerLink>()
   #inputBytes = 0
+  #lastLink = 0
+  #timer: Timer | undefined
 
   constructor(options: CallServerOptions) {
     this.#options = options
   }
 
   /** Serves one caller. */
-  accept(send: Send): ServiceHandler {
+  accept(send: Send): ServiceHandler & { readonly linkId: string } {
+    const link: CallerLink = { id: `${this.#options.incarnation}/${++this.#lastLink}`, send }
+    this.#links.set(link.id, link)
     return {
-      onMessage: (message, lines) => this.#onMessage(message as CallerMessage, lines, send),
-      onClose: () =>
-        this.#cancel([...this.#calls].filter(([, call]) => call.send === send).map(([callId]) => callId)),
+      linkId: link.id,
+      onMessage: (message, lines) => this.#onMessage(message as CallerMessage, lines, link),
+      onClose: () => {
+        link.unlinkedMs = 0
+        this.#cancel(this.#callsOf(link).filter(callId => !this.#calls.get(callId)!.isResumable))
+        this.#plan()
+      },
     }
   }
 
-  answer({ attempt, end, json }: AttemptOutcome): void {
+  answer({ attempt, end: ending, json }: AttemptOutcome): void {
     const callId = attempt.spec.ownerId
     const call = this.#calls.get(callId)
     // The caller has cancelled the call, and may have sent it again.
     if (call?.attempt !== attempt) return
     this.#forget(callId)
-    if (end === 'returned') call.send({ type: 'answer', callId, end: 'leaving' })
-    else call.send({ type: 'answer', callId, end: end === 'succeeded' ? end : 'failed' }, [json])
+    if (ending === 'returned') return call.link.send({ type: 'answer', callId, end: 'leaving' })
+    const end = ending === 'succeeded' ? ending : 'failed'
+    if (call.isResumable) this.#answers.keep(callId, { end, json, linkId: call.link.id })
+    call.link.send({ type: 'answer', callId, end }, [json])
   }
 
-  #onMessage(message: CallerMessage, lines: readonly string[], send: Send): void {
-    const { slots, leaderToken } = this.#options
-    const { callId } = message
-    if (message.type === 'cancel') return this.#cancel([callId])
+  #onMessage(message: CallerMessage, lines: readonly string[], link: CallerLink): void {
+    if (message.type === 'cancel') return this.#cancel([message.callId, ...(message.others ?? [])])
     const [input] = lines
     if (input === undefined) throw new LinkError('a call without its input')
-    const known = this.#calls.get(callId)
-    if (known !== undefined) {
-      // A caller that has lost its link repeats the call. It then gets the answer of the first attempt.
-      known.send = send
-      return
+    const { callId, earlierLinks = [] } = message
+    const running = this.#calls.get(callId)
+    // A caller that has lost its link repeats the call. It then gets the answer of the first attempt.
+    if (running !== undefined) return void (running.link = link)
+    const kept = this.#answers.get(callId)
+    if (kept !== undefined && (kept.end !== 'lost' || earlierLinks.length > 0)) {
+      kept.linkId = link.id
+      return link.send({ type: 'answer', callId, end: kept.end }, [kept.json])
     }
+    if (!earlierLinks.every(id => this.#links.has(id)))
+      return link.send({ type: 'answer', callId, end: 'lost' })
+    this.#answers.forget(callId)
+    this.#start(message, input, link)
+  }
+
+  #start(message: CallerMessage & { readonly type: 'call' }, input: string, link: CallerLink): void {
+    const { slots, leaderToken } = this.#options
+    const [{ callId }, { send }] = [message, link]
     const healthProblem = this.#options.healthProblem?.()
     // After `full`, callers try another node for this call only. After `leaving`, they would never come back.
     if (healthProblem !== undefined) return send({ type: 'answer', callId, end: 'full', healthProblem })
@@ -93,11 +135,36 @@ export class CallServer {
       ...tokens,
     }
     const attempt = { id: runner.reserveIds(1), spec, index: 0, number: message.attempt, input }
-    this.#calls.set(callId, { runner, attempt, inputBytes: input.length, send })
+    const isResumable = message.earlierLinks !== undefined
+    this.#calls.set(callId, { runner, attempt, inputBytes: input.length, isResumable, link })
     runner.step({ type: 'add', attempts: [attempt] })
   }
 
+  #callsOf(link: CallerLink): string[] {
+    return [...this.#calls].flatMap(([callId, call]) => (call.link === link ? callId : []))
+  }
+
+  #plan(): void {
+    this.#timer ??= this.#options.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true })
+  }
+
+  #tick(): void {
+    this.#timer = undefined
+    for (const link of this.#links.values()) {
+      if (link.unlinkedMs === undefined) continue
+      link.unlinkedMs += TICK_MS
+      if (link.unlinkedMs === UNLINKED_MS.run) {
+        const callIds = this.#callsOf(link)
+        this.#cancel(callIds)
+        for (const callId of callIds) this.#answers.keep(callId, { end: 'lost', json: '', linkId: link.id })
+      }
+      if (link.unlinkedMs < UNLINKED_MS.answer) this.#plan()
+      else if (this.#links.delete(link.id)) this.#answers.forgetLink(link.id)
+    }
+  }
+
   #cancel(callIds: readonly string[]): void {
+    for (const callId of callIds) this.#answers.forget(callId)
     const calls = callIds.flatMap(callId => this.#forget(callId) ?? [])
     for (const runner of new Set(calls.map(call => call.runner)))
       runner.step({

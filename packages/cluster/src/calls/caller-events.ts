@@ -13,9 +13,17 @@ export type CallerEvent =
   | { readonly type: 'nodes'; readonly nodes: readonly CallableNode[] }
   /** These pools exist, although `nodes` may not have listed them yet. */
   | { readonly type: 'poolsRead'; readonly pools: readonly CallablePool[] }
-  | { readonly type: 'linked'; readonly nodeId: string; readonly tasks: readonly string[] }
-  /** The link has ended, or could not be made. */
-  | { readonly type: 'unlinked'; readonly nodeId: string }
+  /** With `linkId`, the node keeps its calls through a broken link. */
+  | {
+      readonly type: 'linked'
+      readonly nodeId: string
+      readonly tasks: readonly string[]
+      readonly linkId?: string | undefined
+    }
+  /** The link has ended, or could not be made. `node` says what the attempt has shown about the node's process. */
+  | { readonly type: 'unlinked'; readonly nodeId: string; readonly node?: 'dead' | 'blocked' | undefined }
+  /** The node may have begun the call, and has no answer. */
+  | { readonly type: 'lost'; readonly callId: string }
   | { readonly type: 'called'; readonly call: PendingCall }
   /** The node has run the call. */
   | { readonly type: 'answered'; readonly callId: string }
@@ -35,7 +43,13 @@ export type CallFailure = 'full' | 'noNode' | 'lost'
 export type CallerEffect =
   | { readonly type: 'connect'; readonly nodeId: string }
   | { readonly type: 'disconnect'; readonly nodeId: string }
-  | { readonly type: 'send'; readonly nodeId: string; readonly callId: string; readonly attempt: number }
+  | {
+      readonly type: 'send'
+      readonly nodeId: string
+      readonly callId: string
+      readonly attempt: number
+      readonly earlierLinks?: readonly string[] | undefined
+    }
   | { readonly type: 'cancel'; readonly nodeId: string; readonly callId: string }
   /** The task's name means different functions on different nodes. */
   | { readonly type: 'ambiguous'; readonly callId: string; readonly message: string }

@@ -14,8 +14,8 @@ export const MAX_LINKS = 8
 export const NODE_WAIT_MS = 60_000
 
 /**
- * How long a node that has left the registry may still answer. A worker that becomes the leader is missing only for a
- * moment.
+ * How long a node keeps its calls after it has left the registry, or after its link has broken. A worker that becomes the leader
+ * is missing only for a moment.
  */
 export const UNLISTED_MS = 2_000
 
@@ -31,6 +31,10 @@ interface KnownNode {
   isLeader: boolean
   isFailing: boolean
   link: 'none' | 'connecting' | 'open'
+  /** The node's name for its last link. Nodes before 0.6.0 have none, and abort the calls of a broken link. */
+  linkId: string | undefined
+  /** Until this time, the node keeps its calls although it cannot be reached. */
+  resumeUntilMs: number
   /** The calls that the node is running. */
   readonly calls: Set<string>
   readonly backoff: Backoff
@@ -43,6 +47,8 @@ interface KnownNode {
 
 interface CallState extends PendingCall {
   node: KnownNode | undefined
+  /** The links on which the present attempt was sent. */
+  links: readonly string[]
   /** The number of nodes that have started the call. */
   usedAttempts: number
   /** These nodes have too many calls. */
@@ -77,8 +83,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
 
   get wakeAtMs(): number | undefined {
     let atMs = Infinity
-    for (const { goneAtMs, retryAtMs } of this.#nodes.values()) {
+    for (const { goneAtMs, retryAtMs, link, calls } of this.#nodes.values()) {
       atMs = Math.min(atMs, goneAtMs)
+      if (link === 'none' && calls.size > 0) atMs = Math.min(atMs, retryAtMs)
       if (this.#waiting.size > 0 && retryAtMs > this.#nowMs) atMs = Math.min(atMs, retryAtMs)
     }
     for (const { giveUpAtMs } of this.#waiting) {
@@ -110,15 +117,25 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         for (const pool of event.pools) this.#tasks.addHandlers(pool)
         break
       case 'linked':
-        this.#onLinked(event.nodeId, event.tasks)
+        this.#onLinked(event, nowMs)
         this.#placeWaiting(nowMs)
         break
       case 'unlinked':
-        this.#onUnlinked(event.nodeId, nowMs)
+        this.#onUnlinked(event, nowMs)
+        this.#placeWaiting(nowMs)
+        break
+      case 'lost':
+        this.#repeat(event.callId, nowMs)
         this.#placeWaiting(nowMs)
         break
       case 'called': {
-        const call = { ...event.call, node: undefined, usedAttempts: 0, full: new Set<KnownNode>() }
+        const call = {
+          ...event.call,
+          node: undefined,
+          links: [],
+          usedAttempts: 0,
+          full: new Set<KnownNode>(),
+        }
         this.#add({ ...call, isEarly: this.#nodes.size === 0, giveUpAtMs: nowMs + NODE_WAIT_MS }, nowMs)
         break
       }
@@ -130,7 +147,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         break
       case 'cancelled': {
         const node = this.#calls.get(event.callId)?.node
-        if (node !== undefined) {
+        if (node?.link === 'open') {
           this.#effects.push({ type: 'cancel', nodeId: node.nodeId, callId: event.callId })
         }
         this.#end(event.callId)
@@ -182,6 +199,8 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
           isLeader,
           isFailing,
           link: 'none',
+          linkId: undefined,
+          resumeUntilMs: 0,
           calls: new Set(),
           backoff: new Backoff(this.#random, RECONNECT_BACKOFF),
           retryAtMs: 0,
@@ -204,7 +223,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     if (node.link !== 'none') this.#effects.push({ type: 'disconnect', nodeId: node.nodeId })
   }
 
-  #onLinked(nodeId: string, tasks: readonly string[]): void {
+  #onLinked({ nodeId, tasks, linkId }: CallerEvent & { readonly type: 'linked' }, nowMs: number): void {
     const node = this.#nodes.get(nodeId)
     if (node === undefined) return
     this.#byTask.clear()
@@ -212,25 +231,37 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     node.link = 'open'
     node.tasks = tasks
     node.isLeaving = false
+    node.linkId = linkId
     node.backoff.reset()
+    if (linkId === undefined) this.#repeatCallsOf(node, nowMs)
+    else for (const callId of node.calls) this.#send(this.#calls.get(callId)!, node)
   }
 
-  #onUnlinked(nodeId: string, nowMs: number): void {
-    const node = this.#nodes.get(nodeId)
+  /** A broken link is no death, so the calls stay while the machine asks the node again. */
+  #onUnlinked(event: CallerEvent & { readonly type: 'unlinked' }, nowMs: number): void {
+    const node = this.#nodes.get(event.nodeId)
     if (node === undefined) return
+    const wasOpen = node.link === 'open'
     this.#byTask.clear()
     node.link = 'none'
     node.retryAtMs = nowMs + node.backoff.nextDelayMs()
-    this.#repeatCallsOf(node, nowMs)
+    if (wasOpen || event.node === 'blocked') node.resumeUntilMs = nowMs + UNLISTED_MS
+    const mayLive = event.node !== 'dead' && node.goneAtMs === Infinity && nowMs < node.resumeUntilMs
+    if (!mayLive || node.linkId === undefined || node.calls.size === 0) this.#repeatCallsOf(node, nowMs)
+    else if (wasOpen) this.#connect(node)
+    else node.retryAtMs = Math.min(node.retryAtMs, nowMs + REST_MS)
   }
 
   #repeatCallsOf(node: KnownNode, nowMs: number): void {
-    for (const callId of [...node.calls]) {
-      const call = this.#calls.get(callId)!
-      this.#takeFrom(node, call)
-      if (call.usedAttempts >= call.attempts) this.#fail(call, 'lost')
-      else this.#wait(call, nowMs)
-    }
+    for (const callId of [...node.calls]) this.#repeat(callId, nowMs)
+  }
+
+  #repeat(callId: string, nowMs: number): void {
+    const call = this.#calls.get(callId)
+    if (call?.node === undefined) return
+    this.#takeFrom(call.node, call)
+    if (call.usedAttempts >= call.attempts) this.#fail(call, 'lost')
+    else this.#wait(call, nowMs)
   }
 
   #onRefused(callId: string, reason: 'full' | 'leaving', nowMs: number): void {
@@ -248,9 +279,9 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
 
   #onWoke(nowMs: number): void {
     for (const node of [...this.#nodes.values()]) {
-      if (nowMs < node.goneAtMs) continue
-      this.#repeatCallsOf(node, nowMs)
-      // The node has no calls left, so it has already been removed from `#nodes`.
+      // Without its last call, the node is forgotten.
+      if (nowMs >= node.goneAtMs) this.#repeatCallsOf(node, nowMs)
+      else if (node.link === 'none' && node.calls.size > 0 && nowMs >= node.retryAtMs) this.#connect(node)
     }
     for (const call of [...this.#waiting]) {
       if (nowMs < call.giveUpAtMs) break
@@ -305,8 +336,21 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     this.#waiting.delete(call)
     call.node = node
     call.usedAttempts++
+    call.links = []
     node.calls.add(call.callId)
-    this.#effects.push({ type: 'send', nodeId: node.nodeId, callId: call.callId, attempt: call.usedAttempts })
+    this.#send(call, node)
+  }
+
+  #send(call: CallState, { nodeId, linkId }: KnownNode): void {
+    const earlierLinks = linkId === undefined ? undefined : call.links
+    this.#effects.push({
+      type: 'send',
+      nodeId,
+      callId: call.callId,
+      attempt: call.usedAttempts,
+      earlierLinks,
+    })
+    if (linkId !== undefined) call.links = [...call.links, linkId]
   }
 
   #meaningOf(task: string): Meaning {
@@ -331,10 +375,12 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const missing = MAX_LINKS - (nodes.length - unlinked.length)
     if (unlinked.length === 0 || missing <= 0) return
     const due = unlinked.filter(({ retryAtMs }) => retryAtMs <= nowMs)
-    for (const node of shuffle(this.#random, due).slice(0, missing)) {
-      node.link = 'connecting'
-      this.#effects.push({ type: 'connect', nodeId: node.nodeId })
-    }
+    for (const node of shuffle(this.#random, due).slice(0, missing)) this.#connect(node)
+  }
+
+  #connect(node: KnownNode): void {
+    node.link = 'connecting'
+    this.#effects.push({ type: 'connect', nodeId: node.nodeId })
   }
 
   /** Callers do not know each other's calls. With a random choice, they do not all take the same node. */
@@ -348,7 +394,8 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   validate(): void {
     for (const call of this.#calls.values()) {
       assert((call.node === undefined) === this.#waiting.has(call), 'a call waits, or one node has it')
-      assert(call.node === undefined || call.node.link === 'open', 'a call is on a node with an open link')
+      const isKept = call.node === undefined || call.node.link === 'open' || call.node.linkId !== undefined
+      assert(isKept, 'without a link, a call is only on a node that keeps it')
       assert(call.usedAttempts <= call.attempts, 'a call begins only as often as it may')
     }
     for (const node of this.#nodes.values()) {

@@ -1,5 +1,6 @@
 import {
   ClosedError,
+  codeOf,
   deferred,
   Lifecycle,
   MachineRunner,
@@ -28,6 +29,8 @@ import { namesOn } from './known-tasks.ts'
 const MAX_CALLS = 10_000
 /** How long the call of an unknown task waits for the servers, before it fails. */
 const READ_POOLS_MS = 2_000
+/** The answers of this time share one receipt. Their node keeps them until then. */
+const RECEIPT_MS = 100
 
 export interface CallRequest {
   readonly task: string
@@ -45,6 +48,8 @@ interface OpenCall {
   readonly answer: Deferred<unknown>
   /** The number of nodes that have started the call. */
   usedAttempts: number
+  /** Whether the last node keeps the answer until it has a receipt. */
+  isResumable?: boolean
   /** Set if the last node that refused the call fails its health checks. */
   refusal?: string | undefined
 }
@@ -101,6 +106,8 @@ export class Caller {
   /** Ends all calls. */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
+      // Otherwise the nodes would wait for a new link.
+      for (const callId of this.#calls.keys()) this.#runner.step({ type: 'cancelled', callId })
       this.#runner.close()
       for (const { answer } of this.#calls.values())
         answer.reject(new ClosedError('the connection to the cluster'))
@@ -148,11 +155,14 @@ export class Caller {
         this.#links.get(effect.nodeId)?.close()
         return void this.#links.delete(effect.nodeId)
       case 'send': {
-        const { nodeId, callId, attempt } = effect
+        const { nodeId, callId, attempt, earlierLinks } = effect
         const call = this.#calls.get(callId)!
         call.usedAttempts = attempt
         const pool = nodeId.slice(nodeIdOf(nodeId).length + 1) || undefined
-        return this.#send(nodeId, { type: 'call', pool, callId, task: call.task, attempt }, [call.input])
+        call.isResumable = earlierLinks !== undefined
+        return this.#send(nodeId, { type: 'call', pool, callId, task: call.task, attempt, earlierLinks }, [
+          call.input,
+        ])
       }
       case 'cancel':
         return this.#send(effect.nodeId, { type: 'cancel', callId: effect.callId })
@@ -227,20 +237,36 @@ export class Caller {
     const { clock } = this.#options.platform
     const { endpoint } = node
     if (!this.#failures.has(nodeId)) this.#failures.set(nodeId, 'it does not answer')
+    const answered: string[] = []
+    const confirm = (): void => {
+      const [callId, ...others] = answered.splice(0)
+      link.send({ type: 'cancel', callId: callId!, others } satisfies CallerMessage)
+    }
     const link: ServiceLink = new ServiceLink(
       { network: this.#network!, clock, endpoint, nodeId: nodeIdOf(nodeId), service: 'calls' },
       {
-        onOpen: tasks => {
+        onOpen: (tasks, linkId) => {
           this.#failures.delete(nodeId)
-          this.#runner.step({ type: 'linked', nodeId, tasks })
+          this.#runner.step({ type: 'linked', nodeId, tasks, linkId })
         },
-        onMessage: (message, lines) => this.#onAnswer(nodeId, message as CallAnswer, lines),
+        onMessage: (message, lines) => {
+          const answer = message as CallAnswer
+          const isKept = this.#calls.get(answer.callId)?.isResumable === true && isResult(answer)
+          if (isKept && answered.push(answer.callId) === 1)
+            clock.setTimer(RECEIPT_MS, confirm, { unref: true })
+          this.#onAnswer(nodeId, answer, lines)
+        },
         onClose: error => {
           if (this.#links.get(nodeId) !== link) return
           this.#links.delete(nodeId)
           if (this.#failures.has(nodeId) && error !== undefined) this.#failures.set(nodeId, error.message)
           this.#options.logger.log('info', 'no link for calls', { nodeId, reason: error?.message })
-          this.#runner.step({ type: 'unlinked', nodeId })
+          const isDead = codeOf(error) === 'ECONNREFUSED'
+          this.#runner.step({
+            type: 'unlinked',
+            nodeId,
+            node: isDead ? 'dead' : link.isNodeBlocked ? 'blocked' : undefined,
+          })
         },
       },
     )
@@ -256,6 +282,7 @@ export class Caller {
     if (call === undefined) return
     call.refusal =
       healthProblem === undefined ? undefined : `node ${nodeId} fails a health check: ${healthProblem}`
+    if (end === 'lost') return this.#runner.step({ type: 'lost', callId })
     if (end === 'full' || end === 'leaving')
       return this.#runner.step({ type: 'refused', callId, reason: end })
     this.#runner.step({ type: 'answered', callId })
@@ -264,4 +291,8 @@ export class Caller {
     if (end === 'succeeded') call.answer.resolve(value)
     else call.answer.reject(new CallFailedError(call.task, nodeId, value as TaskError))
   }
+}
+
+function isResult({ end }: CallAnswer): boolean {
+  return end === 'succeeded' || end === 'failed'
 }

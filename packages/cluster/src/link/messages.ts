@@ -172,7 +172,8 @@ export type NodeService = 'calls' | 'events' | 'values' | 'queues'
 export type GreetingAnswer =
   /** The link is open. */
   | ({ readonly type: 'welcome' } & WorkerIntroduction)
-  | { readonly type: 'refused'; readonly reason: string }
+  /** With `isBlocked`, the watchdog answers for a node that lives. */
+  | { readonly type: 'refused'; readonly reason: string; readonly isBlocked?: boolean }
   | {
       readonly type: 'identity'
       readonly nodeId: string
@@ -181,8 +182,8 @@ export type GreetingAnswer =
       readonly credentials?: SharedSession
     }
   | { readonly type: 'testimony'; readonly testimony: Testimony }
-  /** The service is open. */
-  | { readonly type: 'ready'; readonly tasks: readonly string[] }
+  /** The service is open. From 0.6.0 on, a node names each link for calls. */
+  | { readonly type: 'ready'; readonly tasks: readonly string[]; readonly linkId?: string | undefined }
   /** One of many answers to `observe`. */
   | { readonly type: 'report'; readonly report: NodeReport }
   /** The report of a node without a port. */

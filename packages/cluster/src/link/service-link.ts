@@ -17,7 +17,7 @@ export interface ServiceLinkOptions {
 
 export interface ServiceLinkHandler {
   /** `tasks` are the full names of the tasks that the node can run. */
-  onOpen(tasks: readonly string[]): void
+  onOpen(tasks: readonly string[], linkId: string | undefined): void
   onMessage(message: unknown, lines: readonly string[]): void
   /** Called once, even if the link never opened. */
   onClose(error?: Error): void
@@ -30,6 +30,8 @@ export function cannotReach(who: string, endpoint: Endpoint, reason: string): st
 
 /** A link to a service that each node offers to processes of the cluster. */
 export class ServiceLink {
+  /** The node has refused the link only because its thread is blocked. */
+  isNodeBlocked = false
   readonly #link: Link
   readonly #opening: Timer
 
@@ -39,11 +41,12 @@ export class ServiceLink {
   ) {
     let isOpen = false
     const onAnswer = (answer: GreetingAnswer): void => {
+      this.isNodeBlocked = answer.type === 'refused' && answer.isBlocked === true
       if (answer.type === 'refused') throw new LinkError(`node ${nodeId} refused the link: ${answer.reason}`)
       if (answer.type !== 'ready') throw new LinkError(`node ${nodeId} answered '${answer.type}'`)
       isOpen = true
       this.#opening.cancel()
-      handler.onOpen(answer.tasks)
+      handler.onOpen(answer.tasks, answer.linkId)
     }
     this.#link = new Link(network.connect(endpoint), clock, {
       onConnect: () => this.#link.send({ type: 'use', service, nodeId } satisfies Greeting),

@@ -46,6 +46,7 @@ export interface ServiceHandler {
 export interface OfferedService extends ServiceHandler {
   /** The full names of the tasks that this node can run. */
   readonly tasks: readonly string[]
+  readonly linkId?: string
 }
 
 /** How a leader introduces itself. */
@@ -192,9 +193,9 @@ export class WorkerLink {
     const offered = this.#handler.onVisitor(service, (message, lines) => this.#link.send(message, lines))
     if (offered === undefined)
       return this.#answer({ type: 'refused', reason: `it does not serve ${service}` })
-    const { tasks, ...handler } = offered
+    const { tasks, linkId, ...handler } = offered
     this.#service = handler
-    this.#answer({ type: 'ready', tasks })
+    this.#answer({ type: 'ready', tasks, linkId })
   }
 
   #answer(message: GreetingAnswer): void {

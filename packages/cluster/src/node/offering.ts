@@ -3,6 +3,8 @@ import { Backoff, type Clock, type Platform, type Timer } from '@conclave/core'
 /** A leader gives some tasks of an unlinked worker away after one second. */
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 500 }
 const CHECK_MS = 1_000
+/** After a block of this length, the watchdog ends the worker's link. */
+const LATE_MS = 500
 /** A takeover is over after this many checks. */
 const PATIENT_CHECKS = 2
 
@@ -39,13 +41,18 @@ export function watchLink(
   onChange: (isLeaderless: boolean) => void,
 ): () => void {
   let unlinkedChecks = 0
+  let checkedAtMs = clock.nowMs()
   let timer: Timer
   const check = (): void => {
+    // A process that was blocked has had no time to link.
+    const wasBlocked = clock.nowMs() - checkedAtMs > CHECK_MS + LATE_MS
+    checkedAtMs = clock.nowMs()
     timer = clock.setTimer(CHECK_MS, check)
     if (isLinked()) {
       if (unlinkedChecks > PATIENT_CHECKS) onChange(false)
       unlinkedChecks = 0
-    } else if (unlinkedChecks++ === PATIENT_CHECKS) onChange(true)
+    } else if (wasBlocked && unlinkedChecks <= PATIENT_CHECKS) unlinkedChecks = 0
+    else if (unlinkedChecks++ === PATIENT_CHECKS) onChange(true)
   }
   check()
   return () => timer.cancel()

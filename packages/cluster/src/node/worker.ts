@@ -145,6 +145,8 @@ export class Worker {
     const leaderToken = (): bigint => this.#assignments.leaderToken
     const healthProblem = (): string | undefined => options.health?.problem
     this.#calls = new CallServer({
+      clock: platform.clock,
+      incarnation: this.incarnation,
       runner: this.#runner,
       runnerOfPool: (pool, task) => this.pools.get(pool)?.runnerFor(task),
       slots: limits.slots.call,

@@ -1,12 +1,17 @@
+import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { CallServer } from '../../src/calls/call-server.ts'
+import { CallServer, UNLINKED_MS } from '../../src/calls/call-server.ts'
+import { MAX_KEPT_BYTES } from '../../src/calls/kept-answers.ts'
 
 const LARGE = 'x'.repeat(16 * 1024 * 1024)
 
 function start(slots = 1) {
   let nextId = 1
   const running = new Map()
+  const clock = new VirtualClock()
   const server = new CallServer({
+    clock,
+    incarnation: 'i',
     slots,
     leaderToken: () => 7n,
     runner: {
@@ -26,15 +31,18 @@ function start(slots = 1) {
       answers,
       call: (callId: string, input = '1') =>
         link.onMessage({ type: 'call', callId, task: 't', attempt: 1 }, [input]),
+      linkId: link.linkId,
+      resume: (callId: string, ...earlierLinks: string[]) =>
+        link.onMessage({ type: 'call', callId, task: 't', attempt: 1, earlierLinks }, ['1']),
       cancel: (callId: string) => link.onMessage({ type: 'cancel', callId }, []),
       close: () => link.onClose(),
     }
   }
-  const endAll = (end: 'succeeded' | 'failed' | 'returned'): void => {
-    for (const attempt of running.values()) server.answer({ attempt, end, json: '2', runMs: 1 })
+  const endAll = (end: 'succeeded' | 'failed' | 'returned', json = '2'): void => {
+    for (const attempt of running.values()) server.answer({ attempt, end, json, runMs: 1 })
     running.clear()
   }
-  return { server, running, connect, endAll }
+  return { clock, server, running, connect, endAll }
 }
 
 test.each(['succeeded', 'failed', 'returned', 'cancelled', 'disconnected'] as const)(
@@ -95,4 +103,52 @@ test('call server - the late end of a cancelled attempt does not answer the repe
   server.answer({ attempt, end: 'failed', json: '{}', runMs: 1 })
   endAll('returned')
   expect(caller.answers).toEqual(['a leaving'])
+})
+
+test.for([
+  [UNLINKED_MS.run - 1, 1, []],
+  [UNLINKED_MS.run, 0, ['c lost ']],
+] as const)(
+  'call server - runs a call for a while after its link: %i ms',
+  async ([awayMs, count, answers]) => {
+    const { clock, running, connect } = start()
+    const [first, second] = [connect(), connect()]
+    first.resume('c')
+    first.close()
+    await clock.advance(awayMs)
+    second.resume('c', first.linkId)
+    expect([running.size, second.answers]).toEqual([count, answers])
+  },
+)
+
+test.for([
+  [UNLINKED_MS.answer - 1, ['c succeeded 2'], 1],
+  [UNLINKED_MS.answer, ['c lost', 'unsent lost'], 0],
+] as const)(
+  'call server - starts a repeated call only if it cannot have run: %i ms',
+  async ([awayMs, answers, count]) => {
+    const { clock, running, connect, endAll } = start()
+    const [first, second] = [connect(), connect()]
+    first.resume('c')
+    endAll('succeeded')
+    first.close()
+    await clock.advance(awayMs)
+    for (const callId of ['c', 'unsent']) second.resume(callId, first.linkId)
+    expect([second.answers, running.size]).toEqual([answers, count])
+  },
+)
+
+test('call server - keeps answers up to its limit, until their receipts', () => {
+  const { connect, endAll } = start()
+  const first = connect()
+  const endOf = (callId: string, bytes: number): string => {
+    first.resume(callId)
+    endAll('succeeded', 'x'.repeat(bytes))
+    const second = connect()
+    second.resume(callId, first.linkId)
+    return second.answers[0]!.slice(0, 20).split(' ')[1]!
+  }
+  expect([endOf('a', MAX_KEPT_BYTES), endOf('b', 1)]).toEqual(['succeeded', 'lost'])
+  first.cancel('a')
+  expect(endOf('c', 1)).toBe('succeeded')
 })

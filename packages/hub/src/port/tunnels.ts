@@ -14,6 +14,9 @@ const MAX_SILENT_TICKS = 40
 /** What all slow applications together may cost. */
 export const MAX_QUEUED_BYTES = 128 * 1024 * 1024
 
+/** Its code makes the requests of the application wait longer, because it may only be blocked. */
+const SILENT = Object.assign(new Error('it has gone silent'), { code: 'ETIMEDOUT' })
+
 interface Admitted extends HubVisitor {
   readonly grant: HubSecret
   readonly remote: string
@@ -93,7 +96,7 @@ export class Tunnels {
     let total = 0
     for (const [tunnel, admitted] of this.#admitted) {
       admitted.silentTicks = tunnel.takeTraffic() === 'heard' ? 0 : admitted.silentTicks + 1
-      if (admitted.silentTicks >= MAX_SILENT_TICKS) tunnel.destroy(new Error('it has gone silent'))
+      if (admitted.silentTicks >= MAX_SILENT_TICKS) tunnel.destroy(SILENT)
       else if (isCutOff()) tunnel.destroy(new Error('the hub is cut off'))
       else total += tunnel.queuedBytes
     }

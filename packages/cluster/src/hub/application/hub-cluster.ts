@@ -25,7 +25,7 @@ import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { HubJob } from './hub-job.ts'
 import { HubObserver } from './hub-observer.ts'
-import { ONCE, type HubRequests } from './hub-requests.ts'
+import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
 import { HubSchedules } from './hub-schedules.ts'
 import { sentInputs } from './job-inputs.ts'
@@ -86,14 +86,24 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
         { signal, timeoutMs },
         limit =>
           orGivenUp(
-            this.#requests.ask('call', [request], { signal: limit, isPatient: true, mayRepeat }),
+            this.#requests.ask('call', [request], {
+              signal: limit,
+              isPatient: true,
+              isResumable: true,
+              mayRepeat,
+            }),
             limit,
           ),
       )
     } catch (error) {
       const { trouble } = this.#hub.seat
       if (error instanceof TimeoutError && trouble !== undefined) error.message += `; ${trouble}`
-      throw codeOf(error) === 'HUB_UNREACHABLE' ? new CallLostError(task, attempts) : error
+      if (codeOf(error) !== 'HUB_UNREACHABLE') throw error
+      throw new CallLostError(
+        task,
+        attempts,
+        `the hub has lost the last attempt at '${task}', because it was restarted or replaced, or was away for too long`,
+      )
     }
   }
 
@@ -122,7 +132,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
   }
 
   declareDead(nodeId: string): Promise<void> {
-    return this.#requests.ask('declareDead', [nodeId], ONCE)
+    return this.#requests.ask('declareDead', [nodeId], RESUMED)
   }
 
   restart({ signal, onHost, ...options }: ClusterRestartOptions = {}): Promise<void> {

@@ -10,7 +10,7 @@ import { readLending } from '../../tasks/task-wait.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { hubEvents } from './hub-events.ts'
-import { ONCE, type HubRequestOptions, type HubRequests } from './hub-requests.ts'
+import { RESUMED, type HubRequestOptions, type HubRequests } from './hub-requests.ts'
 import { sentInputs } from './job-inputs.ts'
 
 /** A job that the hub reads and changes for this process. */
@@ -67,7 +67,7 @@ export class HubJob<Output> implements Job<Output> {
   }
 
   retry(): Promise<void> {
-    return this.#change('retry', ONCE)
+    return this.#change('retry', RESUMED)
   }
 
   cancel(): Promise<void> {

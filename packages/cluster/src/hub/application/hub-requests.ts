@@ -1,9 +1,11 @@
 import { hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
 import {
   Backoff,
+  codeOf,
   ConclaveError,
   currentActor,
   sleep,
+  uuid,
   type Outcome,
   type Platform,
   type Timer,
@@ -23,6 +25,8 @@ export interface HubRequestOptions {
   readonly input?: (signal: AbortSignal) => Iterable<unknown> | AsyncIterable<unknown>
   /** Asked after each attempt that the hub may have begun. Default: the request is safe to repeat. */
   readonly mayRepeat?: () => boolean
+  /** After a broken tunnel, the hub is first asked for the answer. Such a request must have no input and no items. */
+  readonly isResumable?: true
   /** The request waits for as long as the hub is away. */
   readonly isPatient?: true
 }
@@ -32,6 +36,8 @@ type Result<Name extends ProcedureName> = ReturnType<Procedures[Name]>
 
 /** For a request whose repetition would act twice, or fail. */
 export const ONCE: HubRequestOptions = { mayRepeat: () => false }
+/** For such a request with a single answer. */
+export const RESUMED: HubRequestOptions = { ...ONCE, isResumable: true }
 
 /** Sends requests to a hub, and repeats them during an outage. */
 export class HubRequests {
@@ -74,7 +80,9 @@ export class HubRequests {
   ): AsyncGenerator<unknown, Result<Name>, undefined> {
     if (this.#closedWith !== undefined) throw this.#closedWith
     const { clock, random } = this.#platform
-    const envelope: Envelope = { cluster: this.#cluster, by: currentActor(), args }
+    const id = options.isResumable && uuid(random)
+    const envelope: Envelope = { cluster: this.#cluster, by: currentActor(), args, id }
+    let isResuming = false
     const backoff = new Backoff(random, RETRY_BACKOFF)
     const ending = new AbortController()
     const signal =
@@ -86,23 +94,34 @@ export class HubRequests {
       else if (options.isPatient !== true)
         ending.abort(unreachable(`the hub was away for ${this.outageMs} ms: ${reason}`, outcome))
     }
+    const checkRepeat = (): void => {
+      if (options.mayRepeat?.() === false)
+        throw unreachable(`the connection to the hub broke during '${name}': ${reason}`, outcome)
+    }
     let deadline: Timer | undefined = clock.setTimer(this.outageMs, onLate)
     signal.addEventListener('abort', () => exchange?.abort(signal.reason), { once: true })
     this.#open.add(ending)
     try {
       for (; ; await sleep(clock, backoff.nextDelayMs(), signal)) {
         signal.throwIfAborted()
-        exchange = new Exchange(this.#dialer.open(name))
+        exchange = new Exchange(this.#dialer.open(isResuming ? 'resume' : name))
         try {
-          return (yield* attempt(exchange, envelope, options)) as Result<Name>
+          const sent = isResuming ? { ...envelope, args: [id] } : envelope
+          return (yield* attempt(exchange, sent, options)) as Result<Name>
         } catch (error) {
+          if (isResuming && isUnknownToHub(error)) {
+            exchange.abort(OVER)
+            isResuming = false
+            checkRepeat()
+            continue
+          }
           if (!(error instanceof ExchangeCut)) throw error
           if (isRefusal(error.cause)) throw error.cause
           reason = error.message
           if (!exchange.hasConnected) continue
           outcome = 'unknown'
-          if (options.mayRepeat?.() === false)
-            throw unreachable(`the connection to the hub broke during '${name}': ${reason}`, outcome)
+          if (id === undefined) checkRepeat()
+          else isResuming = true
           deadline?.cancel()
           deadline = clock.setTimer(this.outageMs, onLate)
         }
@@ -142,6 +161,13 @@ async function* attempt(
     if (kind === 'want') sendInput().catch(abort)
     else yield value
   }
+}
+
+/** A hub of 0.5.0 keeps no answers. */
+function isUnknownToHub(error: unknown): boolean {
+  return error instanceof ExchangeCut
+    ? codeOf(error.cause) === 'HUB_VERSION'
+    : codeOf(error) === 'ANSWER_LOST'
 }
 
 function unreachable(message: string, outcome: Outcome): ConclaveError {

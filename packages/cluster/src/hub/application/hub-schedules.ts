@@ -7,7 +7,7 @@ import {
 import { encodeInput } from '../../tasks/job-input.ts'
 import { decodeValue } from '../../tasks/value-encoding.ts'
 import type { HubConnection } from './hub-connection.ts'
-import { ONCE, type HubRequests } from './hub-requests.ts'
+import { RESUMED, type HubRequests } from './hub-requests.ts'
 
 /** The hub stores the schedules, and reads their cron expressions. */
 export class HubSchedules extends Schedules {
@@ -29,7 +29,7 @@ export class HubSchedules extends Schedules {
   }
 
   override async runNow(name: string): Promise<ScheduleRun> {
-    return (await this.#requests.ask('schedules.change', ['runNow', name], ONCE)) as ScheduleRun
+    return (await this.#requests.ask('schedules.change', ['runNow', name], RESUMED)) as ScheduleRun
   }
 
   override async pause(name: string): Promise<void> {
@@ -41,6 +41,6 @@ export class HubSchedules extends Schedules {
   }
 
   override async remove(name: string): Promise<void> {
-    await this.#requests.ask('schedules.change', ['remove', name], ONCE)
+    await this.#requests.ask('schedules.change', ['remove', name], RESUMED)
   }
 }

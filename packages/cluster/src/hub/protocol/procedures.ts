@@ -30,6 +30,8 @@ export interface Envelope {
   /** See `currentActor`. */
   readonly by: string
   readonly args: unknown[]
+  /** Random. With it, the request outlasts its tunnel, and `resume` gets its answer. Hubs of 0.5.0 ignore it. */
+  readonly id?: string | undefined
 }
 
 export const JOB_COMMANDS = ['pause', 'resume', 'retry', 'cancel', 'remove'] as const
@@ -38,6 +40,8 @@ export const STORE_COMMANDS = ['set', 'off', 'hold', 'keep'] as const
 
 /** The arguments and the result of each request. The comments name the parts that travel between them. */
 export interface Procedures {
+  /** Answers like the request with this `Envelope.id`. Throws `ANSWER_LOST`. */
+  resume(id: string): unknown
   'queues.exist'(): boolean
   'queues.prepare'(): void
   'queues.register'(count: number): { readonly producer: number; readonly sessionId: bigint }

@@ -8,6 +8,7 @@ import type { ProcedureName } from './procedures.ts'
 export type Need = HubScope | 'any'
 
 export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
+  resume: 'any',
   'queues.exist': 'any',
   'queues.prepare': 'any',
   'queues.unserved': 'any',

@@ -17,6 +17,7 @@ import { LeaderLinks, type LeadingNode } from './leader-links.ts'
 import { memberHandlers } from './member-handlers.ts'
 import { operatorHandlers } from './operator-handlers.ts'
 import { serveRequest, type ProcedureHandlers } from './requests.ts'
+import { ResumableRequests } from './resumable-requests.ts'
 import { Seats, type HubVisitor } from './seats.ts'
 import { Spool } from './spool.ts'
 import { checkValueBytes, valueHandlers } from './value-handlers.ts'
@@ -60,6 +61,7 @@ export class HubService {
   readonly #node: HubNode
   readonly #options: HubServiceOptions & ResolvedConnection & { readonly valuesFolder: string | undefined }
   readonly #seats: Seats
+  readonly #resumable: ResumableRequests
   readonly #root: NodeCache
   readonly #closing = new AbortController()
   #links!: LeaderLinks
@@ -75,6 +77,7 @@ export class HubService {
     this.#node = node
     this.#options = options
     this.#seats = new Seats(options, options.seatTimeoutMs)
+    this.#resumable = new ResumableRequests(options.platform.clock)
     this.#root = new NodeCache(node.cluster.zk, options.layout.root)
   }
 
@@ -119,7 +122,13 @@ export class HubService {
   accept(service: string, stream: TunnelStream, visitor: HubVisitor): void {
     if (service === 'seat') this.#seats.accept(stream, visitor)
     else if (service === 'link') this.#links.accept(stream, visitor)
-    else void serveRequest({ handlers: this.#handlers, layout: this.layout }, service, stream, visitor)
+    else
+      void serveRequest(
+        { handlers: this.#handlers, layout: this.layout, resumable: this.#resumable },
+        service,
+        stream,
+        visitor,
+      )
   }
 
   /** Like `Cluster.backup`, with the hub's folder of values. */

@@ -10,6 +10,8 @@ import { checkAdds } from './check-adds.ts'
 import type { HubVisitor } from './seats.ts'
 
 const PRODUCER_MESSAGES: readonly ProducerMessage['type'][] = ['frame', 'watch', 'unwatch', 'follow']
+/** The leader keeps each token for a while. */
+const MAX_TOKEN_CHARS = 64
 const PAGED: readonly Request['type'][] = ['search', 'list', 'listEnded', 'findByKey', 'backlogByKey']
 
 /** Lets an application be a producer or a worker on its link to the leader, within its scope. A node may do much more. */
@@ -49,6 +51,11 @@ export class LinkGuard {
       const request = unguard(message.request)
       refuse(queueRefusal(grant, { type: request.type }))
       checkPaging(request)
+      if (
+        message.token !== undefined &&
+        !(hasScope(grant, 'work') && message.token.length <= MAX_TOKEN_CHARS)
+      )
+        throw new LinkError('a malformed token')
       const hidesKeys = request.type === 'stats' && !hasScope(grant, 'read')
       return { ...message, request: guard(this.#signed(hidesKeys ? { ...request, hidesKeys } : request)) }
     }

@@ -6,6 +6,7 @@ import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures
 import { PROCEDURE_NEEDS, scopeRefusal } from '../protocol/scopes.ts'
 import { packError } from '../protocol/sent-errors.ts'
 import { actorOf } from './actor.ts'
+import type { ResumableRequests } from './resumable-requests.ts'
 import { checkServedCluster, type HeldSeat, type HubVisitor } from './seats.ts'
 
 /** One request of an application, as its handler sees it. */
@@ -22,7 +23,7 @@ export interface HubCall {
   readonly tell: (item: unknown) => void
 }
 
-export type ProcedureHandlers<Names extends ProcedureName = ProcedureName> = {
+export type ProcedureHandlers<Names extends ProcedureName = Exclude<ProcedureName, 'resume'>> = {
   readonly [Name in Names]: (
     call: HubCall,
     ...args: Parameters<Procedures[Name]>
@@ -35,14 +36,20 @@ export type HandlersOf<Topic extends string> = ProcedureHandlers<Extract<Procedu
 /** These requests bring new work of any size. */
 const GROWING: readonly ProcedureName[] = ['job.submit', 'queues.upload']
 
+export interface RequestService {
+  readonly handlers: ProcedureHandlers
+  readonly layout: ClusterLayout
+  readonly resumable: ResumableRequests
+}
+
 /** Answers one request. Never rejects. */
 export async function serveRequest(
-  { handlers, layout }: { readonly handlers: ProcedureHandlers; readonly layout: ClusterLayout },
+  { handlers, layout, resumable }: RequestService,
   service: string,
   stream: TunnelStream,
   visitor: HubVisitor,
 ): Promise<void> {
-  if (!Object.hasOwn(handlers, service))
+  if (!Object.hasOwn(PROCEDURE_NEEDS, service))
     return stream.destroy({
       code: 'HUB_VERSION',
       message: `the hub is too old for '${service.slice(0, 64)}'; upgrade it`,
@@ -52,20 +59,31 @@ export async function serveRequest(
   if (refusal !== undefined) return stream.destroy({ code: refusal.code, message: refusal.message })
   const exchange = new Exchange(stream)
   const { seat } = visitor
+  let isKept = false
   try {
-    const { cluster, by, args } = (await exchange.receive()).value as Envelope
+    const { cluster, by, args, id } = (await exchange.receive()).value as Envelope
     checkServedCluster(layout, cluster)
     const checkRoom = (): void => refuseGrowth(name, visitor)
     checkRoom()
-    const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
-    const result = await actingDuring(actorOf(visitor.grant, by), () =>
-      handle(callOf(exchange, visitor, checkRoom), ...args),
-    )
-    await exchange.send('end', result)
+    const keyOf = (given: unknown): string => JSON.stringify([visitor.grant.name, given])
+    const answer = (): Promise<unknown> => {
+      if (name === 'resume') return resumable.resume(keyOf(args[0]), exchange.signal)
+      const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
+      const work = (signal: AbortSignal): Promise<unknown> =>
+        actingDuring(actorOf(visitor.grant, by), () =>
+          handle({ ...callOf(exchange, visitor, checkRoom), signal }, ...args),
+        )
+      return id === undefined ? work(exchange.signal) : resumable.run(keyOf(id), exchange.signal, work)
+    }
+    isKept = name === 'resume' || id !== undefined
+    await exchange.send('end', await answer())
   } catch (error) {
     const needsSeat = error === NO_SEAT || seat?.zk.state === 'closed'
-    if (!needsSeat) await exchange.send('error', packError(error)).catch(() => {})
+    if (needsSeat) return stream.end()
+    await exchange.send('error', packError(error)).catch(() => {})
   }
+  // The application confirms a kept answer by closing the stream.
+  if (isKept) await exchange.receive().catch(() => {})
   stream.end()
 }
 
@@ -79,10 +97,9 @@ function refuseGrowth(name: ProcedureName, visitor: HubVisitor): void {
     throw new ConclaveError(whyFull, { code: 'HUB_FAILED', outcome, retryable: true })
 }
 
-function callOf(exchange: Exchange, visitor: HubVisitor, checkRoom: () => void): HubCall {
+function callOf(exchange: Exchange, visitor: HubVisitor, checkRoom: () => void): Omit<HubCall, 'signal'> {
   return {
     grant: visitor.grant,
-    signal: exchange.signal,
     seat() {
       if (visitor.seat === undefined) throw NO_SEAT
       return visitor.seat

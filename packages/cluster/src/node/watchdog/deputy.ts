@@ -95,8 +95,25 @@ export class Deputy {
   /** The worker learns of releases and aborts from its next link. */
   #onMessage(link: Link, message: Greeting | LeaderMessage): void {
     if (message.type === 'hello') this.#welcome(link, message)
+    else if (message.type === 'dial') this.#putOffCaller(message.ticket)
     else if (message.type === 'recall' && message.isStrict === true)
       link.send({ pool: message.pool, type: 'recalled' } satisfies WorkerMessage)
+  }
+
+  /** The caller then keeps waiting for the calls that the worker has. It closes the link. */
+  #putOffCaller(ticket: number): void {
+    const isBlocked = this.#notes.introduction!.pools!.some(pool => !this.#isOverdue(pool))
+    const link: Link = new Link(this.#dialer.open('link'), nodeClock, {
+      onConnect: () => link.send({ type: 'dialed', ticket } satisfies Greeting),
+      onMessage: () =>
+        link.send({
+          type: 'refused',
+          reason: 'its event loop is blocked',
+          isBlocked,
+        } satisfies GreetingAnswer),
+      onClose: () => {},
+    })
+    link.start()
   }
 
   #welcome(link: Link, { lease, fencingToken }: Greeting & { readonly type: 'hello' }): void {

@@ -4,6 +4,7 @@ import { checkByRules, FLAG, UNCHECKED, type Rules } from '../../tasks/option-ru
 import { QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
 import type { BulkAction, Removal } from '../model/control.ts'
 import { bulkSteps, type Ask, type BulkPlan } from '../model/bulk-steps.ts'
+import { answerLost } from '../model/errors.ts'
 import type { Swept } from '../model/messages.ts'
 import {
   encodeFilter,
@@ -14,7 +15,7 @@ import {
   type TaskQuery,
 } from '../model/task-filter.ts'
 import type { QueuedTaskState } from '../model/views.ts'
-import type { QueueConnection } from './queue-connection.ts'
+import type { AnswerWatch, QueueConnection } from './queue-connection.ts'
 
 /** The options of a bulk action. `timeoutMs` limits each request. An abort leaves the action half done. */
 export interface BulkOptions extends WaitOptions {
@@ -175,12 +176,14 @@ export class BulkActions {
   }
 
   async #run(plan: Omit<BulkPlan, 'queue' | 'by'>, wait: WaitOptions): Promise<number> {
-    const ask: Ask = request => this.#connection.askCurrent(request, wait)
+    const watch: AnswerWatch = {}
+    const ask: Ask = request => this.#connection.askCurrent(request, wait, watch)
     let count = 0
     for await (const step of bulkSteps(ask, { ...plan, queue: this.#queue, by: currentActor() }))
       if (step === 'busy') await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
       else count += step
-    return count
+    if (watch.isLost !== true) return count
+    throw answerLost(`how many tasks this call has removed; it has ended, and has removed at least ${count}`)
   }
 }
 

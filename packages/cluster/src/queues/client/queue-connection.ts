@@ -10,6 +10,7 @@ import {
   sleep,
   TimeoutError,
   UsageError,
+  uuid,
   type Clock,
   type Deferred,
 } from '@conclave/core'
@@ -19,7 +20,13 @@ import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
 import { within } from '../../znodes/within.ts'
 import { ChangeFeed } from '../model/change-feed.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
-import { type QueueLeaderMessage, type ProducerMessage, type Request, guard } from '../model/messages.ts'
+import {
+  ANSWERED_ONCE,
+  type QueueLeaderMessage,
+  type ProducerMessage,
+  type Request,
+  guard,
+} from '../model/messages.ts'
 import {
   isUnfinished,
   type Unfinished,
@@ -57,7 +64,16 @@ const RESULT_PATIENCE_MS = 2_000
 interface OpenRequest {
   readonly request: Request
   readonly answer: Deferred<unknown>
-  isSent: boolean
+  /** See `ANSWERED_ONCE`. */
+  readonly token: string | undefined
+  /** On how many links the request has left. */
+  sends: number
+  readonly watch: AnswerWatch
+}
+
+/** `isLost` is set if the answer is that to a repetition, which may have found the work of the first request done. */
+export interface AnswerWatch {
+  isLost?: boolean
 }
 
 /** One process's connection to all queues of a cluster. It connects at its first use. */
@@ -122,7 +138,7 @@ export class QueueConnection {
   }
 
   /** Asks the leader, and asks again if another leader takes over. Throws `NoQueueLeaderError`. */
-  async ask<Answer>(request: Request, options: WaitOptions = {}): Promise<Answer> {
+  async ask<Answer>(request: Request, options: WaitOptions = {}, watch: AnswerWatch = {}): Promise<Answer> {
     this.assertOpen()
     this.#checkScope(request)
     warnOfIgnored('this method of a queue or a task', options)
@@ -131,7 +147,8 @@ export class QueueConnection {
       : this.spareLeader?.need(this.#leader?.isOpen === true)
     const { timeoutMs = this.source.route.hub?.outageMs ?? REQUEST_TIMEOUT_MS } = options
     const number = ++this.#lastRequest
-    const open: OpenRequest = { request, answer: deferred(), isSent: false }
+    const token = ANSWERED_ONCE.has(request.type) ? uuid(this.source.platform.random) : undefined
+    const open: OpenRequest = { request, answer: deferred(), token, sends: 0, watch }
     try {
       return await limited(
         this.clock,
@@ -141,11 +158,11 @@ export class QueueConnection {
           await orAborted(this.#start(), signal)
           this.#requests.set(number, open)
           this.#sendRequest(number, open)
-          return (await orGivenUp(open.answer.promise, signal, () => open.isSent)) as Answer
+          return (await orGivenUp(open.answer.promise, signal, () => open.sends > 0)) as Answer
         },
       )
     } catch (error) {
-      if (!(error instanceof TimeoutError) || open.isSent) throw error
+      if (!(error instanceof TimeoutError) || open.sends > 0) throw error
       throw new NoQueueLeaderError(timeoutMs, await this.whyUnserved())
     } finally {
       this.#requests.delete(number)
@@ -153,10 +170,10 @@ export class QueueConnection {
   }
 
   /** Like `ask`, but repeats an unfinished aggregate. Throws `UsageError` under a leader of 0.3.0. */
-  async askCurrent<Answer>(request: Request, options?: WaitOptions): Promise<Answer> {
-    const answer = await this.ask<Answer | Unfinished | null>(request, options)
+  async askCurrent<Answer>(request: Request, options?: WaitOptions, watch?: AnswerWatch): Promise<Answer> {
+    const answer = await this.ask<Answer | Unfinished | null>(request, options, watch)
     if (answer === null) throw new UsageError('the leader is too old for this request; upgrade all nodes')
-    return isUnfinished(answer) ? this.askCurrent(request, options) : answer
+    return isUnfinished(answer) ? this.askCurrent(request, options, watch) : answer
   }
 
   /** Returns why this process has no link for queues although a node leads. */
@@ -313,8 +330,11 @@ export class QueueConnection {
         return this.#producer.onAnswer(message)
       case 'outcomes':
         return this.#outcomes.onOutcomes(message, lines)
-      case 'answer':
-        return this.#requests.get(message.number)?.answer.resolve(JSON.parse(lines[0]!))
+      case 'answer': {
+        const open = this.#requests.get(message.number)
+        if (open?.token !== undefined && open.sends > 1 && message.isKept !== true) open.watch.isLost = true
+        return open?.answer.resolve(JSON.parse(lines[0]!))
+      }
       case 'unavailable': {
         const error = new StoreUnavailableError(message.reason)
         if (message.number !== undefined) this.#requests.get(message.number)?.answer.reject(error)
@@ -331,11 +351,12 @@ export class QueueConnection {
   }
 
   #sendRequest(number: number, open: OpenRequest): void {
-    open.isSent ||= this.#leader!.isOpen
+    if (this.#leader!.isOpen) open.sends++
     this.#send({
       type: 'request',
       number,
       request: guard(open.request),
+      token: open.token,
       afterInbox: this.#producer.afterInbox,
     })
   }

@@ -8,14 +8,14 @@ import { isTaskThread, readLending, waitLending } from '../../tasks/task-wait.ts
 import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import { decodeReference, isReference } from '../../values/value-reference.ts'
 import { within } from '../../znodes/within.ts'
-import { TaskNotFoundError } from '../model/errors.ts'
-import type { TaskView } from '../model/messages.ts'
+import { answerLost, TaskNotFoundError } from '../model/errors.ts'
+import type { Swept, TaskView } from '../model/messages.ts'
 import { isEndedState } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
 import { sendCommand } from './commands.ts'
 import { withDurableEvents } from './durable-events.ts'
 import { isEnding } from './outcome-watch.ts'
-import type { QueueConnection } from './queue-connection.ts'
+import type { AnswerWatch, QueueConnection } from './queue-connection.ts'
 import {
   checkChanges,
   checkRetry,
@@ -193,9 +193,18 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   async cancel(options?: WaitOptions): Promise<boolean> {
     const by = currentActor()
     const own = await resolveReference(this.#connection, this.#id, options)
-    if (await this.#connection.ask<boolean>({ type: 'cancel', id: own, by }, options)) return true
-    const { id } = await this.#view(options)
-    return id !== own && this.#connection.ask<boolean>({ type: 'cancel', id, by }, options)
+    const watch: AnswerWatch = {}
+    const cancel = (id: TaskId): Promise<boolean> =>
+      this.#connection.ask({ type: 'cancel', id, by }, options, watch)
+    if (await cancel(own)) return true
+    try {
+      const { id } = await this.#view(options)
+      if (id !== own && (await cancel(id))) return true
+      if (watch.isLost !== true || (await this.#view(options)).state !== 'cancelled') return false
+    } catch (error) {
+      if (watch.isLost !== true || !(error instanceof TaskNotFoundError)) throw error
+    }
+    throw answerLost(`whether this call has cancelled task ${this.id}; the task has ended`)
   }
 
   runNow(options?: WaitOptions): Promise<boolean> {
@@ -223,7 +232,10 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     const by = currentActor()
     try {
       const id = await resolveReference(this.#connection, this.#id, options)
-      return await this.#connection.askCurrent({ type: 'remove', id, by }, options)
+      const watch: AnswerWatch = {}
+      const isRemoved = await this.#connection.askCurrent<boolean>({ type: 'remove', id, by }, options, watch)
+      if (isRemoved || watch.isLost !== true) return isRemoved
+      throw answerLost(`whether this call has removed task ${this.id}; the task is gone`)
     } catch (error) {
       if (error instanceof TaskNotFoundError) return false
       throw error
@@ -247,11 +259,15 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   async #sweep(type: 'retry' | 'discard', options: WaitOptions | undefined): Promise<boolean> {
-    const { id, queue } = await this.#view(options)
-    return (
-      (await this.#connection.ask<{ count: number }>({ type, queue, id, by: currentActor() }, options))
-        .count > 0
+    const { id, queue, state } = await this.#view(options)
+    const watch: AnswerWatch = {}
+    const { count } = await this.#connection.ask<Swept>(
+      { type, queue, id, by: currentActor() },
+      options,
+      watch,
     )
+    if (count > 0 || watch.isLost !== true || state !== 'dead') return count > 0
+    throw answerLost(`whether this ${type} has changed task ${this.id}; the task is no dead letter any more`)
   }
 
   /** Follows a duplicate, or a debounced task, to the task that stands for it. */

@@ -26,6 +26,7 @@ import { OldClient } from './admin/old-client.ts'
 import { afterAskingWorkers, type AskPorts } from './admin/ask-workers.ts'
 import type { Remover } from './admin/remover.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
+import { FirstAnswers } from './first-answers.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'
 import type { Responder } from './admin/responder.ts'
@@ -57,6 +58,7 @@ export interface ProducerLinksOptions extends AskPorts, ServiceContext {
 export class ProducerLinks {
   readonly #options: ProducerLinksOptions
   readonly #links = new Map<number, { send: ServiceSender; notes: NameNotes; old: OldClient }>()
+  readonly #firstAnswers = new FirstAnswers()
   #lastLink = 0
 
   constructor(options: ProducerLinksOptions) {
@@ -148,12 +150,10 @@ export class ProducerLinks {
         old.followed = message.queues
         return this.#later(old.pushFailures(this.#options.onChange))
       case 'request': {
-        const [{ number }, request] = [message, unguard(message.request)]
+        const [{ number, token }, request] = [message, unguard(message.request)]
         const onError = this.#onUnavailable(link, { number })
         return this.#later(
-          this.#checkAndAnswer(link, number, request).catch((error: unknown) =>
-            onError(blame(request, error)),
-          ),
+          this.#reply(link, number, request, token).catch((error: unknown) => onError(blame(request, error))),
         )
       }
     }
@@ -238,17 +238,31 @@ export class ProducerLinks {
     })
   }
 
-  async #checkAndAnswer(link: number, number: number, request: Request): Promise<void> {
-    const { machine, owners } = this.#options
-    const input = request.type === 'change' ? request.changes.input : undefined
-    const answer = (): Promise<void> =>
-      afterAskingWorkers(this.#options, request, () => this.#answer(link, number, request))
-    if (input === undefined || !isReference(input)) return answer()
-    const isAnswered = await owners.whileHeld([input], () => answer().then(() => true))
-    if (isAnswered !== true) machine.tell(link, { type: 'answer', number }, [JSON.stringify(UPLOAD_GONE)])
+  async #reply(link: number, number: number, request: Request, token: string | undefined): Promise<void> {
+    const { machine } = this.#options
+    const kept = token === undefined ? undefined : this.#firstAnswers.get(token)
+    if (kept !== undefined) return machine.tell(link, { type: 'answer', number, isKept: true }, [await kept])
+    let json = ''
+    const told = this.#checkAndAnswer(link, request, answer => {
+      // The answer must not show changes that happen while it waits for its commit.
+      json = JSON.stringify(answer ?? null)
+      machine.tell(link, { type: 'answer', number }, [json])
+    }).then(() => json)
+    if (token !== undefined) this.#firstAnswers.keep(token, told)
+    await told
   }
 
-  async #answer(link: number, number: number, request: Request): Promise<void> {
+  async #checkAndAnswer(link: number, request: Request, tell: (answer: unknown) => void): Promise<void> {
+    const { owners } = this.#options
+    const input = request.type === 'change' ? request.changes.input : undefined
+    const answer = (): Promise<void> =>
+      afterAskingWorkers(this.#options, request, () => this.#answer(link, request, tell))
+    if (input === undefined || !isReference(input)) return answer()
+    const isAnswered = await owners.whileHeld([input], () => answer().then(() => true))
+    if (isAnswered !== true) tell(UPLOAD_GONE)
+  }
+
+  async #answer(link: number, request: Request, tell: (answer: unknown) => void): Promise<void> {
     const { machine, inbox, cold } = this.#options
     const id = 'id' in request ? request.id : undefined
     if (id !== undefined && (machine.inspection.inspect(id) ?? machine.reach.shelfOf(id)) === undefined)
@@ -259,9 +273,7 @@ export class ProducerLinks {
       if (request.type === 'inspect') view = await cold.inspect(id, shelf)
       else await cold.bring(id, shelf)
     const answering = view ?? this.#answerOf(link, request)
-    const answer: unknown = answering instanceof Promise ? await answering : answering
-    // The answer must not show changes that happen while it waits for its commit.
-    machine.tell(link, { type: 'answer', number }, [JSON.stringify(answer ?? null)])
+    tell(answering instanceof Promise ? await answering : answering)
   }
 
   #answerOf(link: number, request: Request): unknown {

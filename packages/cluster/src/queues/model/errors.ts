@@ -113,3 +113,11 @@ export class InvalidInputError extends ConclaveError {
     super(`the input of '${task}' is invalid: ${problem}`, { code: 'INVALID_INPUT', cause })
   }
 }
+
+/** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. */
+export function answerLost(doubt: string): ConclaveError {
+  return new ConclaveError(`the answer was lost with a leader or a connection, so it is unknown ${doubt}`, {
+    code: 'ANSWER_LOST',
+    outcome: 'unknown',
+  })
+}

@@ -100,7 +100,7 @@ export interface TaskViews {
   readonly isCut?: true
 }
 
-/** Requests need a leader. Sending a request twice is safe. */
+/** Requests need a leader. Sending a request twice is safe, but see `ANSWERED_ONCE`. */
 export type Request =
   | Question
   | ControlRequest
@@ -151,6 +151,15 @@ export const READING_REQUESTS: ReadonlySet<string> = new Set<Request['type']>([
   'stalledWaits',
 ])
 
+/** These would answer a repetition with "nothing has changed". So they have a token, by which the leader finds its first answer. */
+export const ANSWERED_ONCE: ReadonlySet<string> = new Set<Request['type']>([
+  'cancel',
+  'remove',
+  'retry',
+  'discard',
+  'removeOutcomes',
+])
+
 /** A request with fields that a leader before 0.5.0 would ignore. Such a leader answers this with `null`. */
 interface Guarded {
   readonly type: 'guarded'
@@ -195,7 +204,12 @@ export type ProducerMessage = {
         readonly seat?: string | undefined
       }
     | { readonly type: 'watch' | 'unwatch'; readonly ids: readonly TaskId[] }
-    | { readonly type: 'request'; readonly number: number; readonly request: Request | Guarded }
+    | {
+        readonly type: 'request'
+        readonly number: number
+        readonly request: Request | Guarded
+        readonly token?: string | undefined
+      }
     /** How releases before 0.5.0 subscribe to `failure`. It replaces the list of queues. `null`: all. */
     | { readonly type: 'follow'; readonly queues: readonly string[] | null }
   )
@@ -221,8 +235,8 @@ export type QueueLeaderMessage =
       readonly ids: readonly TaskId[]
       readonly statuses?: readonly (OutcomeStatus | 'missing')[] | undefined
     }
-  /** Its line is the answer as JSON. */
-  | { readonly type: 'answer'; readonly number: number }
+  /** Its line is the answer as JSON. With `isKept`, it is the first answer to a request with this token. */
+  | { readonly type: 'answer'; readonly number: number; readonly isKept?: true }
   /** This request, or the watch of these ids, has failed because the store is down. 0.3.0 ignores it. */
   | {
       readonly type: 'unavailable'

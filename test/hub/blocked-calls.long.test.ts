@@ -1,0 +1,47 @@
+import { fileURLToPath } from 'node:url'
+import { eventually, TestProcess } from '@conclave/testing'
+import { describe, test } from 'vitest'
+import { disposable } from './support/command.ts'
+import { hubScene } from './support/scene.ts'
+
+const PROGRAM = fileURLToPath(new URL('./support/blocks.mjs', import.meta.url))
+const BLAME = /hub .*is away|gone silent|no leader/
+
+async function startWorker(url: string) {
+  const worker = start(url, 'worker')
+  await worker.line(line => line === 'ready' || undefined)
+  return worker
+}
+
+function start(url: string, ...args: string[]) {
+  return disposable(new TestProcess(process.execPath, [PROGRAM, ...args], { env: { CONCLAVE_CONNECT: url } }))
+}
+
+const runsOf = ({ stdout }) => stdout.match(/^(begins|aborts)$/gm)
+
+// The process gives its tunnel up after a block of 10 s, and the hub after 20 s.
+describe.for([11_000, 24_000])('a block of %i ms', blockMs => {
+  test.concurrent('in a handler costs no call an attempt, and blames no hub', async ({ expect }) => {
+    await using scene = await hubScene()
+    await using worker = await startWorker(scene.url)
+    const cluster = await scene.connect()
+    const first = cluster.call('block', blockMs, { attempts: 1 })
+    await worker.line(line => line === 'begins' || undefined)
+    const second = cluster.call('block', 1, { attempts: 1 })
+    expect(await Promise.all([first, second])).toEqual([1, 1])
+    expect(runsOf(worker)).toEqual(['begins', 'begins'])
+    expect(worker.stdout).not.toMatch(BLAME)
+  })
+
+  test.concurrent('in a caller aborts no handler, and blames no hub', async ({ expect }) => {
+    await using scene = await hubScene()
+    await using worker = await startWorker(scene.url)
+    await using caller = start(scene.url, 'caller', 'sleep', String(blockMs))
+    await eventually(() => worker.stdout.includes('begins'))
+    process.kill(caller.pid, 'SIGUSR2')
+    await caller.ended
+    expect(caller.stdout).toContain('answer 1')
+    expect(caller.stdout).not.toMatch(BLAME)
+    expect(runsOf(worker)).toEqual(['begins'])
+  })
+})
