@@ -36,7 +36,7 @@ describe.for([11_000, 24_000])('a block of %i ms', blockMs => {
   test.concurrent('in a caller aborts no handler, and blames no hub', async ({ expect }) => {
     await using scene = await hubScene()
     await using worker = await startWorker(scene.url)
-    await using caller = start(scene.url, 'caller', 'sleep', String(blockMs))
+    await using caller = start(scene.url, 'caller', String(blockMs))
     await eventually(() => worker.stdout.includes('begins'))
     process.kill(caller.pid, 'SIGUSR2')
     await caller.ended

@@ -46,6 +46,13 @@ export function optionsError(call: string, options: object, known: Names): Usage
   if (typeof options !== 'object' || options === null) {
     return new UsageError(`the options of ${call} must be an object`)
   }
+  const { signal } = options as { readonly signal?: Partial<AbortSignal> | null }
+  if (
+    known['signal'] === true &&
+    (signal ?? undefined) !== undefined &&
+    typeof signal!.addEventListener !== 'function'
+  )
+    return new UsageError(`the signal of ${call} must be an AbortSignal, such as controller.signal`)
   for (const name in options) {
     if (known[name] === true || SHARED.has(name) || Reflect.get(options, name) === undefined) continue
     if (isTaskContext(options) && CONTEXT_FIELDS.has(name)) continue

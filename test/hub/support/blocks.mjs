@@ -1,10 +1,9 @@
 // Serves and calls the handlers of one queue, and prints what happens. The first argument is its role.
 
 import { writeSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { connectCluster } from 'conclave'
 
-const [role, task, blockMs] = process.argv.slice(2)
+const [role, blockMs] = process.argv.slice(2)
 const say = line => writeSync(1, `${line}\n`)
 const block = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 const logger = { log: (level, text, fields) => level === 'warn' && say(`${text} ${JSON.stringify(fields)}`) }
@@ -20,12 +19,15 @@ if (role === 'worker') {
       await run(ms)
       return attempt
     }
-  await cluster.queue('q').work({ block: watched(block), sleep: watched(sleep) })
+  let release
+  const wait = watched(() => new Promise(resolve => (release = resolve)))
+  await cluster.queue('q').work({ block: watched(block), wait, release: () => release() })
   say('ready')
 } else {
-  const answer = cluster.call(task, Number(blockMs), { attempts: 1 })
+  const answer = cluster.call('wait', null, { attempts: 1 }).catch(error => error.code)
   await new Promise(resolve => process.once('SIGUSR2', resolve))
   block(Number(blockMs))
-  say(`answer ${await answer.catch(error => error.code)}`)
+  await cluster.call('release')
+  say(`answer ${await answer}`)
   await cluster.close()
 }

@@ -1,6 +1,10 @@
+import type { EventsOptions } from '../jobs/job-events.ts'
 import { isOver } from '../jobs/job-record.ts'
 import type { SubmittedJob } from '../jobs/job-submission.ts'
 import { StoredJob, type JobSource } from '../jobs/job.ts'
+import type { ResultOptions, TaskOutcome } from '../tasks/job-outcomes.ts'
+import type { TaskEvent } from '../tasks/task-event.ts'
+import { readUntilClosed, withClosedErrors } from '../znodes/closed-errors.ts'
 import { AuditTrail } from './audit-trail.ts'
 
 /** A job in the hands of a user. Each of its commands leaves an audit line. */
@@ -12,6 +16,15 @@ export class AuditedJob<Output> extends StoredJob<Output> {
     super(source, job)
     this.#trail = new AuditTrail(source.zk, source.layout, source.logger)
     this.#isSubmitter = isSubmitter
+    withClosedErrors(this, ['record', 'pause', 'resume', 'retry', 'cancel', 'remove'])
+  }
+
+  override outcomes(options?: ResultOptions): AsyncGenerator<TaskOutcome<Output>, void, undefined> {
+    return readUntilClosed(super.outcomes(options))
+  }
+
+  override events(options?: EventsOptions): AsyncGenerator<TaskEvent, void, undefined> {
+    return readUntilClosed(super.events(options))
   }
 
   override pause(): Promise<void> {

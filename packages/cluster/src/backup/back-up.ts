@@ -5,15 +5,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { OPEN_ACL } from '@conclave/client'
-import {
-  checkOptions,
-  codeOf,
-  ConclaveError,
-  UsageError,
-  uuid,
-  type Disk,
-  type Platform,
-} from '@conclave/core'
+import { codeOf, ConclaveError, UsageError, uuid, type Disk, type Platform } from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
 import { checkInbox } from '../queues/leader/records/missing-frames.ts'
 import { RecordReader } from '../queues/leader/records/record-reader.ts'
@@ -42,6 +34,7 @@ import { QueueSaver, type Cut } from './save-queues.ts'
 import { readSchedules, schedulesAt } from './save-schedules.ts'
 import { SavedCluster } from './saved-cluster.ts'
 import { ZnodeCopier } from './znode-copier.ts'
+import { commandOptions } from '../tasks/command-options.ts'
 
 /** A few passes are usual at full speed. */
 const MAX_PASSES = 200
@@ -61,13 +54,7 @@ export interface BackupOptions {
 }
 
 export async function backUp(source: StoreSource, file: string, options: BackupOptions): Promise<BackupInfo> {
-  checkOptions('backup', options, {
-    valuesFolder: true,
-    allowMissingValues: true,
-    allowIncomplete: true,
-    isDraft: true,
-    signal: true,
-  })
+  commandOptions('backup', options)
   const { zk, layout } = source
   // Each request in flight listens to the signal.
   const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal])

@@ -1,5 +1,5 @@
 import { NoAuthError, OPEN_ACL, type TransactionOp } from '@conclave/client'
-import { checkOptions, ConclaveError, isLoopback } from '@conclave/core'
+import { ConclaveError, isLoopback } from '@conclave/core'
 import { fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
 import { ensureCluster } from '../znodes/access.ts'
 import { numberAt, reserveNumbers } from '../znodes/counter.ts'
@@ -18,6 +18,7 @@ import { restoreValues } from './large-values.ts'
 import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
+import { commandOptions } from '../tasks/command-options.ts'
 
 /** The options of `cluster.restore`. */
 export interface RestoreOptions {
@@ -51,7 +52,7 @@ export async function restore(
   file: string,
   options: RestoreOptions,
 ): Promise<RestoreInfo> {
-  checkOptions('restore', options, { force: true, paused: true, valuesFolder: true, signal: true })
+  commandOptions('restore', options)
   const { zk, layout } = source
   const { signal } = options
   const { disk, clock } = zk.platform

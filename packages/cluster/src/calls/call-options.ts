@@ -1,6 +1,6 @@
 import { MAX_TIMER_MS, messageOf, UsageError } from '@conclave/core'
-import { checkTaskName } from '../tasks/task-names.ts'
-import { checkByRules, TASK_RULES, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
+import { checkTaskName, taskNameError } from '../tasks/task-names.ts'
+import { checkByRules, TASK_RULES, SIGNAL, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { encodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
 import { MAX_CALL_CHARS } from '../tasks/task.ts'
 import type { CallRequest } from './caller.ts'
@@ -33,7 +33,7 @@ const CALL_RULES: Rules<CallOptions> = {
   attempts: TASK_RULES.attempts,
   durable: UNCHECKED,
   encoding: TASK_RULES.encoding,
-  signal: UNCHECKED,
+  signal: SIGNAL,
 }
 
 /** Checks the arguments of a call. Throws `UsageError`. */
@@ -44,6 +44,7 @@ export function resolveCall(
   defaultMs = 30_000,
 ): CallRequest & { readonly durable: boolean } {
   checkByRules('call', options, CALL_RULES)
+  if (typeof task !== 'string') throw taskNameError(String(task))
   checkTaskName(task)
   const { timeoutMs = defaultMs, attempts = 3, durable = false, encoding = 'json', signal } = options
   return { task, input: encodeInput(task, input, encoding), timeoutMs, attempts, durable, signal }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@conclave/core'
+import type { Clock } from '@conclave/core'
 import { LinkError } from '../link/link.ts'
 import type { ServiceHandler } from '../link/worker-link.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec } from '../run/run-events.ts'
@@ -61,7 +61,7 @@ export class CallServer {
   readonly #links = new Map<string, CallerLink>()
   #inputBytes = 0
   #lastLink = 0
-  #timer: Timer | undefined
+  #isTicking = false
 
   constructor(options: CallServerOptions) {
     this.#options = options
@@ -145,11 +145,12 @@ export class CallServer {
   }
 
   #plan(): void {
-    this.#timer ??= this.#options.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true })
+    if (!this.#isTicking) this.#options.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true })
+    this.#isTicking = true
   }
 
   #tick(): void {
-    this.#timer = undefined
+    this.#isTicking = false
     for (const link of this.#links.values()) {
       if (link.unlinkedMs === undefined) continue
       link.unlinkedMs += TICK_MS

@@ -109,8 +109,10 @@ export class Caller {
       // Otherwise the nodes would wait for a new link.
       for (const callId of this.#calls.keys()) this.#runner.step({ type: 'cancelled', callId })
       this.#runner.close()
-      for (const { answer } of this.#calls.values())
-        answer.reject(new ClosedError('the connection to the cluster'))
+      for (const { answer, usedAttempts } of this.#calls.values())
+        answer.reject(
+          new ClosedError('the connection to the cluster', usedAttempts > 0 ? 'unknown' : 'not-applied'),
+        )
       for (const link of this.#links.values()) link.close()
       await this.#nodes?.close()
     })

@@ -7,7 +7,7 @@ import { JOB_RULES, resolveJobOptions } from '../jobs/job-options.ts'
 import type { JobRecord } from '../jobs/job-record.ts'
 import type { JobSpecification } from '../jobs/job-upload.ts'
 import type { Job } from '../jobs/job.ts'
-import { checkJobId, type SubmittedJob } from '../jobs/job-submission.ts'
+import { checkInputs, checkJobId, isJobId, type SubmittedJob } from '../jobs/job-submission.ts'
 import { TaskNotFoundError } from '../queues/model/errors.ts'
 import { ConnectedQueue } from '../queues/client/connected-queue.ts'
 import type { QueueConnection } from '../queues/client/queue-connection.ts'
@@ -19,17 +19,18 @@ import { parseAddress } from '../tasks/own-id.ts'
 import { parseTaskId } from '../tasks/task-id.ts'
 import type { CloseWorkerOptions, StartWorker } from '../tasks/queue-worker.ts'
 import type { TaskInput, TaskName, TaskOutput } from '../tasks/task.ts'
-import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
+import { checkByRules, SIGNAL, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { decodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
 import type { SubmitOptions } from './cluster.ts'
 import { checkTaskName } from '../tasks/task-names.ts'
+import { JobNotFoundError } from '../jobs/result-reader.ts'
 
 const SUBMIT_RULES: Rules<SubmitOptions> = {
   ...JOB_RULES,
   maxAttempts: UNCHECKED,
   jobId: UNCHECKED,
   budgetBytes: UNCHECKED,
-  signal: UNCHECKED,
+  signal: SIGNAL,
 }
 
 /** The workers of a connection, which `queue.work` starts. */
@@ -66,6 +67,8 @@ export abstract class BaseCluster<Tasks> {
     options: SubmitOptions & { readonly encoding?: Encoding | undefined } = {},
   ): Promise<Job<TaskOutput<Tasks, Name, Encoding>>> {
     this.#lifecycle.assertOpen()
+    specificationOf(task, options)
+    checkInputs(inputs)
     return this.submitJob(task, inputs, options)
   }
 
@@ -95,6 +98,13 @@ export abstract class BaseCluster<Tasks> {
   ): Promise<void> {
     this.#lifecycle.assertOpen()
     await this.setSchedule(name, { ...options, times, task, input })
+  }
+
+  async job<Output>(given: string): Promise<Job<Output>> {
+    this.#lifecycle.assertOpen()
+    const id = String(given)
+    if (!isJobId(id)) throw new JobNotFoundError(id)
+    return this.findJob(id)
   }
 
   queue<QueueTasks>(name: string, options: QueueOptions = {}): Queue<QueueTasks> {
@@ -143,6 +153,7 @@ export abstract class BaseCluster<Tasks> {
     inputs: Iterable<unknown> | AsyncIterable<unknown>,
     options: SubmitOptions,
   ): Promise<Job<Output>>
+  protected abstract findJob<Output>(id: string): Promise<Job<Output>>
   protected abstract callNode(request: CallRequest): Promise<unknown>
   protected abstract setSchedule(name: string, definition: ScheduleDefinition): Promise<void>
   protected abstract disconnect(queuesClosed: Promise<void>): Promise<void>

@@ -29,7 +29,8 @@ import { Schedules, type ScheduleDefinition } from '../schedules/schedules.ts'
 import { readStatus, type ClusterStatus } from '../observe/status.ts'
 import type { StoreSource } from '../values/store-source.ts'
 import { StoredValues } from '../values/stored-values.ts'
-import { reviewOptions } from '../tasks/ignored-options.ts'
+import { commandOptions } from '../tasks/command-options.ts'
+import { withClosedErrors } from '../znodes/closed-errors.ts'
 
 /** A cluster that is used through an existing session. */
 export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tasks> {
@@ -78,6 +79,9 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     this.#caller = new Caller(this.source)
     this.#fleet = new FleetControl(zk, layout, logger)
     this.#trail = new AuditTrail(zk, layout, logger)
+    withClosedErrors(this, ['submit', 'status', 'scale', 'drain', 'undrain', 'declareDead', 'restart'])
+    withClosedErrors(this.schedules, ['set', 'list', 'runNow', 'pause', 'resume', 'remove'])
+    withClosedErrors(this.store, ['get', 'set', 'off', 'hold', 'keep'])
   }
 
   /** `encode` returns the line for an input. */
@@ -113,8 +117,7 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     await this.schedules.set(name, definition)
   }
 
-  async job<Output>(id: string): Promise<Job<Output>> {
-    this.assertOpen()
+  protected async findJob<Output>(id: string): Promise<Job<Output>> {
     const record = await new StoredJob(this.source, { jobId: id, taskCount: 0 }).record()
     return new AuditedJob(this.source, submittedJobOf(id, record), false)
   }
@@ -129,7 +132,7 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
   }
 
   async drain(name: string, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    reviewOptions('drain', options, { signal: true })
+    commandOptions('drain', options)
     const { signal } = options
     return this.#fleet.drain(name, signal)
   }
@@ -142,12 +145,12 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     await this.#fleet.declareDead(nodeId, (await this.status()).workers)
   }
 
-  restart(options: ClusterRestartOptions = {}): Promise<void> {
+  async restart(options: ClusterRestartOptions = {}): Promise<void> {
     return this.#fleet.restart(options)
   }
 
   async rotateSecret(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    reviewOptions('rotateSecret', options, { signal: true })
+    commandOptions('rotateSecret', options)
     const { signal } = options
     this.assertOpen()
     await orAborted(ensureCluster(this.zk, this.source.layout), signal)

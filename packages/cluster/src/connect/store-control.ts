@@ -1,4 +1,4 @@
-import { checkOptions, codeOf, isCount, orAborted, UsageError } from '@conclave/core'
+import { codeOf, isCount, orAborted, UsageError } from '@conclave/core'
 import { DEFAULT_STORE_HOLD_MS } from '@conclave/protocol'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { ensureWholeCluster } from '../znodes/access.ts'
@@ -15,6 +15,7 @@ import { NO_STORE, type StorePlace, type StoreSetting } from '../store/store-set
 import { checkedStoreUrl } from '../store/store-url.ts'
 import { storeInfoOf, type StoreInfo } from './store-info.ts'
 import { isWholeStore } from './whole-store.ts'
+import { commandOptions } from '../tasks/command-options.ts'
 
 const MAX_HOLD_MS = 36_525 * 86_400_000
 
@@ -63,12 +64,12 @@ export interface StoreControl {
 export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined): StoreControl {
   const { zk, layout, store, logger } = source
   const change = async (
-    action: string,
+    action: 'store.set' | 'store.off',
     details: { readonly url?: string },
     options: StoreChangeOptions,
     next: SettingChange,
   ): Promise<void> => {
-    checkOptions(action, options, { abandon: true, signal: true })
+    commandOptions(action, options)
     const { abandon = false, signal } = options
     if (typeof abandon !== 'boolean') throw new UsageError('abandon must be true or false')
     store.signal.throwIfAborted()
@@ -85,7 +86,7 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
   }
   return {
     async get(options = {}) {
-      checkOptions('store.get', options, { signal: true })
+      commandOptions('store.get', options)
       return storeInfoOf(source, options.signal)
     },
     async set(text, options = {}) {
@@ -102,7 +103,7 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
       })
     },
     async hold(options = {}) {
-      checkOptions('store.hold', options, { forMs: true, signal: true })
+      commandOptions('store.hold', options)
       const { forMs = DEFAULT_STORE_HOLD_MS, signal } = options
       if (typeof forMs !== 'number' || !(forMs >= 0 && forMs <= MAX_HOLD_MS))
         throw new UsageError('a hold must last between 0 and 100 years')
@@ -113,7 +114,7 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
       return untilMs
     },
     async keep(options = {}) {
-      checkOptions('store.keep', options, { forMs: true, maxBytes: true, signal: true })
+      commandOptions('store.keep', options)
       const { forMs, maxBytes, signal } = options
       if (forMs !== undefined && (typeof forMs !== 'number' || !(forMs >= 0 && forMs <= MAX_HOLD_MS)))
         throw new UsageError('unused objects must stay between 0 and 100 years')

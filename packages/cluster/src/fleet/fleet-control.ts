@@ -1,5 +1,5 @@
-import type { ZooKeeper } from '@conclave/client'
-import { deferred, orAborted, UsageError, type Logger } from '@conclave/core'
+import { ClientClosedError, type ZooKeeper } from '@conclave/client'
+import { deferred, UsageError, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import { AuditTrail } from '../audit/audit-trail.ts'
 import { nodeIdOf } from '../link/messages.ts'
@@ -10,9 +10,30 @@ import { decodeSettings, type FleetSettings, type FleetTarget } from '../znodes/
 import { FleetView } from './fleet-view.ts'
 import { restartFleet, type ClusterRestartOptions } from './restart-fleet.ts'
 import { isEmpty } from './shares.ts'
+import { untilWoken } from '../znodes/until-answered.ts'
 
 /** A sanity limit: a larger node count is probably a typo. */
 const MAX_NODES = 10_000
+
+/** Throws `UsageError`. */
+export function limitsOfTarget(target: number | FleetTarget | null): FleetTarget | null {
+  if (target === null) return null
+  const { min, max } = typeof target === 'object' ? target : { min: target, max: target }
+  for (const count of [min, max]) {
+    if (!Number.isInteger(count) || count < 1 || count > MAX_NODES)
+      throw new UsageError(`a cluster has 1 to ${MAX_NODES} nodes, not ${String(count)}`)
+  }
+  if (min > max) throw new UsageError(`the minimum ${min} is above the maximum ${max}`)
+  return { min, max }
+}
+
+/** Throws `UsageError`. */
+export function checkNodeName(command: 'drain' | 'declareDead', name: string): void {
+  if (typeof name === 'string' && name !== '') return
+  throw new UsageError(
+    command === 'drain' ? 'name the node or the host to drain' : 'name the worker that is dead',
+  )
+}
 
 /** Changes the settings of the fleet, for `Cluster`. */
 export class FleetControl {
@@ -29,21 +50,13 @@ export class FleetControl {
   }
 
   async scale(target: number | FleetTarget | null): Promise<void> {
-    const limits = typeof target === 'number' ? { min: target, max: target } : target
-    if (limits !== null) {
-      const { min, max } = limits
-      for (const count of [min, max]) {
-        if (!Number.isInteger(count) || count < 1 || count > MAX_NODES)
-          throw new UsageError(`a cluster has 1 to ${MAX_NODES} nodes, not ${count}`)
-      }
-      if (min > max) throw new UsageError(`the minimum ${min} is above the maximum ${max}`)
-    }
+    const limits = limitsOfTarget(target)
     await this.#update(settings => ({ ...settings, target: limits }))
     await this.#trail.record('nodes.scale', this.#layout.cluster, { min: limits?.min, max: limits?.max })
   }
 
   async drain(name: string, signal: AbortSignal | undefined): Promise<void> {
-    if (name === '') throw new UsageError('name the node or the host to drain')
+    checkNodeName('drain', name)
     await this.#update(({ drained, ...settings }) => ({
       ...settings,
       drained: [...new Set([...drained, name])],
@@ -51,12 +64,11 @@ export class FleetControl {
     await this.#trail.record('node.drain', name)
     const view = new FleetView(this.#zk, this.#layout)
     const emptied = deferred()
-    const off = this.#zk.on('state', ({ state }) => state === 'closed' && emptied.resolve())
     try {
       view.start(state => isEmpty(name, state) && emptied.resolve(), emptied.reject).catch(emptied.reject)
-      await orAborted(emptied.promise, signal)
+      await untilWoken(this.#zk, emptied, signal)
+      if (this.#zk.state === 'closed') throw new ClientClosedError()
     } finally {
-      off()
       void view.close()
     }
   }
@@ -80,7 +92,7 @@ export class FleetControl {
     workerId: string,
     workers: readonly { readonly nodeId: string; readonly unreachable?: string | undefined }[],
   ): Promise<void> {
-    if (typeof workerId !== 'string') throw new UsageError('name the worker that is dead')
+    checkNodeName('declareDead', workerId)
     const nodeId = nodeIdOf(workerId)
     const worker = workers.find(each => each.nodeId === nodeId)
     if (worker === undefined) throw new UsageError(`the cluster has no worker '${nodeId}'`)

@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import { checkOptions, orAborted, UsageError, uuid } from '@conclave/core'
+import { orAborted, UsageError, uuid } from '@conclave/core'
 import { SharedValue, TreeCache } from '@conclave/recipes'
 import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout, ClusterZnodes } from '../znodes/layout.ts'
@@ -13,6 +13,7 @@ import {
   type AgentRestartOptions,
 } from './restart-request.ts'
 import type { ListedAgent } from './shares.ts'
+import { commandOptions } from '../tasks/command-options.ts'
 
 /** The options of `Cluster.restart`. */
 export interface ClusterRestartOptions extends AgentRestartOptions {
@@ -27,7 +28,7 @@ export async function restartFleet(
   { zk, layout, onBegin }: ClusterZnodes & { readonly onBegin: () => Promise<void> },
   options: ClusterRestartOptions,
 ): Promise<void> {
-  checkOptions('restart', options, { host: true, onHost: true, trialMs: true, signal: true })
+  commandOptions('restart', options)
   const trialMs = trialOf(options)
   const agents = await chooseAgents(zk, layout, options)
   const id = uuid(zk.platform.random)

@@ -4,6 +4,7 @@ import type { ClusterLayout } from '../znodes/layout.ts'
 import { waitLending } from '../tasks/task-wait.ts'
 import { decodeJobRecord, isAboutJob, isOver } from './job-record.ts'
 import { bytesOf, readUsage, USAGE_STEP_BYTES } from './usage.ts'
+import { untilWoken } from '../znodes/until-answered.ts'
 
 /** ZooKeeper keeps all data in memory, so the jobs of a cluster have a size limit. */
 export const DEFAULT_BUDGET_BYTES = 256 * 1024 * 1024
@@ -38,7 +39,7 @@ export class Budget {
       if ((await this.#usedBytes({})) < budgetBytes) return
       // Read again with a watch: jobs may have been removed since the first read.
       if ((await this.#usedBytes({ watch })) < budgetBytes) return
-      await waitLending({}, signal, limit => orAborted(change.promise, limit))
+      await waitLending({}, signal, limit => untilWoken(this.#zk, change, limit))
     }
   }
 

@@ -5,6 +5,7 @@ import { MAX_VALUE_BYTES, SegmentBuilder } from '../znodes/segment.ts'
 import { encodeInput } from '../tasks/job-input.ts'
 import { decodeJobRecord } from './job-record.ts'
 import { JobUpload, type JobSpecification, type SubmissionContext } from './job-upload.ts'
+import { untilWoken } from '../znodes/until-answered.ts'
 
 export interface SubmittedJob {
   readonly jobId: string
@@ -62,7 +63,7 @@ async function claim(
     try {
       const { data } = await zk.getData(path, { watch: () => change.resolve(), signal })
       const record = decodeJobRecord(data, path)
-      if (record.state === 'uploading' || record.state === 'removing') await orAborted(change.promise, signal)
+      if (record.state === 'uploading' || record.state === 'removing') await untilWoken(zk, change, signal)
       else if (record.task === task)
         return { jobId, taskCount: record.taskCount, submittedAtMs: record.submittedAtMs }
       else
@@ -82,7 +83,7 @@ async function* abortable<T>(
   values: Iterable<T> | AsyncIterable<T>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<T> {
-  const source = Symbol.asyncIterator in values ? values[Symbol.asyncIterator]() : values[Symbol.iterator]()
+  const source = isAsync(values) ? values[Symbol.asyncIterator]() : values[Symbol.iterator]()
   let isOver = false
   try {
     for (;;) {
@@ -98,12 +99,26 @@ async function* abortable<T>(
   }
 }
 
+function isAsync(values: unknown): values is AsyncIterable<unknown> {
+  return Symbol.asyncIterator in Object(values)
+}
+
+/** Throws `UsageError`. */
+export function checkInputs(inputs: unknown): void {
+  if (!isAsync(inputs) && !(Symbol.iterator in Object(inputs)))
+    throw new UsageError('the inputs of a job must be a list, or another iterable')
+}
+
 function fitsIntoSegment(json: string): boolean {
   return json.length * 3 <= MAX_VALUE_BYTES || Buffer.byteLength(json) <= MAX_VALUE_BYTES
 }
 
+export function isJobId(jobId: string): boolean {
+  return jobId !== '' && !jobId.includes('/') && pathProblem(`/${jobId}`) === undefined
+}
+
 /** Throws `UsageError` if no job can have this id. */
 export function checkJobId(jobId: string): void {
-  if (jobId === '' || jobId.includes('/') || pathProblem(`/${jobId}`) !== undefined)
-    throw new UsageError(`'${jobId}' cannot be the id of a job`)
+  if (typeof jobId !== 'string' || !isJobId(jobId))
+    throw new UsageError(`'${String(jobId)}' cannot be the id of a job`)
 }

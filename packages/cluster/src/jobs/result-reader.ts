@@ -1,8 +1,8 @@
-import { ConclaveError, deferred, orAborted, type Deferred } from '@conclave/core'
+import { ConclaveError, deferred, type Deferred } from '@conclave/core'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ignoring } from '../znodes/ignoring.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { untilAnswered, untilWoken } from '../znodes/until-answered.ts'
 import { decodeJobRecord, isOver, type JobRecord } from './job-record.ts'
 import { ReadProgress } from './read-progress.ts'
 import { MISSING } from '../znodes/damage.ts'
@@ -58,7 +58,7 @@ export async function* followResults(
       if (succeeded < (record.end?.succeeded ?? 0)) throw new CorruptSegmentError(path, MISSING)
       return record
     } else {
-      await orAborted(change.promise, signal)
+      await untilWoken(zk, change, signal)
       hasWaited = true
       isExpected = true
     }

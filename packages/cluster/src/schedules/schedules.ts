@@ -137,13 +137,12 @@ export class Schedules {
    * count from this moment. Throws `UsageError`.
    */
   async set(name: string, definition: ScheduleDefinition): Promise<void> {
+    checkSchedule(name, definition)
     const { times, task, input = null, ...declaredOptions } = definition
-    checkByRules('schedule', declaredOptions, SCHEDULE_RULES)
     const { maxMissed = 1, ...rest } = declaredOptions
     const { timeZone = this.#defaultZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone, ...given } =
       rest
     const path = this.#pathOf(name)
-    checkTaskName(task)
     const parse = this.#parse
     if (parse === undefined) {
       throw new UsageError("cron expressions need the option 'cron': pass cron of the package conclave")
@@ -253,10 +252,8 @@ export class Schedules {
   }
 
   #pathOf(name: string): string {
-    const path = this.#layout.schedule(name)
-    const problem = name.includes('/') || name === '' ? 'it must be one word without /' : pathProblem(path)
-    if (problem !== undefined) throw new UsageError(`'${name}' cannot be the name of a schedule: ${problem}`)
-    return path
+    checkScheduleName(name)
+    return this.#layout.schedule(name)
   }
 
   #examine(name: string): Promise<Examined> {
@@ -289,6 +286,24 @@ export class Schedules {
       return true
     })
   }
+}
+
+/** Throws `UsageError`. */
+export function checkScheduleName(name: string): void {
+  const isWord = typeof name === 'string' && name !== '' && !name.includes('/')
+  const problem = isWord ? pathProblem(`/${name}`) : 'it must be one word without /'
+  if (problem !== undefined)
+    throw new UsageError(`'${String(name)}' cannot be the name of a schedule: ${problem}`)
+}
+
+/** Checks what needs no parser of cron expressions. Throws `UsageError`. */
+export function checkSchedule(name: string, definition: ScheduleDefinition): void {
+  const { times, task, input: _, ...options } = { ...definition }
+  checkByRules('schedule', options, SCHEDULE_RULES)
+  checkScheduleName(name)
+  checkTaskName(task)
+  if (typeof times !== 'string')
+    throw new UsageError("the times of a schedule must be a cron expression, such as '0 3 * * *'")
 }
 
 /** Throws the error of the failed operation instead of a `MultiError`, and `ScheduleNotFoundError` for a missing znode. */

@@ -18,6 +18,10 @@ const isPositive = (value: unknown): value is number => isCount(value) && value 
 
 /** For an option that its call checks itself, or passes on. */
 export const UNCHECKED: Rule = { isValid: () => true, mustBe: 'anything' }
+export const SIGNAL: Rule = {
+  isValid: value => value === null || typeof (value as AbortSignal).addEventListener === 'function',
+  mustBe: 'an AbortSignal, such as controller.signal',
+}
 export const FLAG: Rule = { isValid: value => typeof value === 'boolean', mustBe: 'true or false' }
 export const AMOUNT: Rule = { isValid: isPositive, mustBe: 'a whole number from 1' }
 export const DURATION: Rule = { isValid: isPositive, mustBe: 'a whole number of milliseconds from 1' }

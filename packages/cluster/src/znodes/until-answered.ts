@@ -1,5 +1,5 @@
 import { BadVersionError, isTransient, type ZooKeeper } from '@conclave/client'
-import { Backoff, orAborted, sleep, deferred } from '@conclave/core'
+import { Backoff, orAborted, sleep, deferred, type Deferred } from '@conclave/core'
 
 /**
  * Repeats an action until a server has answered it: after a lost reply, while no server can be reached, and if another
@@ -22,6 +22,21 @@ export async function untilAnswered<T>(
   }
 }
 
+/** Waits for a watch. A closed client fires none, so its close resolves `change` too, and the next request throws. */
+export async function untilWoken(
+  zk: ZooKeeper,
+  change: Deferred<void>,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if (zk.state === 'closed') return
+  const off = zk.on('state', ({ state }) => state === 'closed' && change.resolve())
+  try {
+    await orAborted(change.promise, signal)
+  } finally {
+    off()
+  }
+}
+
 /** Looks again after each change of these znodes, until `look` returns a value. It leaves no watcher behind. */
 export async function untilFound<T>(
   zk: ZooKeeper,
@@ -35,7 +50,7 @@ export async function untilFound<T>(
     for (; ; change = deferred()) {
       const found = await untilAnswered(zk, () => look(watch), signal)
       if (found !== undefined) return found
-      await orAborted(change.promise, signal)
+      await untilWoken(zk, change, signal)
     }
   } finally {
     for (const path of paths) zk.forgetWatcher(path, watch)

@@ -317,7 +317,10 @@ describe('leases - jobs and late limits', () => {
       story(async ({ world, queue, w, told }) => {
         const task = await queue.add('hang', null)
         await world.sleep(1_000)
-        if (when === 'links again') (w.cutOff(), w.breakTunnel())
+        if (when === 'links again') {
+          w.cutOff()
+          w.breakTunnel()
+        }
         await world.sleep(100)
         await queue.configure(LIMIT)
         w.reconnect()

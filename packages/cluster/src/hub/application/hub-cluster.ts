@@ -29,12 +29,14 @@ import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
 import { HubSchedules } from './hub-schedules.ts'
 import { sentInputs } from './job-inputs.ts'
+import { checkNodeName, limitsOfTarget } from '../../fleet/fleet-control.ts'
+import { commandOptions } from '../../tasks/command-options.ts'
 
 interface Abortable {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A cluster that is used through its hub. The hub checks the options that this class passes on. */
+/** A cluster that is used through its hub. It checks all arguments that may not survive the way to the hub. */
 export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tasks> {
   readonly schedules: Schedules
   readonly store: StoreControl
@@ -78,6 +80,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
 
   protected async callNode({ signal, ...request }: CallRequest): Promise<unknown> {
     const { task, timeoutMs, attempts } = request
+    const isSent = signal?.aborted !== true
     const mayRepeat = (): boolean => --request.attempts > 0
     try {
       return await limited(
@@ -93,6 +96,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
               mayRepeat,
             }),
             limit,
+            () => isSent,
           ),
       )
     } catch (error) {
@@ -111,7 +115,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     return this.schedules.set(name, definition)
   }
 
-  async job<Output>(id: string): Promise<Job<Output>> {
+  protected async findJob<Output>(id: string): Promise<Job<Output>> {
     return new HubJob(this.#hub, submittedJobOf(id, await this.#requests.ask('job.record', [id])), false)
   }
 
@@ -119,38 +123,45 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     return this.#requests.ask('status', [])
   }
 
-  scale(target: number | FleetTarget | null): Promise<void> {
-    return this.#requests.ask('scale', [target])
+  async scale(target: number | FleetTarget | null): Promise<void> {
+    return this.#requests.ask('scale', [limitsOfTarget(target)])
   }
 
-  drain(name: string, { signal, ...options }: Abortable = {}): Promise<void> {
+  async drain(name: string, given: Abortable = {}): Promise<void> {
+    const { signal, ...options } = commandOptions('drain', given)
+    checkNodeName('drain', name)
     return this.#requests.ask('drain', [name, options], { signal })
   }
 
   undrain(name: string): Promise<void> {
-    return this.#requests.ask('undrain', [name])
+    return this.#requests.ask('undrain', [String(name)])
   }
 
-  declareDead(nodeId: string): Promise<void> {
+  async declareDead(nodeId: string): Promise<void> {
+    checkNodeName('declareDead', nodeId)
     return this.#requests.ask('declareDead', [nodeId], RESUMED)
   }
 
-  restart({ signal, onHost, ...options }: ClusterRestartOptions = {}): Promise<void> {
+  async restart(given: ClusterRestartOptions = {}): Promise<void> {
+    const { signal, onHost, ...options } = commandOptions('restart', given)
     return this.#requests.ask('restart', [options], { ...ONCE, signal, onItem: onHost })
   }
 
-  rotateSecret({ signal, ...options }: Abortable = {}): Promise<void> {
+  async rotateSecret(given: Abortable = {}): Promise<void> {
+    const { signal, ...options } = commandOptions('rotateSecret', given)
     return this.#requests.ask('rotateSecret', [options], { signal })
   }
 
-  async backup(file: string, { signal, ...options }: BackupOptions = {}): Promise<BackupInfo> {
+  async backup(file: string, given: BackupOptions = {}): Promise<BackupInfo> {
+    const { signal, ...options } = commandOptions('backup', given)
     const { receiveBackup } = await import('../../backup/back-up.ts')
     return receiveBackup(this.#source.platform, file, signal, onItem =>
       this.#requests.ask('backup', [options], { ...ONCE, signal, onItem }),
     )
   }
 
-  async restore(file: string, { signal, ...options }: RestoreOptions = {}): Promise<RestoreInfo> {
+  async restore(file: string, given: RestoreOptions = {}): Promise<RestoreInfo> {
+    const { signal, ...options } = commandOptions('restore', given)
     await checkBackup(file, { signal })
     return this.#requests.ask('restore', [options], {
       ...ONCE,
@@ -187,13 +198,19 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
 }
 
 function hubStore(requests: HubRequests): StoreControl {
-  const change = <Result>(
+  const change = async <Result>(
     command: Parameters<Procedures['store.change']>[0],
-    { signal, ...options }: Abortable = {},
+    given: Abortable = {},
     url?: string,
-  ): Promise<Result> => requests.ask('store.change', [command, options, url], { signal }) as Promise<Result>
+  ): Promise<Result> => {
+    const { signal, ...options } = commandOptions(`store.${command}`, given)
+    return (await requests.ask('store.change', [command, options, url], { signal })) as Result
+  }
   return {
-    get: ({ signal, ...options } = {}) => requests.ask('store.get', [options], { signal }),
+    async get(given = {}) {
+      const { signal, ...options } = commandOptions('store.get', given)
+      return requests.ask('store.get', [options], { signal })
+    },
     set: (url, options) => change('set', options, url),
     off: options => change('off', options),
     hold: options => change('hold', options),

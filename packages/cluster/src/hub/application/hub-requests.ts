@@ -1,6 +1,7 @@
 import { hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
 import {
   Backoff,
+  ClosedError,
   codeOf,
   ConclaveError,
   currentActor,
@@ -126,6 +127,11 @@ export class HubRequests {
           deadline = clock.setTimer(this.outageMs, onLate)
         }
       }
+    } catch (error) {
+      const isUnderWay = id !== undefined && (exchange?.hasConnected === true || outcome === 'unknown')
+      throw isUnderWay && error instanceof ClosedError
+        ? new ClosedError('the connection to the cluster', 'unknown')
+        : error
     } finally {
       deadline?.cancel()
       this.#open.delete(ending)

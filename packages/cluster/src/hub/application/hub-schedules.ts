@@ -1,4 +1,6 @@
 import {
+  checkSchedule,
+  checkScheduleName,
   Schedules,
   type ScheduleDefinition,
   type ScheduleInfo,
@@ -19,6 +21,7 @@ export class HubSchedules extends Schedules {
   }
 
   override async set(name: string, definition: ScheduleDefinition): Promise<void> {
+    checkSchedule(name, definition)
     const input = decodeValue(encodeInput(definition.input ?? null, 0, definition.encoding))
     const { timeZone } = new Intl.DateTimeFormat().resolvedOptions()
     await this.#requests.ask('schedules.set', [name, { ...definition, input }, timeZone])
@@ -29,18 +32,22 @@ export class HubSchedules extends Schedules {
   }
 
   override async runNow(name: string): Promise<ScheduleRun> {
+    checkScheduleName(name)
     return (await this.#requests.ask('schedules.change', ['runNow', name], RESUMED)) as ScheduleRun
   }
 
   override async pause(name: string): Promise<void> {
+    checkScheduleName(name)
     await this.#requests.ask('schedules.change', ['pause', name])
   }
 
   override async resume(name: string): Promise<void> {
+    checkScheduleName(name)
     await this.#requests.ask('schedules.change', ['resume', name])
   }
 
   override async remove(name: string): Promise<void> {
+    checkScheduleName(name)
     await this.#requests.ask('schedules.change', ['remove', name], RESUMED)
   }
 }

@@ -1,6 +1,6 @@
 import { currentActor, orAborted, silentLogger, sleep, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import { checkByRules, FLAG, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
+import { checkByRules, FLAG, SIGNAL, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
 import type { BulkAction, Removal } from '../model/control.ts'
 import { bulkSteps, type Ask, type BulkPlan } from '../model/bulk-steps.ts'
@@ -38,14 +38,14 @@ export type EndWaitsOptions = WaitOptions & { readonly key?: string | undefined 
 const END_WAITS_RULES: Rules<EndWaitsOptions> = {
   key: QUEUED_TASK_RULES.key,
   timeoutMs: UNCHECKED,
-  signal: UNCHECKED,
+  signal: SIGNAL,
 }
 const POSTPONED: TaskQuery = {
   state: 'delayed',
   errorPattern: 'RetryLaterError: the task asks to run again in # ms',
 }
 
-const BULK_RULES: Rules<BulkOptions> = { dryRun: FLAG, timeoutMs: UNCHECKED, signal: UNCHECKED }
+const BULK_RULES: Rules<BulkOptions> = { dryRun: FLAG, timeoutMs: UNCHECKED, signal: SIGNAL }
 const SPREAD_RULES: Rules<SpreadOptions> = { ...BULK_RULES, spreadMs: QUEUED_TASK_RULES.delayMs }
 const FILTER_RULES = Object.fromEntries(Object.keys(FILTER_OPTIONS).map(name => [name, UNCHECKED]))
 const METHODS = {

@@ -224,6 +224,8 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
     reviewOptions('configure', options, { signal: true })
+    if (changes === null || ['undefined', 'function', 'symbol'].includes(typeof changes))
+      throw new UsageError('configure needs an object of settings')
     for (const [name, value] of Object.entries(changes)) {
       if (!Object.hasOwn(SETTING_RULES, name))
         throw unknownOptionError('configure', name, Object.keys(SETTING_RULES))

@@ -211,6 +211,7 @@ export class QueueConnection {
 
   /** Whether any process has used a queue of this cluster. Asking that creates nothing. */
   async hasQueues(): Promise<boolean> {
+    this.assertOpen()
     return this.#leader !== undefined || this.source.route.hasQueues()
   }
 

@@ -1,6 +1,6 @@
 import { currentActor, orAborted, sleep, UsageError, uuid } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import { checkByRules, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
+import { checkByRules, SIGNAL, UNCHECKED, type Rules } from '../../tasks/option-rules.ts'
 import { kindOf, QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
 import { startMsOf } from '../../tasks/start-time.ts'
 import { formatTaskId } from '../../tasks/task-id.ts'
@@ -51,7 +51,7 @@ const RETRY_RULES: Rules<RetryTaskOptions> = {
   encoding,
   input: UNCHECKED,
   timeoutMs: UNCHECKED,
-  signal: UNCHECKED,
+  signal: SIGNAL,
 }
 /** A new leader needs up to two seconds to learn which tasks the workers have. */
 const ASK_AGAIN_MS = 100

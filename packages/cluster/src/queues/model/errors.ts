@@ -114,7 +114,7 @@ export class InvalidInputError extends ConclaveError {
   }
 }
 
-/** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. */
+/** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */
 export function answerLost(doubt: string): ConclaveError {
   return new ConclaveError(`the answer was lost with a leader or a connection, so it is unknown ${doubt}`, {
     code: 'ANSWER_LOST',
