@@ -144,7 +144,10 @@ export interface Cluster<Tasks = AnyTaskModule> {
   observeLeader(signal?: AbortSignal): AsyncIterableIterator<LeaderInfo | null>
   /** Follows the nodes and jobs, with live figures from each node. Close the observer after use. */
   observe(): Promise<ClusterObserver>
-  /** Closes the workers first. Their running tasks have `timeoutMs` to finish, by default 10,000, and then return to their queues. */
+  /**
+   * Closes the workers first. Their running tasks have `timeoutMs` to finish, by default 10,000. Then they return to their
+   * queues or fail, as with `QueueWorker.close`.
+   */
   close(options?: CloseWorkerOptions | boolean): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }

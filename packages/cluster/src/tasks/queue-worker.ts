@@ -104,7 +104,8 @@ export interface QueueWorker {
   ): () => void
   /**
    * Takes no more tasks, and resolves when the running ones have finished and are recorded. After `timeoutMs`, their signals
-   * abort, and they return to the queue without losing an attempt. Default: no limit. `true` means `{ timeoutMs: 0 }`.
+   * abort, and they return to the queue without losing an attempt. A task with `attempts: 1` fails with `WorkerLostError`
+   * instead, unless `maxLosses` allows the loss. Default: no limit. `true` means `{ timeoutMs: 0 }`.
    * Inside a handler, it waits only for the other handlers.
    */
   close(options?: CloseWorkerOptions | boolean): Promise<void>
