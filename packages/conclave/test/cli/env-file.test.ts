@@ -21,6 +21,16 @@ test.each([
   ['a URL', 'FIRST=s3://b/p?region=x&a=$b==', 's3://b/p?region=x&a=$b=='],
   ['JSON', 'FIRST={"a": "b"}', '{"a": "b"}'],
   ['a path of Windows', "\uFEFFFIRST='C:\\new'\r", 'C:\\new'],
+  ['a login of Windows', 'FIRST="CORP\\robert"', 'CORP\\robert'],
+  ['a share of Windows', 'FIRST="\\\\host\\reports\\temp"', '\\\\host\\reports\\temp'],
+  ['a folder before another quote', 'FIRST="C:\\dir\\"\nCOLOR="#fff"', 'C:\\dir\\'],
+  ['escaped line ends', 'FIRST="a\\r\\nb\\nc"', 'a\r\nb\nc'],
+  ['escaped quotes', 'FIRST="a \\"#b\\" c"', 'a \\"#b\\" c'],
+  ['quoted JSON', 'FIRST="{"a": "b"}" # note', '{"a": "b"}'],
+  ['a quoted program', 'FIRST="C:\\new #1\\run.exe" -v', '"C:\\new #1\\run.exe" -v'],
+  ['a semicolon behind the quotes', "FIRST='a';", 'a'],
+  ['a colon for the sign', 'FIRST: a=b', 'a=b'],
+  ['a heading as the last line', 'FIRST=a\nMail:', 'a'],
   ['a key of several lines', 'FIRST="a\r\nb=\\nc"', 'a\nb=\nc'],
 ])('--env-file - reads %s, and the next variable', async (_, text, first) => {
   await using folder = temporaryFolder()
@@ -31,11 +41,14 @@ test.each([
   expect([process.env['FIRST'], process.env['SECOND']]).toEqual([first, 'secret'])
 })
 
-test.each(['Logging:Level', 'GRÖSSE', 'hosts[0]'])('--env-file - reads the name %s', async name => {
-  await using folder = temporaryFolder()
-  const path = join(folder.path, '.env')
-  writeFileSync(path, `export ${name}="a\nb+/c=="\n`)
-  vi.stubEnv(name, undefined)
-  envFileOption().parseArg!(path, [])
-  expect(process.env[name]).toBe('a\nb+/c==')
-})
+test.each(['Logging:Level', 'GRÖSSE', 'hosts[0]', 'Log Level'])(
+  '--env-file - reads the name %s',
+  async name => {
+    await using folder = temporaryFolder()
+    const path = join(folder.path, '.env')
+    writeFileSync(path, `export ${name}="a\nb+/c=="\n`)
+    vi.stubEnv(name, undefined)
+    envFileOption().parseArg!(path, [])
+    expect(process.env[name]).toBe('a\nb+/c==')
+  },
+)
