@@ -1,6 +1,7 @@
 import { checkOptions, UsageError, type Endpoint, type OptionNames } from '@conclave/core'
 import type { Acl, Stat } from '@conclave/protocol'
 import { Chroot } from './chroot.ts'
+import { checkedTarget } from './session/connect-setting.ts'
 import { parseConnectString } from './session/connect-string.ts'
 import type { ConnectionState, SessionInfo, StateChange } from './session/connection-state.ts'
 import { createProtected } from './helpers/create-protected.ts'
@@ -67,6 +68,7 @@ export class ZooKeeper extends Operations {
    * server refuses the credentials. A host provider that can never find servers rejects with `UsageError`.
    */
   static async connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<ZooKeeper> {
+    target = checkedTarget(target)
     const zk = new ZooKeeper(target, resolveOptions(options, target))
     reportSessions(zk.#session, target, options)
     await zk.#open()

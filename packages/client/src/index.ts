@@ -11,6 +11,7 @@ export {
 export * from './client.ts'
 export * from './session/ask-server.ts'
 export * from './session/close-session.ts'
+export * from './session/connect-setting.ts'
 export * from './session/connect-string.ts'
 export * from './session/connection-state.ts'
 export { protectedName } from './helpers/create-protected.ts'

@@ -2,7 +2,7 @@
 // `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
 
 import { availableParallelism, hostname } from 'node:os'
-import { hubOf, ZooKeeper } from '@conclave/client'
+import { checkedTarget, hubOf, ZooKeeper } from '@conclave/client'
 import {
   adaptLogger,
   checkOptions,
@@ -87,6 +87,7 @@ export class Agent {
 
   constructor(options: AgentOptions | CommandAgentOptions) {
     checkAgentOptions(options)
+    options = { ...options, connect: checkedTarget(options.connect) }
     this.#options = options
     this.#platform = { ...nodePlatform, ...options.platform }
     this.id = options.agentId ?? `${hostname()}-${process.pid}-${uuid(this.#platform.random).slice(0, 8)}`

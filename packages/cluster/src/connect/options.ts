@@ -1,4 +1,5 @@
 import {
+  checkedTarget,
   CREATOR_ALL_ACL,
   isHubUrl,
   OPEN_ACL,
@@ -119,15 +120,8 @@ export function resolveConnection(
   others: readonly string[] = [],
 ): ResolvedConnection {
   rejectUnknown(options, [...CONNECTION_OPTIONS, ...others])
-  const {
-    connect,
-    cluster = defaultCluster(connect),
-    cron,
-    openS3,
-    storeFolder,
-    valueStore,
-    signal,
-  } = options
+  const connect = checkedTarget(options.connect)
+  const { cluster = defaultCluster(connect), cron, openS3, storeFolder, valueStore, signal } = options
   const { outageMs = isHubUrl(connect) ? parseHubUrl(connect).outageMs : undefined } = options
   if (outageMs !== undefined && !(typeof outageMs === 'number' && outageMs >= 1 && outageMs <= MAX_TIMER_MS))
     throw new UsageError(

@@ -1,12 +1,14 @@
 import { report } from './terminal/report.ts'
-import { makeProgram } from './program.ts'
+import { commandsBelow, makeProgram } from './program.ts'
 import { checkArguments } from './input/check-arguments.ts'
+import { unquoteVariables } from './input/variables.ts'
 
 /** The command line. Resolves to the exit code; every error has been reported by then. */
 export async function main(argv: readonly string[]): Promise<number> {
   const program = makeProgram()
   try {
     checkArguments(argv.slice(2))
+    unquoteVariables([program, ...commandsBelow(program)])
     await program.parseAsync(argv)
     return 0
   } catch (error) {

@@ -141,7 +141,11 @@ function reportErrorsInOneLine(command: Command): void {
   command.configureOutput({
     outputError(text, write) {
       const sentence = forOneLine(
-        sentenceOf(text.replace(/^error: /, '').replace(/conclave:\/\/[^\s']*/gi, withoutSecret)),
+        sentenceOf(
+          text
+            .replace(/^error: /, '')
+            .replace(/conclave:\/\/[^\s']*|[^\s']*@[^\s']*[?&]key=[^\s']*/gi, withoutSecret),
+        ),
       )
       const hint = /[.)]$/.test(sentence) ? '' : `: see '${fullNameOf(command)} --help'`
       if (logsJson()) sayAt('error', `${sentence}${hint}`, { code: 'USAGE' })

@@ -1,38 +1,31 @@
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
-import {
-  adaptLogger,
-  agentVariable,
-  consoleLogger,
-  definedOf,
-  type LevelLogger,
-  type Logger,
-} from '@conclave/core'
+import { adaptLogger, consoleLogger, definedOf, type LevelLogger, type Logger } from '@conclave/core'
 import { builtModule } from './built-module.ts'
-import { readClientConfig, type ClientConfig } from './client-config.ts'
 import { cron as parseCron } from './cron.ts'
 import { defaultDataFolder } from '../servers/default-data-folder.ts'
 import { defaultStoreOf } from '../servers/default-store.ts'
 import { EmbeddedEngine } from '../servers/embedded-engine.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 import { openS3 } from './s3/open-s3.ts'
+import { checkedConnect, connectionOfEnvironment } from './settings.ts'
 
 const SCHEME = 'embedded:'
 const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtModule('library/cron') })
 
 /**
  * Resolves a connect string. `embedded:DIR` is the embedded server on that folder, relative to the working directory.
- * The default is the hub in `CONCLAVE_CONNECT`, the servers of this process's agent, or else the embedded server on the project's own folder
- * (`defaultDataFolder`). The client handles every other target.
+ * The default is what the environment names, or else the embedded server on the project's own folder (`defaultDataFolder`).
+ * The client handles every other target. Throws `UsageError`.
  */
 export function resolveTarget(connect?: ConnectTarget): ConnectTarget {
-  // Programs of earlier releases ignore other values of this variable, unless an agent has set it.
-  const variable = process.env['CONCLAVE_CONNECT']
-  connect ??= client.isHubUrl(variable) ? variable : agentVariable('CONCLAVE_CONNECT')
+  connect ??= connectionOfEnvironment().connect
   if (connect === undefined && process.env['NODE_ENV'] === 'production') warnOfPrivateServer()
   if (connect === undefined) return new EmbeddedEngine(defaultDataFolder())
-  if (typeof connect !== 'string' || !connect.startsWith(SCHEME)) return connect
+  if (typeof connect !== 'string') return connect
+  connect = checkedConnect(connect)
+  if (!connect.startsWith(SCHEME)) return connect
   const folder = connect.slice(SCHEME.length)
   return new EmbeddedEngine(folder === '' ? defaultDataFolder() : folder)
 }
@@ -49,21 +42,14 @@ function warnOfPrivateServer(): void {
   )
 }
 
-/** A copy that names no servers also takes the credentials and the session timeout of its agent. */
-function withAgentDefaults<Options extends object>(
+/** A program that names no servers also takes the credentials and the session timeout from its environment. */
+function withEnvironment<Options extends object>(
   connect: ConnectTarget | undefined,
   options: Options,
 ): Options {
   if (connect !== undefined) return options
-  const file = agentVariable('CONCLAVE_CLIENT_CONFIG')
-  const { connect: _, ...config }: ClientConfig = file === undefined ? {} : readClientConfig(file)
-  const timeoutMs = /^(\d+)ms$/.exec(agentVariable('CONCLAVE_SESSION_TIMEOUT') ?? '')?.[1]
-  return {
-    ...options,
-    ...config,
-    ...(timeoutMs && { sessionTimeoutMs: Number(timeoutMs) }),
-    ...definedOf(options),
-  }
+  const { connect: _, ...settings } = connectionOfEnvironment()
+  return { ...options, ...settings, ...definedOf(options) }
 }
 
 /** What this package adds to the options of a connection. */
@@ -83,8 +69,8 @@ export type ZooKeeper = client.ZooKeeper
  * @class
  */
 export const ZooKeeper: DefaultConnect & typeof client.ZooKeeper = Object.assign(aliasOf(client.ZooKeeper), {
-  connect: (target?: ConnectTarget, options: WithAnyLogger<ConnectOptions> = {}) =>
-    client.ZooKeeper.connect(resolveTarget(target), withAgentDefaults(target, withLogger(options))),
+  connect: async (target?: ConnectTarget, options: WithAnyLogger<ConnectOptions> = {}) =>
+    client.ZooKeeper.connect(resolveTarget(target), withEnvironment(target, withLogger(options))),
 })
 
 /** Returns a class with the same instances, whose static members can differ. A subclass would have other instances. */
@@ -99,8 +85,8 @@ function aliasOf(
 
 interface DefaultConnect {
   /**
-   * Opens a session on ZooKeeper servers, on `embedded:DIR`, or by default on the project's embedded server. Under
-   * `conclave up`, the default is the servers and the credentials of that command. Rejects with
+   * Opens a session on ZooKeeper servers, on a hub, or on `embedded:DIR`. The default is `CONCLAVE_CONNECT`, or else the
+   * project's embedded server. Under `conclave up`, it is the servers and the credentials of that command. Rejects with
    * `ConnectionLossError` if no server answers within `establishTimeoutMs`, and with `AuthFailedError` if the server refuses
    * the credentials.
    *
@@ -114,13 +100,13 @@ interface DefaultConnect {
 
 /**
  * Makes this process a node of a cluster. Resolves when the node has joined. Task modules may be TypeScript. `connect` may
- * be `embedded:DIR`, and defaults to the project's embedded server. Throws `UsageError`, `TaskModuleError`, and the
- * client's errors if no server can be reached.
+ * be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`, or else to the project's embedded server. Throws `UsageError`,
+ * `TaskModuleError`, and the client's errors if no server can be reached.
  *
  * @example
  * const node = await joinCluster({ tasks: new URL('./tasks.js', import.meta.url), closeOnSignal: true })
  */
-export function joinCluster<Tasks = cluster.AnyTaskModule>(
+export async function joinCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>>,
 ): Promise<cluster.ClusterNode<Tasks>> {
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
@@ -129,7 +115,7 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
   return cluster.joinCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withAgentDefaults(options.connect, withLogger(options)),
+    ...withEnvironment(options.connect, withLogger(options)),
     tasks,
     connect,
     threadImports: [...loaders, ...(options.threadImports ?? [])],
@@ -137,33 +123,34 @@ export function joinCluster<Tasks = cluster.AnyTaskModule>(
 }
 
 /**
- * Connects to a cluster without becoming a node of it. `connect` may be `embedded:DIR`, and defaults to the project's
- * embedded server.
+ * Connects to a cluster without becoming a node of it. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`,
+ * or else to the project's embedded server.
  *
  * @example
  * await using cluster = await connectCluster({ connect: 'zk1:2181,zk2:2181,zk3:2181', cluster: 'shop' })
  * await cluster.queue('mails').add('welcome', 'ada@example.com')
  */
-export function connectCluster<Tasks = cluster.AnyTaskModule>(
+export async function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
 ): Promise<cluster.Cluster<Tasks>> {
   const connect = resolveTarget(options.connect)
   return cluster.connectCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withAgentDefaults(options.connect, withLogger(options)),
+    ...withEnvironment(options.connect, withLogger(options)),
     connect,
   })
 }
 
 /**
  * Starts an agent, which keeps `nodes` copies of `command` or `program` alive on this host. Resolves when the agent is
- * registered in the cluster. `connect` may be `embedded:DIR`, and defaults to the project's embedded server.
+ * registered in the cluster. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`, or else to the project's
+ * embedded server.
  *
  * @example
  * const agent = await startAgent({ connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
  */
-export function startAgent(
+export async function startAgent(
   options:
     | WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>
     | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>,
@@ -173,7 +160,12 @@ export function startAgent(
     ...(connect instanceof EmbeddedEngine && { CONCLAVE_CONNECT: SCHEME + connect.folder }),
     ...options.env,
   }
-  return cluster.startAgent({ ...options, logger: withLogger(options).logger, connect, env })
+  return cluster.startAgent({
+    ...withEnvironment(options.connect, options),
+    logger: withLogger(options).logger,
+    connect,
+    env,
+  })
 }
 
 /** The same options, whose `logger` may also be a logger of pino. */

@@ -1,7 +1,13 @@
-import { isHubUrl, parseConnectString, parseHubUrl } from '@conclave/client'
 import { Option, type Command } from 'commander'
-import { definedOf } from '@conclave/core'
+import { definedOf, expandHome } from '@conclave/core'
 import { readClientConfig, type ClientConfig } from '../../library/client-config.ts'
+import {
+  checkedConnect,
+  CLIENT_CONFIG_VARIABLE,
+  CONNECT_VARIABLE,
+  SESSION_TIMEOUT_VARIABLE,
+  variable,
+} from '../../library/settings.ts'
 import { positiveDuration } from './quantities.ts'
 
 // The options of every command that connects to servers.
@@ -36,35 +42,38 @@ export function addConnectionOptions(
         // Commander does not show a default of `undefined`.
         `${servers}: 'zk1:2181,zk2:2181/chroot', the conclave:// URL of a hub, or 'embedded:DIR' for the embedded server on a folder (default: ${otherwise})`,
       )
-        .env('CONCLAVE_CONNECT')
+        .env(CONNECT_VARIABLE)
         .argParser(checkServers),
     )
     .addOption(
       new Option(
         '--client-config <file>',
         'a JSON file with credentials, TLS certificates, and defaults for --connect and --session-timeout',
-      ).env('CONCLAVE_CLIENT_CONFIG'),
+      ).env(CLIENT_CONFIG_VARIABLE),
     )
     .addOption(
       new Option(
         '--session-timeout <duration>',
         'how long the servers wait for a silent process before they count it as dead',
       )
-        .env('CONCLAVE_SESSION_TIMEOUT')
+        .env(SESSION_TIMEOUT_VARIABLE)
         .argParser(positiveDuration),
     )
 }
 
 /** Returns the connect string. Throws `UsageError` if it is invalid. */
 export function checkServers(connect: string): string {
-  if (isHubUrl(connect)) parseHubUrl(connect)
-  else if (!/^(?:embedded:|dns-srv:\/\/)/.test(connect)) parseConnectString(connect)
-  return connect
+  return checkedConnect(connect, connect === process.env[CONNECT_VARIABLE] ? CONNECT_VARIABLE : undefined)
 }
 
 /** What to connect to, and how. An option wins over the environment, which wins over the file. */
 export function connectionOf({ connect, sessionTimeout, clientConfig }: ConnectionValues): ClientConfig {
+  const inherited = variable(CLIENT_CONFIG_VARIABLE)
   return {
+    // Without servers, the library would read the file that --client-config has replaced.
+    ...(inherited &&
+      clientConfig !== undefined &&
+      clientConfig !== expandHome(inherited) && { connect: 'embedded:' }),
     ...(clientConfig === undefined ? {} : readClientConfig(clientConfig)),
     ...definedOf({ connect, sessionTimeoutMs: sessionTimeout }),
   }

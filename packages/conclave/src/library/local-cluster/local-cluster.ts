@@ -11,13 +11,19 @@ import { builtModule } from '../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'
+import {
+  CLIENT_CONFIG_VARIABLE,
+  connectionOfEnvironment,
+  connectOfEnvironment,
+  variable,
+} from '../settings.ts'
 import type { NodeExports } from './node-exports.ts'
 import type { NodeArguments } from './node-main.ts'
 
 export interface LocalClusterOptions extends NodeExports {
   /** How many nodes to keep alive on this machine. Default 4. */
   readonly nodes?: number | undefined
-  /** Default: the embedded server on `dataDir`. */
+  /** Default: the embedded server on `dataDir` if that is set, or else `CONCLAVE_CONNECT`, or else the project's embedded server. */
   readonly connect?: string | undefined
   /** The folder of the embedded server. Default: the project's own (`defaultDataFolder`). Not with `connect`. */
   readonly dataDir?: string | undefined
@@ -138,9 +144,12 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
   if (options.connect !== undefined && options.dataDir !== undefined) {
     throw new UsageError('`connect` names the servers and `dataDir` starts one: pass only one of them')
   }
-  const clientConfig = options.clientConfig === undefined ? undefined : folder.locate(options.clientConfig)
-  const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
-  const servers = options.dataDir === undefined ? config.connect : undefined
+  const isPlaced = (options.connect ?? options.dataDir) !== undefined
+  const file = options.clientConfig ?? (isPlaced ? undefined : variable(CLIENT_CONFIG_VARIABLE) || undefined)
+  const clientConfig = file === undefined ? undefined : folder.locate(file)
+  const own = options.clientConfig === undefined ? undefined : readClientConfig(clientConfig!)
+  const config = own ?? (isPlaced ? {} : connectionOfEnvironment())
+  const servers = isPlaced ? undefined : (config.connect ?? connectOfEnvironment())
   const target = resolveTarget(options.connect ?? servers ?? `embedded:${options.dataDir ?? ''}`)
   const connect = target instanceof EmbeddedEngine ? `embedded:${target.folder}` : (target as string)
   const cluster = options.cluster ?? 'default'

@@ -25,7 +25,7 @@ const MAX_LINE_CHARS = 4 * 1024 * 1024
 const MAX_STRANGERS = 128
 const MAX_FIRST_LINE_CHARS = 4_096
 
-/** Returns a variable that an agent has set for this process. Without an agent, the library reads no variables. @internal */
+/** Returns a variable that an agent has set for this process. @internal */
 export function agentVariable(name: `CONCLAVE_${string}`): string | undefined {
   return process.env[AGENT_LINK_VARIABLE] === undefined ? undefined : process.env[name] || undefined
 }

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { isHubUrl, parseConnectString } from '@conclave/client'
+import { isHubUrl, parseConnectSetting } from '@conclave/client'
 import { adaptLogger, nodeDisk, UsageError, type TlsSource } from '@conclave/core'
 import type { HubOptions } from '@conclave/hub'
 import { openS3 } from '../../../library/s3/open-s3.ts'
@@ -50,12 +50,12 @@ export async function withPeers(values: HubValues, options: Placed): Promise<Pla
 }
 
 /** Returns the options of a hub on servers that somebody else runs. Throws `UsageError`. */
-export function withServers(connect: string, tls: TlsSource | undefined, options: Placed): Placed {
+export function withServers(servers: string, tls: TlsSource | undefined, options: Placed): Placed {
+  const connect = parseConnectSetting(servers)
   if (isHubUrl(connect) || connect.startsWith('embedded:') || connect.replace(/\/$/, '').includes('/'))
     throw new UsageError(
       '--connect of a hub needs ZooKeeper servers without a chroot, as in zk1:2181,zk2:2181,zk3:2181',
     )
-  parseConnectString(connect)
   if (new PeerFolder(options.dataDir).data !== 'none')
     throw new UsageError(
       `--connect would ignore the cluster in ${options.dataDir}: name another folder, and move the cluster with a backup`,

@@ -9,6 +9,7 @@ import { readClientConfig, type ClientConfig } from '../../../library/client-con
 import { cron } from '../../../library/cron.ts'
 import { logsJson } from '../../../library/json-log.ts'
 import { openS3 } from '../../../library/s3/open-s3.ts'
+import { variable } from '../../../library/settings.ts'
 import { defaultStoreOf } from '../../../servers/default-store.ts'
 import {
   checkServerFolder,
@@ -88,8 +89,8 @@ function commonOptionsOf(values: HubValues): HubOptions & { readonly port: numbe
     restore: restore || undefined,
     workerTimeoutMs: values.workerTimeout,
     presets: {
-      privateKey: process.env[KEY_VARIABLE] || undefined,
-      secrets: parsePresets(process.env[ACCESS_VARIABLE] ?? '', ACCESS_VARIABLE),
+      privateKey: variable(KEY_VARIABLE) || undefined,
+      secrets: parsePresets(variable(ACCESS_VARIABLE) ?? '', ACCESS_VARIABLE),
     },
     backups: backups
       ? {
@@ -102,7 +103,7 @@ function commonOptionsOf(values: HubValues): HubOptions & { readonly port: numbe
 }
 
 function platformPort(): number | undefined {
-  const text = process.env['PORT']
+  const text = variable('PORT')
   try {
     return text ? portNumber(text) : undefined
   } catch {

@@ -6,6 +6,7 @@ import { actingAs, currentActor, UsageError, type Endpoint } from '@conclave/cor
 import type { AccessRecord } from '@conclave/hub'
 import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
 import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
+import { checkServers } from '../../input/connection-options.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import type { HubValues } from './options.ts'
 
@@ -48,7 +49,8 @@ export async function withAccess(
   const [typed] = [command, command.parent!.parent!].filter(
     each => each.getOptionValueSource('connect') === 'cli',
   )
-  const url = (typed ?? (values.data === undefined ? command : undefined))?.opts<HubValues>().connect
+  const given = (typed ?? (values.data === undefined ? command : undefined))?.opts<HubValues>().connect
+  const url = given === undefined ? undefined : checkServers(given)
   if (url !== undefined && !isHubUrl(url))
     throw new UsageError('--connect needs a URL that begins with conclave://; name a folder with --data')
   const [hub, { auditDirectChange }] = await Promise.all([

@@ -93,6 +93,7 @@ async function runOnOwnCluster(options: RunJobOptions, output: LineWriter): Prom
   await using _lock = await lockOwnCluster(name)
   showNodeWarnings('brief')
   await using local = await startLocalCluster({
+    connect: 'embedded:',
     cluster: name,
     tasks: module,
     nodes,
