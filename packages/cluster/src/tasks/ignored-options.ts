@@ -1,12 +1,9 @@
-import { checkOptions, unknownOptionError } from '@conclave/core'
+import { checkOptions, unknownOptionError, warnOnce } from '@conclave/core'
 
 type Names = Readonly<Record<string, true>>
 
-/** A web service may pass the query of a request, so the names have no bound. */
-const MAX_WARNINGS = 100
 /** Programs pass one object with these fields to all their calls. The context of a step has `attempt` beside its `signal`. */
 const SHARED = ['signal', 'timeoutMs', 'attempt']
-const warned = new Set<string>()
 
 /** Throws like `checkOptions`, and warns of the fields that `checkOptions` lets pass. */
 export function reviewOptions(call: string, options: object, known: Names): void {
@@ -28,10 +25,4 @@ export function warnOfIgnored(
   for (const [name, value] of Object.entries(options))
     if (value !== undefined && known[name] !== true && !SHARED.includes(name))
       warnOnce(`an option is ignored: ${unknownOptionError(call, name, Object.keys(known)).message}`)
-}
-
-export function warnOnce(message: string): void {
-  if (warned.has(message) || warned.size === MAX_WARNINGS) return
-  warned.add(message)
-  process.emitWarning(message, 'ConclaveWarning')
 }

@@ -1,4 +1,4 @@
-import { isCount, UsageError } from '@conclave/core'
+import { isCount, UsageError, warnOnce } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { AMOUNT } from '../../tasks/option-rules.ts'
 import { within } from '../../znodes/within.ts'
@@ -18,7 +18,7 @@ import { continued, joinPages } from './list-pages.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, PageOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
-import { reviewOptions, warnOfIgnored, warnOnce } from '../../tasks/ignored-options.ts'
+import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
 
 // These functions throw `UsageError` and `NoQueueLeaderError`.
 

@@ -1,0 +1,14 @@
+import { silentLogger, type Logger } from '../logger.ts'
+
+/** A web service may pass the query of a request as options, so the messages have no bound. */
+const MAX_WARNINGS = 100
+const warned = new WeakMap<Logger, Set<string>>()
+
+/** Tells the programmer of a mistake once. Without a logger, this is a warning of the process. @internal */
+export function warnOnce(message: string, logger: Logger = silentLogger): void {
+  const messages = warned.get(logger) ?? new Set()
+  if (messages.has(message) || messages.size === MAX_WARNINGS) return
+  warned.set(logger, messages.add(message))
+  if (logger === silentLogger) process.emitWarning(message, 'ConclaveWarning')
+  else logger.log('warn', message)
+}
