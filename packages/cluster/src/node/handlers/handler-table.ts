@@ -39,6 +39,11 @@ export class HandlerTable implements HostedHandlers {
     return this.#names.handlers
   }
 
+  /** The functions as the program has passed them. */
+  get functions(): ReadonlyMap<string, unknown> {
+    return new Map([...this.#handlers].map(([name, { given, run }]) => [name, given ?? run]))
+  }
+
   /** The leader assigns only tasks that have a handler. A leader of 0.4.0 takes all text before a `#` for a module. */
   nameIn(wanted: WantedTask): string {
     return (

@@ -16,6 +16,7 @@ import { withoutOwnAttempt } from './inner-close.ts'
 import { channelFor } from './local-port.ts'
 import type { NodeCalls, StartedNode } from './node-calls.ts'
 import type { PortCalls } from './port-calls.ts'
+import { noticeRepeatedWork } from './repeated-work.ts'
 import { checkConcurrency, closeTimeoutOf, type ResolvedWork } from './work-options.ts'
 
 const EVENTS: readonly (keyof QueueWorkerEvents)[] = [
@@ -55,6 +56,7 @@ export class HandlerWorker implements QueueWorker {
   #concurrency: number
   #isPaused = false
   #closing: Promise<void> | undefined
+  #forgetWork: (() => void) | undefined
 
   constructor(options: HandlerWorkerOptions) {
     this.id = poolIdOf(options.nodeId, options.name)
@@ -87,6 +89,7 @@ export class HandlerWorker implements QueueWorker {
     const { port1: own, port2: port } = channelFor(this.#options.connection)
     const memory = new ThreadMemory().shared
     this.#port = own
+    this.#forgetWork = noticeRepeatedWork(this.#options)
     const spec = {
       name,
       queue,
@@ -162,6 +165,7 @@ export class HandlerWorker implements QueueWorker {
   /** Unlike `close`, it also waits for a handler that calls it. */
   async stop(timeoutMs: number): Promise<void> {
     const { node, name, onClosed } = this.#options
+    this.#forgetWork?.()
     // Another worker may have the name of a closed pool by now.
     if (this.#port === undefined) return this.#closing
     // A node that has failed has no pools left.
