@@ -5,6 +5,7 @@ import {
   silentLogger,
   tlsNetwork,
   UsageError,
+  warnOnce,
   type Logger,
   type Platform,
   type TlsSource,
@@ -160,6 +161,11 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
   if (!['boolean', 'function'].includes(typeof resolved.closeOnSignal)) {
     throw new UsageError('closeOnSignal must be true, false or a function')
   }
+  if (tls !== undefined && isHubUrl(target))
+    warnOnce(
+      'the option tls has no effect with a hub: the key in its URL secures the connection',
+      resolved.logger,
+    )
   const network = tls === undefined ? nodePlatform.network : tlsNetwork(tls)
   return {
     ...resolved,

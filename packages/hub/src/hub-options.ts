@@ -41,7 +41,7 @@ export interface HubOptions extends Pick<
   readonly dashboard?: Pick<GatewayOptions, 'host' | 'port' | 'tls'> | undefined
   /** The folder may be on S3. Default: no scheduled backups. */
   readonly backups?: (BackupRules & { readonly folder: string }) | undefined
-  /** A backup for the first start in this folder. Later starts ignore it. */
+  /** A backup for the first start in this folder. Later starts only warn of it. */
   readonly restore?: string | undefined
 }
 

@@ -17,7 +17,14 @@ import {
 } from '@conclave/core'
 import { startGateway, type Gateway } from '@conclave/gateway'
 import { NodeCache } from '@conclave/recipes'
-import { addSecret, endpointsOf, pinsOf, withPresets, type AccessRecord } from './access/access-record.ts'
+import {
+  addSecret,
+  endpointsOf,
+  pinsOf,
+  revokedPresets,
+  withPresets,
+  type AccessRecord,
+} from './access/access-record.ts'
 import { writeDashboardTokens } from './access/dashboard-tokens.ts'
 import { newSecret } from './access/secrets.ts'
 import { changeAccess, decodeAccess } from './access/stored-access.ts'
@@ -157,6 +164,8 @@ export class Hub {
       address = { host: host === '0.0.0.0' || host === '::' ? hostname() : host, port: this.endpoint.port },
     } = this.#settings
     this.#setAccess(await changeAccess(zk, record => ({ ...withPresets(record, presets), address, also })))
+    for (const preset of revokedPresets(this.access, presets))
+      logger.log('warn', `${preset} has no effect, because it is revoked`)
     const znode = new NodeCache(zk, HUB_ACCESS_PATH)
     const update = (): void => {
       try {

@@ -18,6 +18,12 @@ export async function lead(
     restore !== undefined && (await lacksKey())
       ? await fetchBackup(restore, bucketAccessOf(settings), signal)
       : undefined
+  // A container keeps its settings, so this must not end the start.
+  if (restore !== undefined && backup === undefined)
+    logger.log('warn', '--restore has no effect, because a hub has run on this data already', {
+      reason:
+        "to load the backup, start with an empty data folder, or use 'conclave restore' while the hub runs",
+    })
   const cluster = await chooseCluster(zk, backup && (await checkBackup(backup.file)).cluster, settings)
   const connection = { ...server.client, auth, sasl, cron, openS3, store, storeFolder, logger, cluster }
   const valuesFolder = fileOf(settings, 'values')

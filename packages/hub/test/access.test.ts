@@ -9,6 +9,7 @@ import {
   pinOfKey,
   pinsOf,
   prepareKey,
+  revokedPresets,
   revokeSecret,
   rotateKey,
   withPresets,
@@ -44,6 +45,10 @@ test('presets - follow the settings, but undo no revocation and no rotation', ()
   expect(withPresets(first, {})).toMatchObject({ key: first.key, secrets: [{ name: 'own' }] })
   const later = rotateKey(prepareKey(revokeSecret(first, 'app')))
   expect(withPresets(later, presets)).toEqual(later)
+  expect([first, later].map(record => revokedPresets(record, presets))).toEqual([
+    [],
+    ['the key in CONCLAVE_HUB_KEY', "the secret 'app' in CONCLAVE_HUB_ACCESS"],
+  ])
   expect(() => rotateKey(later)).toThrow('no next key')
   expect(() => pinOfKey(presets.privateKey.slice(0, -4))).toThrow('incomplete')
 })

@@ -20,6 +20,7 @@ import {
 } from '@conclave/core'
 import { PersistentNode, SharedValue } from '@conclave/recipes'
 import { sessionOptions } from '../connect/options.ts'
+import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
 import { FleetView } from '../fleet/fleet-view.ts'
 import {
   serveRestarts,
@@ -91,7 +92,9 @@ export class Agent {
     this.#options = options
     this.#platform = { ...nodePlatform, ...options.platform }
     this.id = options.agentId ?? `${hostname()}-${process.pid}-${uuid(this.#platform.random).slice(0, 8)}`
-    this.#logger = withFields(adaptLogger(options.logger), { agent: this.id })
+    const logger = adaptLogger(options.logger)
+    warnOfUnusedByAgent(options, logger)
+    this.#logger = withFields(logger, { agent: this.id })
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
     this.#ports = new CopyPorts(options.ports)
     this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)

@@ -14,6 +14,7 @@ import {
   MAX_TIMER_MS,
   nodePlatform,
   UsageError,
+  warnOnce,
   type Logger,
   type Platform,
 } from '@conclave/core'
@@ -121,7 +122,8 @@ export function resolveConnection(
 ): ResolvedConnection {
   rejectUnknown(options, [...CONNECTION_OPTIONS, ...others])
   const connect = checkedTarget(options.connect)
-  const { cluster = defaultCluster(connect), cron, openS3, storeFolder, valueStore, signal } = options
+  const logger = adaptLogger(options.logger)
+  const { cluster = defaultCluster(connect, logger), cron, openS3, storeFolder, valueStore, signal } = options
   const { outageMs = isHubUrl(connect) ? parseHubUrl(connect).outageMs : undefined } = options
   if (outageMs !== undefined && !(typeof outageMs === 'number' && outageMs >= 1 && outageMs <= MAX_TIMER_MS))
     throw new UsageError(
@@ -139,14 +141,17 @@ export function resolveConnection(
     openS3,
     storeFolder,
     valueStore,
-    logger: adaptLogger(options.logger),
+    logger,
     platform: { ...nodePlatform, ...options.platform },
     signal,
   }
 }
 
 /** The agent's cluster means nothing on other servers. */
-function defaultCluster(connect: ConnectTarget): string {
+function defaultCluster(connect: ConnectTarget, logger: Logger): string {
+  const named = process.env['CONCLAVE_CLUSTER'] || 'default'
+  if (named !== 'default' && agentVariable('CONCLAVE_CLUSTER') === undefined)
+    warnOnce('CONCLAVE_CLUSTER has no effect outside of an agent: pass the option cluster', logger)
   const isElsewhere =
     typeof connect === 'string' && connect !== (agentVariable('CONCLAVE_CONNECT') ?? connect)
   return (isElsewhere ? undefined : agentVariable('CONCLAVE_CLUSTER')) ?? 'default'

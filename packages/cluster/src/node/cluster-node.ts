@@ -14,6 +14,7 @@ export interface RoleChange {
 /** This process as a member of a cluster. */
 export interface ClusterNode<Tasks = AnyTaskModule> {
   readonly id: string
+  /** With a hub, this is always `worker`, and the node warns of that once. A `LeaderElection` works everywhere. */
   readonly role: NodeRole
   /** The address that leaders connect to. */
   readonly endpoint: Endpoint
@@ -29,7 +30,7 @@ export interface ClusterNode<Tasks = AnyTaskModule> {
   readonly zk: ZooKeeper
   /** The cluster, for calls and jobs of this process. It uses the session of the node. */
   readonly cluster: Cluster<Tasks>
-  /** Calls the listener at each change of role. Returns a function that removes the listener. */
+  /** Calls the listener at each change of role, so never with a hub. Returns a function that removes the listener. */
   on(name: 'role', listener: (change: RoleChange) => void): () => void
   /** Settles when the node has left the cluster. Rejects with the reason if the program did not call `close`. */
   readonly closed: Promise<void>

@@ -1,4 +1,5 @@
 import { isHubUrl } from '@conclave/client'
+import { warnOfUnusedWithHub } from '../connect/unused-options.ts'
 import type { HubConnection } from '../hub/application/hub-connection.ts'
 import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
@@ -12,7 +13,9 @@ import { resolveJoin, type JoinOptions, type ResolvedJoin } from './options.ts'
  * server can be reached.
  */
 export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): Promise<ClusterNode<Tasks>> {
-  return loadAndStartNode<Tasks>(resolveJoin(options))
+  const resolved = resolveJoin(options)
+  warnOfUnusedWithHub(options, resolved)
+  return loadAndStartNode<Tasks>(resolved)
 }
 
 /** A node is half of this package. A process that only adds tasks starts faster without it. */

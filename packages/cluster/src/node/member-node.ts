@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { shutdownOf, type ZooKeeper } from '@conclave/client'
+import { isHubUrl, shutdownOf, type ZooKeeper } from '@conclave/client'
 import {
   deferred,
   Lifecycle,
@@ -7,6 +7,7 @@ import {
   orAborted,
   serveProbes,
   TypedEmitter,
+  warnOnce,
   withFields,
   type Deferred,
   type Endpoint,
@@ -31,6 +32,9 @@ import type { PoolNode } from './handlers/handler-node.ts'
 import type { Pools } from './pools.ts'
 import { NodeHealth } from './node-health.ts'
 import type { JoinOptions, ResolvedJoin } from './options.ts'
+
+const FIXED_ROLE =
+  'with a hub, no node gets the role leader, and the event role never comes: use a LeaderElection to choose one process'
 
 export async function startMember<Tasks, Kind extends Membership<Tasks>>(
   resolved: ResolvedJoin,
@@ -98,6 +102,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   get role(): NodeRole {
+    this.#warnOfFixedRole()
     return this.membership.role
   }
 
@@ -146,7 +151,13 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   on(name: 'role', listener: (change: RoleChange) => void): () => void {
+    if (name === 'role') this.#warnOfFixedRole()
+    else warnOnce(`a node has no event '${String(name)}'; it has only role`, this.#options.logger)
     return this.#events.on(name, listener)
+  }
+
+  #warnOfFixedRole(): void {
+    if (isHubUrl(this.#options.connect)) warnOnce(FIXED_ROLE, this.#options.logger)
   }
 
   async start(): Promise<void> {
@@ -305,7 +316,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
 
   /** The agent closes this session when the process dies, so it must know the latest id and password. */
   #tellAgent(zk: ZooKeeper): void {
-    this.on('role', ({ role, fencingToken }) =>
+    this.#events.on('role', ({ role, fencingToken }) =>
       tellAgent({ type: 'role', nodeId: this.id, role, fencingToken: fencingToken?.toString() }),
     )
     this.#health.on('problem', () => tellAgent({ type: 'health', problem: this.healthProblem }))
@@ -337,7 +348,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
       queues: pools.descriptions,
       pid: process.pid,
       host: hostname(),
-      presence: { ...presence, isLeader: this.role === 'leader' || undefined },
+      presence: { ...presence, isLeader: this.membership.role === 'leader' || undefined },
     }
     const port = endpoint.port === 0 ? undefined : endpoint.port
     return { serviceName: WORKERS_SERVICE, id: nodeId, address: endpoint.host, port, payload }

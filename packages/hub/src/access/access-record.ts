@@ -47,6 +47,18 @@ export function withPresets(record: AccessRecord, { privateKey, secrets = [] }: 
   return { ...record, key: isNew ? certify(privateKey) : record.key, secrets: [...presets, ...own] }
 }
 
+/** Names what `withPresets` leaves out, because an operator has revoked it. @internal */
+export function revokedPresets({ revoked }: AccessRecord, { privateKey, secrets = [] }: Presets): string[] {
+  return [
+    ...(privateKey !== undefined && revoked.includes(pinOfKey(privateKey))
+      ? ['the key in CONCLAVE_HUB_KEY']
+      : []),
+    ...secrets
+      .filter(({ sha256 }) => revoked.includes(sha256))
+      .map(({ name }) => `the secret '${name}' in CONCLAVE_HUB_ACCESS`),
+  ]
+}
+
 /** Throws `UsageError`. @internal */
 export function addSecret(record: AccessRecord, grant: HubGrant, secret: string): AccessRecord {
   const problem = problemOfGrant(grant)

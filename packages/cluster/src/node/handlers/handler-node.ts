@@ -59,9 +59,9 @@ export class HandlerNode implements NodeCalls {
 
   async start({ lead = true, ...place }: NodeSettings): Promise<StartedNode> {
     const connection = await this.#options.connection(this.#application)
-    const { connect, platform } = connection
+    const { connect, platform, layout } = connection
     const node = await this.#options.startNode({
-      ...resolveJoin({ connect, platform, slots: 1, queues: {}, ...place }),
+      ...resolveJoin({ connect, cluster: layout.cluster, platform, slots: 1, queues: {}, ...place }),
       ...connection,
       application: {
         isLive: () => this.#pools.size === 0 || this.#hasPool(({ hasLostTasks }) => !hasLostTasks),

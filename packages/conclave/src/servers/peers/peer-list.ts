@@ -3,6 +3,9 @@ import { hostname, networkInterfaces } from 'node:os'
 import { formatEndpoint, isLoopback, nodeNetwork, parseList, UsageError, type Endpoint } from '@conclave/core'
 import type { EnsembleServer } from '../ensemble/zoo-cfg.ts'
 
+/** Hubs with peers share this secret. */
+export const SECRET_VARIABLE = 'CONCLAVE_HUB_SECRET'
+
 /** The distances of a hub's further ports from the port of applications. Only `client` stays on loopback. */
 const OFFSETS = { state: 10, quorum: 11, election: 12, node: 13, client: 14 } as const
 const PEER = /^(?:\[([\da-f:.]+)\]|([a-z\d][\w.-]*))(?::(\d{1,5}))?$/

@@ -1,8 +1,8 @@
 import { createECDH, createHash, createPrivateKey, hkdfSync, type KeyObject } from 'node:crypto'
 import { UsageError, weaknessOf } from '@conclave/core'
 import { createAuthority, crossSign, DAY_MS, issue, toPem } from '../ensemble/tls/certificates.ts'
+import { SECRET_VARIABLE } from './peer-list.ts'
 
-export const SECRET_VARIABLE = 'CONCLAVE_HUB_SECRET'
 /** A certificate lets everybody who sees it guess the secret offline. */
 const MIN_SECRET_CHARS = 32
 const CERTIFICATE_MS = 90 * DAY_MS

@@ -12,8 +12,7 @@ import {
   type NewerFormatError,
 } from '@conclave/core'
 import type { PeerState, Seen } from './founding.ts'
-import { listenHostOf, namesOf, portOf, type Peer } from './peer-list.ts'
-import { SECRET_VARIABLE } from './peer-secret.ts'
+import { listenHostOf, namesOf, portOf, SECRET_VARIABLE, type Peer } from './peer-list.ts'
 
 const ANSWER_MS = 2_000
 /** docs/reference/rules/formats.md lists the versions. Hubs of 0.5.0 neither send nor read this one. */

@@ -19,16 +19,18 @@ import {
 } from '../../../servers/embedded/folder.ts'
 import { lockData } from '../../../servers/embedded/lock.ts'
 import { accessOf, auditLogger } from '../../input/access-options.ts'
+import { variablesOf } from '../../input/variables.ts'
 import { aborted } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say, warn } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
+import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
 
 export async function serveHub(values: HubValues, command: Command, signal: AbortSignal): Promise<void> {
   // The folder's socket admits everybody who can open it, and backups contain the hub's key.
   process.umask(0o077)
-  const options = await optionsOf(values, auditLogger(command))
+  const options = await optionsOf(values, command)
   await using _lock = options.ensemble && (await lockFolder(options.dataDir))
   closeServerFolder(options.dataDir)
   await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
@@ -57,9 +59,12 @@ async function lockFolder(dataDir: string): Promise<AsyncDisposable> {
   return lockData(dataDir)
 }
 
-async function optionsOf(values: HubValues, logging: Pick<HubOptions, 'logger'>): Promise<HubOptions> {
+async function optionsOf(values: HubValues, command: Command): Promise<HubOptions> {
   const { peers, connect, self, memory, clientConfig } = values
-  const { auth, sasl, tls }: ClientConfig = clientConfig ? readClientConfig(clientConfig) : {}
+  const config: ClientConfig = clientConfig ? readClientConfig(clientConfig) : {}
+  const { auth, sasl, tls } = config
+  const logging = auditLogger(command)
+  unusedSettings({ values, config, env: process.env, flagVariables: variablesOf(command) }).forEach(warn)
   let options: HubOptions & { readonly port: number } = { ...commonOptionsOf(values), ...logging, auth, sasl }
   if (peers && connect) throw new UsageError('hubs with --peers run their own servers: leave out --connect')
   if (!peers && (self || memory)) throw new UsageError('--self and --memory need --peers')

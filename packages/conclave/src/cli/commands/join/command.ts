@@ -1,3 +1,4 @@
+import { isHubUrl } from '@conclave/client'
 import { orAborted } from '@conclave/core'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
@@ -95,7 +96,10 @@ async function join(options: JoinOptions, command: Command): Promise<void> {
     const term = fencingToken === undefined ? '' : ` (fencing token ${hex(fencingToken)})`
     say(`${node.id} is ${role === 'leader' ? 'the leader' : 'a worker'}${term}`)
   }
-  tell(node.role)
-  node.on('role', change => tell(change.role, change.fencingToken))
+  if (isHubUrl(connection.connect)) tell('worker')
+  else {
+    tell(node.role)
+    node.on('role', change => tell(change.role, change.fencingToken))
+  }
   await Promise.race([aborted(signal), node.closed])
 }

@@ -1,0 +1,50 @@
+// The same program runs with and without a hub. So an option that cannot work is no error, but a warning.
+
+import { isHubUrl } from '@conclave/client'
+import { warnOnce, type Logger } from '@conclave/core'
+import type { ResolvedConnection } from './options.ts'
+
+const LEADS = 'the hub always leads'
+const DIALS = 'this process opens no port for the cluster'
+const STORES = "the hub keeps all data; 'conclave store set' changes its store"
+
+/** Why each of these options has no effect with a hub. The client warns of `tls`. */
+const UNUSED_WITH_HUB: Readonly<Record<string, string>> = {
+  lead: LEADS,
+  priority: LEADS,
+  host: DIALS,
+  advertisedHost: DIALS,
+  port: DIALS,
+  store: STORES,
+  storeFolder: STORES,
+  valueStore: STORES,
+  valuesFolder: STORES,
+  cron: 'the hub reads the cron expressions',
+}
+
+/** An agent passes none of these to its copies. */
+const UNUSED_BY_AGENT = ['store', 'storeFolder', 'valueStore', 'cron']
+
+export function warnOfUnusedWithHub(
+  options: object,
+  { connect, logger }: Pick<ResolvedConnection, 'connect' | 'logger'>,
+): void {
+  if (!isHubUrl(connect)) return
+  for (const [name, reason] of Object.entries(UNUSED_WITH_HUB))
+    if (isWanted(options, name)) warnOnce(`the option ${name} has no effect with a hub: ${reason}`, logger)
+}
+
+export function warnOfUnusedByAgent(options: object, logger: Logger): void {
+  for (const name of UNUSED_BY_AGENT.filter(each => isWanted(options, each)))
+    warnOnce(`the option ${name} has no effect on an agent: pass it in the program of its copies`, logger)
+}
+
+/** `false`, 0 and the empty text ask for nothing. */
+function isWanted(options: object, name: string): boolean {
+  const option = (key: string): unknown => Reflect.get(options, key)
+  // The package `conclave` always passes its parser, which is also the hub's.
+  if (name === 'cron' && 'module' in Object(option('cron'))) return false
+  // The probes listen on this address.
+  if (name === 'host' && option('healthPort') !== undefined && !option('healthHost')) return false
+  return Boolean(option(name))
+}

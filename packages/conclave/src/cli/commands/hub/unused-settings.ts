@@ -1,0 +1,38 @@
+import { similarName } from '@conclave/core'
+import type { ClientConfig } from '../../../library/client-config.ts'
+import { SECRET_VARIABLE } from '../../../servers/peers/peer-list.ts'
+import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
+
+/** Kubernetes sets such variables for each service, and a service may be called `conclave-hub`. */
+const SERVICE_LINK = /_SERVICE_(?:HOST|PORT)|_PORT_\d/
+
+interface Given {
+  readonly values: HubValues
+  readonly config: ClientConfig
+  readonly env: NodeJS.ProcessEnv
+  /** The variables of the flags. */
+  readonly flagVariables: readonly string[]
+}
+
+/** Returns a sentence for each setting that this hub will not use. */
+export function unusedSettings({ values, config, env, flagVariables }: Given): string[] {
+  const known = [...flagVariables, KEY_VARIABLE, ACCESS_VARIABLE, SECRET_VARIABLE]
+  const unknown = Object.keys(env).filter(
+    name =>
+      name.startsWith('CONCLAVE_HUB_') &&
+      !known.includes(name) &&
+      !SERVICE_LINK.test(name) &&
+      !env[name]?.startsWith('tcp://'),
+  )
+  const sentences = unknown.map(name => {
+    const meant = name.startsWith('CONCLAVE_HUB_STORE') ? 'CONCLAVE_STORE_URL' : similarName(name, known)
+    return `${name} has no effect: ${meant === undefined ? 'a hub has no such setting' : `use ${meant}`}`
+  })
+  if (env[SECRET_VARIABLE] && !values.peers)
+    sentences.push(`${SECRET_VARIABLE} has no effect without --peers`)
+  if (config.tls !== undefined && !values.connect)
+    sentences.push('tls in --client-config has no effect without --connect')
+  for (const field of ['connect', 'sessionTimeoutMs'] as const)
+    if (config[field] !== undefined) sentences.push(`${field} in --client-config has no effect on a hub`)
+  return sentences
+}

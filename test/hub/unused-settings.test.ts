@@ -1,0 +1,111 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { eventually, temporaryFolder, TestProcess } from '@conclave/testing'
+import { startAgent } from 'conclave'
+import { expect, test } from 'vitest'
+import { start } from './support/command.ts'
+import { hubScene } from './support/scene.ts'
+
+function warnings() {
+  const messages: string[] = []
+  return { messages, logger: { log: (level, message) => void (level === 'warn' && messages.push(message)) } }
+}
+
+test('hub - each option that cannot work warns once, and the others do not', async () => {
+  await using scene = await hubScene()
+  const namesOf = async use => {
+    const { messages, logger } = warnings()
+    await use(logger)
+    return messages.map(message => /^the option (\w+) has no effect .*: ./.exec(message)?.[1] ?? message)
+  }
+  const { folder } = scene
+  const valueStore = { put: async () => {}, get: async () => undefined, delete: async () => {} }
+  const connection = { lead: true, store: folder, storeFolder: folder, valueStore, cron: () => {}, tls: {} }
+  expect(await namesOf(logger => scene.connect({ ...connection, logger }))).toEqual(Object.keys(connection))
+  const place = { host: '127.0.0.1', advertisedHost: '127.0.0.1', port: 1, valuesFolder: folder }
+  const node = { priority: 1, ...place }
+  expect(await namesOf(logger => scene.join({ ...node, logger }))).toEqual(Object.keys(node))
+  const work = options => async logger => {
+    const cluster = await scene.connect({ logger, lead: false })
+    for (const queue of ['a', 'b']) await cluster.queue(queue).work(String, options)
+  }
+  expect(await namesOf(work(place))).toEqual(Object.keys(place))
+  expect(await namesOf(work({ host: '127.0.0.1', healthPort: 0, port: 0 }))).toEqual([])
+  const agent = { connect: scene.url, nodes: 0, command: ['true'], store: folder }
+  expect(await namesOf(async logger => (await startAgent({ ...agent, logger })).close())).toEqual(['store'])
+})
+
+test('hub - a node says once that it never leads, but only to a program that asks', async () => {
+  await using scene = await hubScene()
+  for (const ask of [node => node.on('role', () => {}), node => node.role]) {
+    const { messages, logger } = warnings()
+    const node = await scene.join({ logger })
+    expect(messages).toEqual([])
+    ask(node)
+    ask(node)
+    expect(messages).toEqual([expect.stringMatching(/no node gets the role leader.*LeaderElection/)])
+  }
+})
+
+test('hot reload - work warns only if an open worker runs the same tasks with other code', async () => {
+  await using scene = await hubScene()
+  const { messages, logger } = warnings()
+  const cluster = await scene.connect({ logger })
+  const queue = cluster.queue('q')
+  const send = () => 'old'
+  const closing = (await queue.work({ send: () => 'closed' })).close()
+  await Promise.all([queue.work({ send }), queue.work({ send }), closing])
+  await queue.work({ print: () => 'another task' })
+  await queue.work({ send: () => 'other labels' }, { labels: ['gpu'] })
+  await cluster.queue('other').work(() => 'another queue')
+  expect(messages).toEqual([])
+  for (let reload = 0; reload < 2; reload++) await queue.work({ send: () => 'new' })
+  expect(messages).toEqual([expect.stringMatching(/queue 'q' already.*hot reload/)])
+  await (await scene.connect({ logger })).queue('other').work(() => 'a new connection')
+  expect(messages.slice(1)).toEqual([expect.stringContaining("queue 'other' already")])
+})
+
+test('hot reload - a program without a logger hears of it, also on the embedded server', async () => {
+  await using folder = temporaryFolder()
+  const program = `
+    import { connectCluster, EmbeddedEngine } from 'conclave'
+    const clusters = [await connectCluster(), await connectCluster()]
+    for (const cluster of clusters) await cluster.queue('q').work(() => {})
+    for (const cluster of clusters) await cluster.close()
+    await new EmbeddedEngine(${JSON.stringify(folder.path)}).stop()`
+  const child = new TestProcess(process.execPath, ['--input-type=module', '-e', program], {
+    env: { CONCLAVE_CONNECT: `embedded:${folder.path}`, CONCLAVE_CLUSTER: 'shop' },
+    cwd: import.meta.dirname,
+  })
+  expect((await child.ended).code).toBe(0)
+  expect(child.stderr.match(/(?<=ConclaveWarning: )[^:]*/g)).toEqual([
+    'CONCLAVE_CLUSTER has no effect outside of an agent',
+    expect.stringContaining("queue 'q' already"),
+  ])
+})
+
+test('hub - names the settings that it does not use, and still starts', async () => {
+  await using scene = await hubScene()
+  const [backup, config] = ['old.backup', 'client.json'].map(name => join(scene.folder, name))
+  await scene.hub.service.backup(backup!, {})
+  await scene.hub.close()
+  writeFileSync(config!, '{ "connect": "127.0.0.1:1" }')
+  await using hub = start(
+    ['hub', '--port', '0', '--data', join(scene.folder, 'data'), '--restore', backup!],
+    {
+      CONCLAVE_HUB_CLIENT_CONFIG: config,
+      CONCLAVE_HUB_BACKUP: 'saved',
+      CONCLAVE_HUB_STORE: 'store',
+      CONCLAVE_HUB_SECRET: 'hunter2',
+      CONCLAVE_HUB_SERVICE_HOST: '127.0.0.1',
+    },
+  )
+  await eventually(() => hub.stderr.includes('The hub serves'))
+  expect(hub.stderr.match(/(?<=^Warning: ).*(?:no effect).*/gm)).toEqual([
+    'CONCLAVE_HUB_BACKUP has no effect: use CONCLAVE_HUB_BACKUPS',
+    'CONCLAVE_HUB_STORE has no effect: use CONCLAVE_STORE_URL',
+    'CONCLAVE_HUB_SECRET has no effect without --peers',
+    'connect in --client-config has no effect on a hub',
+    expect.stringMatching(/^--restore has no effect.*empty data folder.*'conclave restore'/),
+  ])
+})
