@@ -7,7 +7,7 @@ export type ZnodeAct = 'read' | 'hold' | 'create' | 'write' | 'admin'
 /** Agents follow these. They say who runs, and contain no tasks, settings of the store or keys. */
 const SHOWN_TO_AGENTS = ['agents', 'election', 'fleet', 'plan', 'restart']
 
-/** Decides what a secret may do with a znode. The znodes of recipes are open, and those of the cluster are closed. */
+/** Decides what a secret may do with a znode. The znodes of recipes are open, and those of the cluster are closed. @internal */
 export function mayUse(grant: HubGrant, cluster: string, act: ZnodeAct, path: string): boolean {
   if (grant.scope === 'operate') return true
   // Each client reads this to learn whether the server stands alone.

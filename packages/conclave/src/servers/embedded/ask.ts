@@ -7,7 +7,7 @@ export interface Asked extends Endpoint {
   /** Whether the port accepts only TLS. */
   readonly isSecure?: boolean
   /** Set if the server is that of a hub. */
-  readonly hub?: HubDialer
+  readonly hub?: HubDialer | undefined
   /** The client certificate, for servers that ask for one. */
   readonly tls?: Pick<TlsOptions, 'cert' | 'key' | 'passphrase'> | undefined
 }

@@ -1,3 +1,4 @@
+import { hubOf } from '@conclave/client'
 import { formatEndpoint, parseList, UsageError } from '@conclave/core'
 import { InvalidArgumentError } from 'commander'
 import { askServer } from '../../../servers/embedded/ask.ts'
@@ -74,7 +75,9 @@ export const memberOperations: readonly Operation[] = [
     async run({ zk }) {
       const { endpoint } = zk
       const answer =
-        endpoint === undefined ? '' : await askServer(endpoint, 'srvr', ANSWER_TIMEOUT_MS).catch(() => '')
+        endpoint === undefined
+          ? ''
+          : await askServer({ ...endpoint, hub: hubOf(zk) }, 'srvr', ANSWER_TIMEOUT_MS).catch(() => '')
       const version = /^Zookeeper version: (.*)$/m.exec(answer)?.[1] ?? null
       const server = endpoint === undefined ? null : formatEndpoint(endpoint)
       return {

@@ -2,6 +2,7 @@ import type { PersistentWatch, Watcher, ZooKeeper } from '@conclave/client'
 import { codeOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { auditChange } from '../../connecting/audit-change.ts'
+import { explainRefusal } from './refusals.ts'
 
 /** The connection on which operations run. The shell keeps it; a single command closes it at its end. */
 export interface ZkSession {
@@ -75,7 +76,11 @@ export function toCommand(definition: Operation, execute: Execute): Command {
   return command.action((...given: unknown[]) => {
     const values = given.slice(0, -2).filter(value => value !== undefined)
     return execute(
-      session => runAudited(definition, session, values as string[], command.opts()),
+      session =>
+        runAudited(definition, session, values as string[], command.opts()).catch(async (error: unknown) => {
+          await explainRefusal(session.zk, error, definition.writes === true)
+          throw error
+        }),
       definition,
       command,
     )

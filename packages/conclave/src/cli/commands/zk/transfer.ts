@@ -1,6 +1,13 @@
 import { createReadStream, existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { exportTree, importTree, NoNodeError, type ImportOptions, type ZooKeeper } from '@conclave/client'
+import {
+  exportTree,
+  importTree,
+  NoNodeError,
+  type ImportOptions,
+  type WalkOptions,
+  type ZooKeeper,
+} from '@conclave/client'
 import { codeOf, messageOf, UsageError } from '@conclave/core'
 import { TOKEN_OFFSET_PATH } from '@conclave/protocol'
 import { LineWriter } from '../../terminal/line-writer.ts'
@@ -10,6 +17,7 @@ import { wholeNumber } from '../../input/quantities.ts'
 import { checkPath } from '../../input/znode-path.ts'
 import { holdStores } from './hold-stores.ts'
 import { operation, type Operation } from './operation.ts'
+import { HiddenZnodes } from './refusals.ts'
 
 /** The number of znodes whose data are compared at the same time. */
 const WINDOW = 64
@@ -153,14 +161,19 @@ function parseExisting(text: string): ImportOptions['existing'] {
   throw new UsageError(`'${text}' is not 'fail', 'keep' or 'replace'`)
 }
 
-/** Leaves out ephemeral znodes, and the servers' own. */
+/** Leaves out ephemeral znodes, the servers' own, and those that either side hides. */
 async function compare(
   here: ZooKeeper,
   there: ZooKeeper,
   path: string,
   signal: AbortSignal,
 ): Promise<Difference[]> {
-  const [ours, theirs] = await Promise.all([here, there].map(zk => persistentPaths(zk, path, signal)))
+  const hidden = new HiddenZnodes(here, path)
+  const found = await Promise.all(
+    [here, there].map(zk => persistentPaths(zk, path, { signal, onHidden: hidden.add })),
+  )
+  const [ours, theirs] = found.map(paths => new Set(paths.filter(at => !hidden.covers(at))))
+  hidden.report()
   const differences: Difference[] = []
   const shared: string[] = []
   for (const at of ours!) {
@@ -176,11 +189,11 @@ async function compare(
   return differences.toSorted((a, b) => (a.path < b.path ? -1 : 1))
 }
 
-async function persistentPaths(zk: ZooKeeper, root: string, signal: AbortSignal): Promise<Set<string>> {
-  const paths = new Set<string>()
-  for await (const { path, stat } of zk.walk(root, { signal })) {
+async function persistentPaths(zk: ZooKeeper, root: string, options: WalkOptions): Promise<string[]> {
+  const paths: string[] = []
+  for await (const { path, stat } of zk.walk(root, options)) {
     const isReserved = path === '/zookeeper' || path.startsWith('/zookeeper/')
-    if (stat.ephemeralOwner === 0n && !isReserved) paths.add(path)
+    if (stat.ephemeralOwner === 0n && !isReserved) paths.push(path)
   }
   return paths
 }

@@ -4,6 +4,7 @@ import { baseName, parentPath } from '@conclave/protocol'
 import { checkPath } from '../../input/znode-path.ts'
 import { parseAcl } from '../../input/access-list.ts'
 import { operation, type Answer, type Operation, type ZkSession } from './operation.ts'
+import { HiddenZnodes } from './refusals.ts'
 import { dataAsJson, describeData, describeList, describeStat } from './text.ts'
 import { longDuration, positive, wholeNumber } from '../../input/quantities.ts'
 
@@ -40,10 +41,9 @@ export const znodeOperations: readonly Operation[] = [
     name: 'tree',
     description: 'draw a znode and its descendants',
     args: '[path]',
-    async run({ zk, signal }, [path = '/']) {
-      const paths: string[] = []
-      for await (const znode of zk.walk(checkPath(path), { signal })) paths.push(znode.path)
-      return { value: inTreeOrder(paths), text: drawTree(path, inTreeOrder(paths)) }
+    async run(session, [path = '/']) {
+      const paths = await pathsFrom(session, checkPath(path))
+      return { value: paths, text: drawTree(path, paths) }
     },
   }),
   operation<ReadFlags>({
@@ -172,13 +172,20 @@ export const znodeOperations: readonly Operation[] = [
   }),
 ]
 
-async function listAll({ zk, signal }: ZkSession, path: string): Promise<Answer> {
+async function listAll(session: ZkSession, path: string): Promise<Answer> {
   // `walk` finds nothing if the znode does not exist.
-  await zk.getChildren(path, { signal })
+  await session.zk.getChildren(path, { signal: session.signal })
+  const paths = await pathsFrom(session, path)
+  return { value: paths, text: paths.join('\n') }
+}
+
+/** A znode that this session may not read appears without its descendants, because its parent lists it. */
+async function pathsFrom({ zk, signal }: ZkSession, root: string): Promise<string[]> {
+  const hidden = new HiddenZnodes(zk, root)
   const paths: string[] = []
-  for await (const znode of zk.walk(path, { signal })) paths.push(znode.path)
-  const ordered = inTreeOrder(paths)
-  return { value: ordered, text: ordered.join('\n') }
+  for await (const znode of zk.walk(root, { signal, onHidden: hidden.add })) paths.push(znode.path)
+  hidden.report()
+  return inTreeOrder([...paths, ...hidden.paths])
 }
 
 /** Each znode before its children, and siblings by name. */
