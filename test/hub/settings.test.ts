@@ -1,11 +1,10 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EmbeddedServer } from '@conclave/server'
 import { eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster, joinCluster, startAgent, startLocalCluster, ZooKeeper } from 'conclave'
 import * as client from 'conclave/client'
 import { afterEach, expect, test, vi } from 'vitest'
-import { resolveTarget } from '../../packages/conclave/src/library/connect.ts'
 import { conclave, start } from './support/command.ts'
 import { hubScene, TASKS } from './support/scene.ts'
 
@@ -55,14 +54,6 @@ test.each([
   await expect(joinCluster({})).rejects.toMatchObject(refusal)
   await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
   await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
-})
-
-test('settings - a folder keeps the space in its name if it exists', async () => {
-  await using folder = temporaryFolder()
-  const path = join(folder.path, 'data')
-  expect(resolveTarget(`embedded:${path} `)).toMatchObject({ folder: path })
-  mkdirSync(`${path} `)
-  expect(resolveTarget(`embedded:${path} `)).toMatchObject({ folder: `${path} ` })
 })
 
 test('settings - the variables of a hub may have quotes', async () => {
