@@ -149,7 +149,7 @@ test('hub - audit lines name the secret, and nothing shows it', async () => {
     scene.url.replace('app:', 'ape:'),
     scene.url.replace('conclave:', 'conclav:'),
     scene.url.replace('@', ''),
-    `"${scene.url}"`,
+    `"${scene.url}`,
     `${scene.url}x`,
   ]
   const errors = await Promise.all(mistakes.map(url => ZooKeeper.connect(url).catch(error => error)))
