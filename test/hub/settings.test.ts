@@ -19,7 +19,7 @@ test('settings - a URL with its quotes leads the library and the commands to the
   expect(await (await scene.connect()).queue('q').count()).toBe(1)
   await using zk = await client.ZooKeeper.connect(CONCLAVE_CONNECT)
   await zk.create('/note', 'on the hub')
-  expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).output).toBe('on the hub\n')
+  expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).stdout).toBe('on the hub')
 })
 
 test('settings - a program takes servers, credentials and the session timeout from the variables of the commands', async () => {
