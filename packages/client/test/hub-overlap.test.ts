@@ -11,7 +11,7 @@ test.each([
   ['refuses refuses good', { isPatient: true }, 'connected', [0, 0, 250]],
   ['refuses refuses refuses good', { isPatient: true }, 'refuses', [0, 0, 250]],
   ['silent final good', {}, 'final', [0, 200]],
-  ['silent good', { pauseMs: undefined }, 'waits', [0]],
+  ['silent good', { isHeld: () => true }, 'waits', [0]],
 ])('overlap - %s with %o', async (text, more, expected, timesMs) => {
   const [clock, hubs] = [new VirtualClock(), text.split(' ')]
   const rules = {

@@ -45,6 +45,8 @@ export class HubDialer implements Network {
   readonly #tls: PinnedTls
   /** The service of each stream that waits for a tunnel. */
   readonly #waiting = new Map<TunnelStream, string>()
+  /** Whether each attempt in flight has a TCP connection. */
+  readonly #attempts = new Map<AbortController, boolean>()
   #streams = 0
   /** The number of the address that the next attempt takes. */
   #turn: number
@@ -99,15 +101,18 @@ export class HubDialer implements Network {
     }
   }
 
+  /** A hub that has ended its connections restarts, and a crowd must not bury it under handshakes. */
+  get #isRestart(): boolean {
+    return this.#hasPeers === false && this.#address.endpoints.length === 1 && !this.#isSilent
+  }
+
   get #rules(): OverlapRules {
     const { length } = this.#address.endpoints
     const common = { maxAttempts: MAX_ATTEMPTS, isFinal: isHubMismatch }
     if (this.#hasPeers === true)
       return { ...common, pauseMs: PAUSE_MS.peers, eagerAttempts: Math.max(length, 3), isPatient: true }
-    // A hub that has ended its connections restarts, and a crowd must not bury it under handshakes.
-    const isRestart = this.#hasPeers === false && length === 1 && !this.#isSilent
-    const pauseMs = isRestart ? undefined : PAUSE_MS.other
-    return { ...common, pauseMs, eagerAttempts: length, isPatient: false }
+    const isHeld = (): boolean => this.#isRestart && [...this.#attempts.values()].includes(true)
+    return { ...common, pauseMs: PAUSE_MS.other, isHeld, eagerAttempts: length, isPatient: false }
   }
 
   async #dial(): Promise<void> {
@@ -133,14 +138,22 @@ export class HubDialer implements Network {
     const giveUp = (): void => limit.abort(new Error(`no answer within ${DIAL_MS} ms`))
     signal.addEventListener('abort', giveUp)
     let timer = realClock.setTimer(DIAL_MS, giveUp)
+    const onConnected = (isConnected: boolean): void => {
+      this.#attempts.set(limit, isConnected)
+      if (!isConnected || !this.#isRestart) return
+      for (const other of this.#attempts.keys()) if (other !== limit) other.abort(new Error('no answer'))
+    }
+    onConnected(false)
     try {
-      const socket = await this.#tls.connect(endpoints[this.#turn++ % endpoints.length]!, limit.signal)
+      const endpoint = endpoints[this.#turn++ % endpoints.length]!
+      const socket = await this.#tls.connect({ endpoint, signal: limit.signal, onConnected })
       // A crowded hub has now done the expensive part.
       timer.cancel()
       timer = realClock.setTimer(DIAL_MS, giveUp)
       await this.#greet(socket, limit.signal, dialing)
     } finally {
       timer.cancel()
+      this.#attempts.delete(limit)
     }
   }
 

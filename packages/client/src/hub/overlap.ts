@@ -5,8 +5,10 @@ const GROWTH = 1.25
 const MAX_PAUSE_MS = 1_000
 
 export interface OverlapRules {
-  /** The time from the first attempt to the second. Without it, an attempt begins only after a failure. */
-  readonly pauseMs: number | undefined
+  /** The time from the first attempt to the second. */
+  readonly pauseMs: number
+  /** While this holds, an attempt begins only after a failure. */
+  readonly isHeld?: (() => boolean) | undefined
   /** Among the first so many attempts, a failure starts the next attempt at once. */
   readonly eagerAttempts: number
   /** Whether the search goes on when all attempts so far have failed. */
@@ -28,13 +30,16 @@ export async function overlap(
   const [outcome, open] = [deferred<void>(), new Set<AbortController>()]
   let begun = 0
   let timer: Timer | undefined
+  const plan = (): void => {
+    const pauseMs = Math.min(MAX_PAUSE_MS, rules.pauseMs * GROWTH ** (begun - 1))
+    timer = clock.setTimer(pauseMs, () => (rules.isHeld?.() === true ? plan() : begin()))
+  }
   const begin = (): void => {
     const own = new AbortController()
-    const { pauseMs, eagerAttempts, maxAttempts, isPatient, isFinal } = rules
+    const { eagerAttempts, maxAttempts, isPatient, isFinal } = rules
     timer?.cancel()
     open.add(own)
-    if (++begun < maxAttempts && pauseMs !== undefined)
-      timer = clock.setTimer(Math.min(MAX_PAUSE_MS, pauseMs * GROWTH ** (begun - 1)), begin)
+    if (++begun < maxAttempts) plan()
     attempt(own.signal).then(outcome.resolve, (error: unknown) => {
       if (own.signal.aborted) return
       open.delete(own)

@@ -9,9 +9,17 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import { codeOf, ConclaveError, formatEndpoint, orAborted, type Endpoint } from '@conclave/core'
+import { AddressRace, type Handshake } from './address-race.ts'
 import { pinOf } from './handshake.ts'
 
 const IS_NODE = process.versions['deno'] === undefined && process.versions['bun'] === undefined
+
+export interface TlsAttempt {
+  readonly endpoint: Endpoint
+  readonly signal: AbortSignal
+  /** Tells whether the attempt has a TCP connection. */
+  readonly onConnected: (isConnected: boolean) => void
+}
 
 /**
  * Opens TLS connections only to a holder of a pinned key. The OpenSSL of Node.js always checks that a server owns the key of its
@@ -20,60 +28,59 @@ const IS_NODE = process.versions['deno'] === undefined && process.versions['bun'
  */
 export class PinnedTls {
   readonly #pins: readonly string[]
+  readonly #race = new AddressRace()
   #trusted: SecureContext | undefined
 
   constructor(pins: readonly string[]) {
     this.#pins = pins
   }
 
-  async connect(endpoint: Endpoint, signal: AbortSignal): Promise<TLSSocket> {
-    if (IS_NODE) return this.#shakeHands(endpoint, unverified(), signal)
+  async connect(attempt: TlsAttempt): Promise<TLSSocket> {
+    if (IS_NODE) return this.#shakeHands(attempt, unverified())
     const isFresh = this.#trusted === undefined
-    const secureContext = (this.#trusted ??= await this.#fetch(endpoint, signal))
+    const secureContext = (this.#trusted ??= await this.#fetch(attempt))
     try {
-      return await this.#shakeHands(endpoint, { secureContext, rejectUnauthorized: true }, signal)
+      return await this.#shakeHands(attempt, { secureContext, rejectUnauthorized: true })
     } catch (error) {
       // The hub may have changed to another of the pinned keys.
       if (isFresh || !/CERT|VERIFY/.test(codeOf(error) ?? '')) throw error
       this.#trusted = undefined
-      return this.connect(endpoint, signal)
+      return this.connect(attempt)
     }
   }
 
-  async #fetch(endpoint: Endpoint, signal: AbortSignal): Promise<SecureContext> {
-    const socket = await this.#shakeHands(endpoint, unverified(), signal)
+  async #fetch(attempt: TlsAttempt): Promise<SecureContext> {
+    const socket = await this.#shakeHands(attempt, unverified())
     const ca = certificateOf(socket).toString()
     socket.destroy()
     return createSecureContext({ ca, minVersion: 'TLSv1.3' })
   }
 
-  async #shakeHands(
-    { host, port }: Endpoint,
+  #shakeHands(
+    { endpoint: { host, port }, signal, onConnected }: TlsAttempt,
     options: ConnectionOptions,
-    signal: AbortSignal,
   ): Promise<TLSSocket> {
-    signal.throwIfAborted()
     // The key identifies the hub. The name is only for proxies that route by it.
     const name = isIP(host) === 0 ? { servername: host } : {}
-    const socket = connect({ host, port, ...name, ...options, checkServerIdentity: () => undefined })
-    try {
-      await orAborted(
-        once(
-          socket.on('error', () => {}),
-          'secureConnect',
-        ),
-        signal,
-      )
-      if (this.#pins.includes(pinOf(certificateOf(socket).publicKey))) return socket.setNoDelay(true)
-      throw new ConclaveError(
-        `the server at ${formatEndpoint({ host, port })} has another key than the URL names; check the address, and let no proxy end TLS`,
-        { code: 'WRONG_HUB_KEY' },
-      )
-    } catch (error) {
-      socket.destroy()
-      // A name with several addresses fails without a message.
-      throw error instanceof AggregateError ? error.errors[0] : error
+    const handshake: Handshake<TLSSocket> = async (address, own, onConnect) => {
+      own.throwIfAborted()
+      const socket = connect({ host: address, port, ...name, ...options, checkServerIdentity: () => undefined })
+      try {
+        socket.on('error', () => {}).once('connect', onConnect)
+        await orAborted(once(socket, 'secureConnect'), own)
+        // Not every runtime emits `connect` for TLS.
+        onConnect()
+        if (this.#pins.includes(pinOf(certificateOf(socket).publicKey))) return socket.setNoDelay(true)
+        throw new ConclaveError(
+          `the server at ${formatEndpoint({ host, port })} has another key than the URL names; check the address, and let no proxy end TLS`,
+          { code: 'WRONG_HUB_KEY' },
+        )
+      } catch (error) {
+        socket.off('connect', onConnect).destroy()
+        throw error
+      }
     }
+    return this.#race.run(host, signal, handshake, onConnected)
   }
 }
 

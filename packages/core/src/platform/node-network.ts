@@ -31,9 +31,13 @@ export const nodeNetwork: Network = {
   // The DNS module is loaded on demand, so that servers, which need no names, start faster.
   async lookup(host) {
     if (isIP(host) !== 0) return [host]
-    const { lookup } = await import('node:dns/promises')
-    const found = await lookup(host, { all: true })
-    return found.map(({ address }) => address)
+    // Like `net.connect`, this obeys a program that has replaced `dns.lookup`.
+    const { default: dns } = await import('node:dns')
+    return new Promise((resolve, reject) =>
+      dns.lookup(host, { all: true }, (error, found) =>
+        error ? reject(error) : resolve(found.map(({ address }) => address)),
+      ),
+    )
   },
 
   async lookupService(name) {
