@@ -51,6 +51,7 @@ export {
 } from './platform/audit.ts'
 export * from './platform/blocking-file.ts'
 export * from './platform/console-logger.ts'
+export * from './platform/warn-aloud.ts'
 export { FolderLock } from './platform/folder-lock/folder-lock.ts'
 export {
   explainOwner,

@@ -39,6 +39,8 @@ export type HubAnswer =
 export interface HubRefusal {
   readonly code: string
   readonly message: string
+  /** The secret will never work again. Hubs of 0.5.0 omit this. */
+  readonly isRevoked?: true | undefined
 }
 
 /** Whether trying again is useless until somebody changes the URL or the hub. @internal */

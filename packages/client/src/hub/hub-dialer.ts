@@ -7,6 +7,7 @@ import {
   nodeRandom,
   orAborted,
   realClock,
+  sleep,
   type Connection,
   type Endpoint,
   type Network,
@@ -19,6 +20,7 @@ import { parseHubUrl, type HubAddress } from './hub-url.ts'
 import { Liveness, TICK_MS } from './liveness.ts'
 import { overlap, type OverlapRules } from './overlap.ts'
 import { PinnedTls } from './pinned-tls.ts'
+import { pauseAfter, turnedAway } from './refusals.ts'
 import { TunnelStream } from './tunnel-stream.ts'
 import { Tunnel } from './tunnel.ts'
 
@@ -53,11 +55,16 @@ export class HubDialer implements Network {
   #hasPeers: boolean | undefined
   /** Whether the last tunnel has left a ping unanswered. */
   #isSilent = false
+  /** The refusals since the last tunnel. */
+  #refusals = 0
+  #quietUntilMs = -Infinity
+  #isRevoked = false
   #dialing: AbortController | undefined
   #tunnel: Tunnel | undefined
 
-  /** Throws `UsageError`. */
-  constructor(url: string) {
+  /** With a `grant`, another thread has already used the URL. Throws `UsageError`. */
+  constructor(url: string, grant?: HubGrant) {
+    this.grant = grant
     this.#url = url
     this.#address = parseHubUrl(url)
     this.#tls = new PinnedTls(this.#address.pins)
@@ -119,12 +126,23 @@ export class HubDialer implements Network {
     if (this.#dialing !== undefined) return
     const dialing = (this.#dialing = new AbortController())
     try {
+      const quietMs = this.#quietUntilMs - realClock.nowMs()
+      if (quietMs > 0) await sleep(realClock, quietMs, dialing.signal)
       await overlap(realClock, this.#rules, dialing.signal, signal => this.#attempt(signal, dialing))
     } catch (error) {
-      if (this.#dialing === dialing) for (const stream of this.#waiting.keys()) stream.abort(error as Error)
+      if (this.#dialing === dialing) this.#fail(error as Error)
     }
     if (this.#dialing === dialing) this.#dialing = undefined
     this.#serveWaiting()
+  }
+
+  #fail(error: Error): void {
+    const isOutage = isHubMismatch(error) && this.grant !== undefined && !this.#isRevoked
+    if (isOutage)
+      this.#quietUntilMs =
+        realClock.nowMs() + pauseAfter(++this.#refusals, this.#address.endpoints.length, nodeRandom)
+    const failure = isOutage ? turnedAway(error) : error
+    for (const stream of this.#waiting.keys()) stream.abort(failure)
   }
 
   #stopDialing(): void {
@@ -168,10 +186,12 @@ export class HubDialer implements Network {
     const tunnel: Tunnel = new Tunnel(socket, {
       onGreeting: greeting => {
         const answer = greeting as HubAnswer
+        this.#isRevoked = answer.refusal?.isRevoked === true
         if (answer.refusal !== undefined) throw errorOf(answer.refusal)
         if (this.#dialing !== dialing) return tunnel.end()
         const doubted = this.#tunnel
         this.grant = answer.grant
+        this.#refusals = 0
         this.#hasPeers = answer.hasPeers === true
         this.#dialing = undefined
         doubted?.destroy(new Error('the hub has gone silent'))

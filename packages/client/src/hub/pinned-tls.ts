@@ -64,7 +64,13 @@ export class PinnedTls {
     const name = isIP(host) === 0 ? { servername: host } : {}
     const handshake: Handshake<TLSSocket> = async (address, own, onConnect) => {
       own.throwIfAborted()
-      const socket = connect({ host: address, port, ...name, ...options, checkServerIdentity: () => undefined })
+      const socket = connect({
+        host: address,
+        port,
+        ...name,
+        ...options,
+        checkServerIdentity: () => undefined,
+      })
       try {
         socket.on('error', () => {}).once('connect', onConnect)
         await orAborted(once(socket, 'secureConnect'), own)

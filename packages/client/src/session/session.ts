@@ -6,12 +6,14 @@ import {
   NewerFormatError,
   TypedEmitter,
   UsageError,
+  warnAloud,
   type Clock,
   type Endpoint,
 } from '@conclave/core'
 import { ErrorCode, ProtocolError, type ConnectResponse } from '@conclave/protocol'
 import { isHubMismatch } from '../hub/handshake.ts'
 import { hubOf } from '../hub/hub-dialer.ts'
+import { TURNED_AWAY } from '../hub/refusals.ts'
 import { Authentication } from './authentication.ts'
 import { closeSessionCall } from '../requests/calls.ts'
 import type { Chroot } from '../chroot.ts'
@@ -111,6 +113,8 @@ export class Session {
   #interruptedZxid: bigint | undefined
   /** The handshake of the connection asks for a new session. */
   #createsSession = false
+  /** The hub has refused this client since its last connection. */
+  #isTurnedAway = false
 
   constructor(hosts: HostProvider, chroot: Chroot, options: ResolvedOptions) {
     const { platform, session: credentials, auth, sasl } = options
@@ -353,6 +357,7 @@ export class Session {
   #establish(): void {
     const connection = this.#connection!
     this.#established = true
+    this.#isTurnedAway = false
     this.#localAddress = connection.localAddress
     const { negotiatedTimeoutMs } = this.#machine.session!
     this.deadline.onEstablished(connection, negotiatedTimeoutMs)
@@ -387,9 +392,16 @@ export class Session {
   #onClosed(attempt: number, { activity }: Connection, cause: Error | undefined): void {
     if (cause instanceof ProtocolError && this.#established) this.pipeline.blameUnreadable(cause)
     this.#forgetConnection()
+    if (codeOf(cause) === TURNED_AWAY) this.#onTurnedAway(cause!)
     if (isHubMismatch(cause)) this.events.emit('unresolvable', cause!)
     if (codeOf(cause) === 'AUTH_FAILED') return this.#runner.step({ type: 'authFailed', attempt })
     this.#runner.step({ type: 'disconnected', attempt, cause, activity })
+  }
+
+  #onTurnedAway({ message }: Error): void {
+    if (!this.#isTurnedAway)
+      warnAloud(this.#options.logger, `the hub refuses this process, which keeps trying: ${message}`)
+    this.#isTurnedAway = true
   }
 
   #forgetConnection(): void {

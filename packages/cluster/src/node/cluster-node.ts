@@ -32,7 +32,10 @@ export interface ClusterNode<Tasks = AnyTaskModule> {
   readonly cluster: Cluster<Tasks>
   /** Calls the listener at each change of role, so never with a hub. Returns a function that removes the listener. */
   on(name: 'role', listener: (change: RoleChange) => void): () => void
-  /** Settles when the node has left the cluster. Rejects with the reason if the program did not call `close`. */
+  /**
+   * Settles when the node has left the cluster. Rejects with the reason if the program did not call `close`. If the program
+   * ignores that failure, it gets a warning, and exits with 1 when it runs out of work.
+   */
   readonly closed: Promise<void>
   /**
    * Leaves the cluster gracefully: another node leads at once, the running tasks finish within `drainTimeoutMs`, and

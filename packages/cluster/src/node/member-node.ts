@@ -8,6 +8,8 @@ import {
   serveProbes,
   TypedEmitter,
   warnOnce,
+  silentLogger,
+  warnAloud,
   withFields,
   type Deferred,
   type Endpoint,
@@ -28,6 +30,7 @@ import type { MemberHome, Membership } from './membership.ts'
 import type { Watchdog } from './watchdog/watchdog.ts'
 import { Worker } from './worker.ts'
 import { closeOnSignal } from './close-on-signal.ts'
+import { failExit } from './failed-exit.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import type { Pools } from './pools.ts'
 import { NodeHealth } from './node-health.ts'
@@ -41,10 +44,7 @@ export async function startMember<Tasks, Kind extends Membership<Tasks>>(
   membershipOf: (home: MemberHome) => Kind,
 ): Promise<MemberNode<Tasks, Kind>> {
   const node = new MemberNode<Tasks, Kind>(resolved, membershipOf)
-  if (resolved.closeOnSignal) {
-    const forget = closeOnSignal(() => node.closeAfter(resolved.closeOnSignal))
-    node.closed.then(forget, forget)
-  }
+  if (resolved.closeOnSignal) node.afterClose(closeOnSignal(() => node.closeAfter(resolved.closeOnSignal)))
   try {
     await orAborted(node.start(), resolved.signal)
   } catch (error) {
@@ -77,6 +77,9 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   #probes: Promise<Listener> | undefined
   /** From the end of the start until a signal begins the shutdown. */
   #isMember = false
+  /** Whether the program has asked for `closed`, or has called `close`. */
+  #isWatched = false
+  #withdrawFailedExit: (() => void) | undefined
 
   constructor(options: ResolvedJoin, membershipOf: (home: MemberHome) => Kind) {
     this.#options = options
@@ -93,8 +96,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
       fail: error => this.#fail(error),
       failAfterDrain: error => this.#failAfterDrain(error),
     })
-    // A program need not handle this rejection. The reason is logged in any case.
-    this.#closed.promise.catch(() => {})
+    this.#closed.promise.catch((error: unknown) => this.#tellUnlessWatched(error))
   }
 
   get id(): string {
@@ -147,7 +149,13 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   get closed(): Promise<void> {
+    this.#watch()
     return this.#closed.promise
+  }
+
+  /** Unlike `closed`, this does not count as handling a failure. */
+  afterClose(listener: () => void): void {
+    this.#closed.promise.then(listener, listener)
   }
 
   on(name: 'role', listener: (change: RoleChange) => void): () => void {
@@ -226,6 +234,11 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   close(): Promise<void> {
+    this.#watch()
+    return this.#close()
+  }
+
+  #close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#health.close()
       // The program's requests and the functions that hold a right may still need the cluster.
@@ -298,7 +311,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
 
   #closeAtOnce(): Promise<void> {
     this.#hurry.abort()
-    return this.close()
+    return this.#close()
   }
 
   #fail(error: unknown): void {
@@ -311,7 +324,20 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     if (this.#lifecycle.state !== 'started') return
     this.#logger.log('error', 'the node leaves the cluster', { reason: error.message })
     this.#failure = error
-    this.close().catch(() => this.#closed.reject(error))
+    this.#close().catch(() => this.#closed.reject(error))
+  }
+
+  #watch(): void {
+    this.#isWatched = true
+    this.#withdrawFailedExit?.()
+  }
+
+  /** A program need not handle `closed`, but it must not end in silence. A logger already has the reason. */
+  #tellUnlessWatched(error: unknown): void {
+    if (this.#isWatched) return
+    this.#withdrawFailedExit = failExit()
+    if (this.#options.logger === silentLogger)
+      warnAloud(silentLogger, `node ${this.id} has left the cluster: ${messageOf(error)}`)
   }
 
   /** The agent closes this session when the process dies, so it must know the latest id and password. */

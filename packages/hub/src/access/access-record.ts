@@ -6,6 +6,8 @@ import { hashOfToken, nodeRandom, UsageError, uuid, type Endpoint } from '@concl
 import { certify, newPrivateKey, pinOfKey, type HubKey } from './hub-key.ts'
 import { problemOfGrant, type HubSecret } from './secrets.ts'
 
+const MAX_WITHDRAWN = 100
+
 /** @internal */
 export interface AccessRecord {
   /** Tells this hub's backups from those of another hub in the same folder. */
@@ -16,6 +18,8 @@ export interface AccessRecord {
   readonly secrets: readonly HubSecret[]
   /** The pins and hashes that the settings must not bring back. */
   readonly revoked: readonly string[]
+  /** The hashes of the latest revoked secrets. Their holders may stop trying. */
+  readonly withdrawn?: readonly string[] | undefined
   /** For new URLs. */
   readonly address?: Endpoint | undefined
   readonly also?: readonly Endpoint[] | undefined
@@ -74,7 +78,8 @@ export function revokeSecret(record: AccessRecord, name: string): AccessRecord {
   const names = record.secrets.map(each => each.name).join(', ') || 'none'
   if (secret === undefined) throw new UsageError(`the hub has no secret of that name; it has ${names}`)
   const revoked = secret.isPreset === true ? [...record.revoked, secret.sha256] : record.revoked
-  return { ...record, secrets: record.secrets.filter(each => each !== secret), revoked }
+  const withdrawn = [...(record.withdrawn ?? []), secret.sha256].slice(-MAX_WITHDRAWN)
+  return { ...record, secrets: record.secrets.filter(each => each !== secret), revoked, withdrawn }
 }
 
 /** A second call keeps the prepared key, because URLs may name it already. @internal */

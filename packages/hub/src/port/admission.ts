@@ -7,8 +7,14 @@ export type Admission =
   | { readonly answer: { readonly refusal: HubRefusal }; readonly secret?: undefined }
 
 /** Answers an application's first message. A client without a secret does not even learn the versions. */
-export function admit(hello: unknown, secrets: readonly HubSecret[]): Admission {
-  const refuse = (code: string, message: string): Admission => ({ answer: { refusal: { code, message } } })
+export function admit(
+  hello: unknown,
+  secrets: readonly HubSecret[],
+  revokedHashes: readonly string[] = [],
+): Admission {
+  const refuse = (code: string, message: string, isRevoked?: true): Admission => ({
+    answer: { refusal: { code, message, isRevoked } },
+  })
   const { name, secret: given, versions } = isRecord(hello) ? hello : {}
   // The time of this comparison tells only about hashes.
   const sha256 = typeof given === 'string' ? hashOfToken(given) : undefined
@@ -17,6 +23,7 @@ export function admit(hello: unknown, secrets: readonly HubSecret[]): Admission 
     return refuse(
       'AUTH_FAILED',
       'the hub does not know the name and the secret of this URL; the secret may be revoked',
+      revokedHashes.some(each => each === sha256) || undefined,
     )
   // A preset hash does not show how good its secret is.
   const weakness = weaknessOf(given as string)

@@ -37,7 +37,13 @@ export interface TunnelsOptions {
 export class Tunnels {
   readonly #options: TunnelsOptions
   readonly #admitted = new Map<Tunnel, Admitted>()
-  #access: { readonly context: SecureContext; readonly secrets: readonly HubSecret[] } | undefined
+  #access:
+    | {
+        readonly context: SecureContext
+        readonly secrets: readonly HubSecret[]
+        readonly revoked: readonly string[]
+      }
+    | undefined
   #timer: Timer | undefined
 
   constructor(options: TunnelsOptions) {
@@ -46,8 +52,8 @@ export class Tunnels {
   }
 
   /** Nobody is admitted before the first call. */
-  setAccess({ key, secrets }: AccessRecord): void {
-    this.#access = { context: contextOf(key), secrets }
+  setAccess({ key, secrets, revoked, withdrawn = [] }: AccessRecord): void {
+    this.#access = { context: contextOf(key), secrets, revoked: [...revoked, ...withdrawn] }
     const valid = new Set(secrets.map(secret => JSON.stringify(secret)))
     for (const [tunnel, { grant }] of this.#admitted)
       // Operators who revoke their own secret still get the reply.
@@ -63,9 +69,9 @@ export class Tunnels {
       new TLSSocket(socket, { isServer: true, secureContext: this.#access.context }),
       {
         onGreeting: hello => {
-          // A refusal would be final for the application.
+          // A refusal would be final for an application that starts.
           if (this.#access === undefined) return tunnel.end()
-          const { answer, secret } = admit(hello, this.#access.secrets)
+          const { answer, secret } = admit(hello, this.#access.secrets, this.#access.revoked)
           tunnel.greet(secret === undefined ? answer : { ...answer, hasPeers })
           if (secret === undefined) {
             logger.log('warn', 'a client is refused', { remote, reason: answer.refusal.message })

@@ -14,6 +14,8 @@ import type { SharedSession } from '../../members/member-process.ts'
 import type { SeatAnswer, Seated, SeatRequest } from '../protocol/seat-messages.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
+/** A deployment must correct the hub's settings. */
+const REFUSED_PAUSE_MS = 5_000
 const RENEWALS_PER_TIMEOUT = 18
 /** Without an answer in this time, the session ends by its timeout. */
 const LEAVE_MS = 1_000
@@ -34,7 +36,7 @@ interface SeatEvents {
   expired: undefined
   /** The cluster has lost its data, or was restored. */
   replaced: undefined
-  /** Why the hub takes no writes. */
+  /** Why the hub takes no writes, or refuses a connection that has worked. */
   trouble: string
   /** The hub refuses this connection for good. */
   refused: Error
@@ -128,13 +130,19 @@ export class Seat {
   }
 
   #onClose(error: Error | undefined): void {
-    const { dialer, platform } = this.#options
+    const { dialer, platform, session = this.seated?.session } = this.#options
     this.#link = undefined
     this.#timer?.cancel()
     this.isTaken = false
+    const before = this.trouble
     this.trouble = `the hub at ${formatEndpoint(dialer.endpoint)} is away (${error?.message ?? 'it has ended the stream'})`
-    if (this.#closed !== undefined) this.#closed.resolve()
-    else if (isRefusal(error)) this.events.emit('refused', error)
-    else this.#timer = platform.clock.setTimer(this.#backoff.nextDelayMs(), () => this.#connect())
+    if (this.#closed !== undefined) return this.#closed.resolve()
+    const isRefused = isRefusal(error)
+    // After a first tunnel, the dialer reports `AUTH_FAILED` only for a revoked secret.
+    if (isRefused && (session === undefined || codeOf(error) === 'AUTH_FAILED'))
+      return this.events.emit('refused', error)
+    const delayMs = isRefused ? REFUSED_PAUSE_MS : this.#backoff.nextDelayMs()
+    this.#timer = platform.clock.setTimer(delayMs, () => this.#connect())
+    if (isRefused && this.trouble !== before) this.events.emit('trouble', this.trouble)
   }
 }

@@ -1,4 +1,12 @@
-import { sendToAgent, ClosedError, ConclaveError, messageOf, TypedEmitter, UsageError } from '@conclave/core'
+import {
+  sendToAgent,
+  ClosedError,
+  ConclaveError,
+  messageOf,
+  TypedEmitter,
+  UsageError,
+  warnAloud,
+} from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { poolIdOf } from '../../link/messages.ts'
 import type { Port } from '../../run/borrowed-thread.ts'
@@ -9,7 +17,6 @@ import type { RunningAttempt } from '../../run/thread/attempt.ts'
 import { attemptScope } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../tasks/queue-worker.ts'
-import { warn } from '../../tasks/warn.ts'
 import { AttemptEvents } from './attempt-events.ts'
 import type { HandlerTable } from './handler-table.ts'
 import { withoutOwnAttempt } from './inner-close.ts'
@@ -139,7 +146,7 @@ export class HandlerWorker implements QueueWorker {
     const report = (cause: unknown): void => {
       const message = `a listener of '${name}' has thrown: ${messageOf(cause)}`
       if (!this.emit('error', new ConclaveError(message, { code: 'LISTENER_FAILED', cause })))
-        warn(this.#options.connection.logger, message, { workerId: this.id })
+        warnAloud(this.#options.connection.logger, message, { workerId: this.id })
     }
     return event => {
       try {

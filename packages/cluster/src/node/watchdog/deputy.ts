@@ -35,7 +35,7 @@ export class Deputy {
     this.#data = data
     this.#state = state
     this.#notes = notes
-    this.#dialer = new HubDialer(data.url)
+    this.#dialer = new HubDialer(data.url, data.grant)
     this.#lease = new LeaseState(data.lease)
   }
 

@@ -1,10 +1,12 @@
 import type { MessagePort } from 'node:worker_threads'
+import type { HubGrant } from '@conclave/client'
 import type { Endpoint } from '@conclave/core'
 import type { JobName, WorkerIntroduction } from '../../link/messages.ts'
 import type { SharedSession } from '../../members/member-process.ts'
 
 export interface WatchdogData {
   readonly url: string
+  readonly grant: HubGrant | undefined
   readonly cluster: string
   readonly nodeId: string
   readonly state: SharedArrayBuffer

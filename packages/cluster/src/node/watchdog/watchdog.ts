@@ -68,6 +68,7 @@ export class Watchdog {
     const { port1, port2: port } = new MessageChannel()
     const workerData: WatchdogData = {
       url: hub.dialer.revealUrl(),
+      grant: hub.dialer.grant,
       cluster: hub.options.layout.cluster,
       nodeId,
       state: this.#state.buffer,
