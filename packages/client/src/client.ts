@@ -22,6 +22,7 @@ import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
 import { verifiers } from './watches/watch-verifier.ts'
 import { Session, type ClientEvents } from './session/session.ts'
+import { tellOfWait } from './hub/tell-of-wait.ts'
 import { reportSessions } from './session/report-sessions.ts'
 import { StateHistory } from './session/state-history.ts'
 import { walk, type WalkedZnode, type WalkOptions } from './helpers/walk.ts'
@@ -84,6 +85,7 @@ export class ZooKeeper extends Operations {
       const finish = (error?: Error): void => {
         for (const off of offs) off()
         timer.cancel()
+        stopTelling()
         signal?.removeEventListener('abort', onAbort)
         if (error === undefined) return resolve()
         void this.close().then(() => reject(error))
@@ -100,6 +102,7 @@ export class ZooKeeper extends Operations {
           finish(error)
         }),
       ]
+      const stopTelling = tellOfWait(this.#options, () => this.#session.machine.lastFailure)
       const timer = platform.clock.setTimer(establishTimeoutMs, () =>
         finish(this.#session.unreachable(this.#session.machine.lastFailure)),
       )

@@ -12,7 +12,7 @@ import {
 } from '@conclave/core'
 import { DEFAULT_MAX_FRAME_BYTES, OPEN_ACL, type Acl } from '@conclave/protocol'
 import { HubDialer } from './hub/hub-dialer.ts'
-import { isHubUrl, parseHubUrl } from './hub/hub-url.ts'
+import { DEFAULT_OUTAGE_MS, isHubUrl, parseHubUrl } from './hub/hub-url.ts'
 import type { SessionCredentials } from './session/connection-state.ts'
 import type { ConnectTarget } from './session/host-provider.ts'
 import type { SaslCredentials } from './session/sasl-digest-md5.ts'
@@ -29,8 +29,16 @@ export interface ConnectOptions {
   readonly sessionTimeoutMs?: number | undefined
   /** The time to connect to one server, in milliseconds. Default a third of the session timeout, at most 3,000. */
   readonly connectTimeoutMs?: number | undefined
-  /** How long `connect` tries all servers before it rejects, in milliseconds. Default the session timeout. */
+  /**
+   * How long `connect` tries all servers before it rejects, in milliseconds. Default the session timeout. With a hub, the
+   * default is `outage=` of the URL, or 150,000.
+   */
   readonly establishTimeoutMs?: number | undefined
+  /**
+   * Whether the first connection waits out a restart of a hub, with a warning. With `false`, it fails after the session
+   * timeout, unless the URL or another option names a time. Default `true`.
+   */
+  readonly waitForRestart?: boolean | undefined
   /**
    * Whether `connect` waits for a server. With `false`, it resolves at once, and requests wait for the first connection. Until
    * then there is no `session`. Default `true`.
@@ -124,11 +132,13 @@ const DEFAULT_MAX_REPLY_BYTES = 64 * 1024 * 1024
 export function resolveOptions(options: ConnectOptions, target?: ConnectTarget): ResolvedOptions {
   const { sessionTimeoutMs = 10_000, session, signal, platform, tls, sasl, maxStallMs, ...given } = options
   const shortMs = Math.min(MAX_CONNECT_TIMEOUT_MS, Math.ceil(sessionTimeoutMs / 3))
+  const restartMs = options.waitForRestart === false ? sessionTimeoutMs : DEFAULT_OUTAGE_MS
   const defaults: Defaults = {
     sessionTimeoutMs,
     // There is no other server to try, and each new attempt costs a busy hub a handshake.
     connectTimeoutMs: isHubUrl(target) ? sessionTimeoutMs : shortMs,
-    establishTimeoutMs: (isHubUrl(target) ? parseHubUrl(target).outageMs : undefined) ?? sessionTimeoutMs,
+    establishTimeoutMs: isHubUrl(target) ? (parseHubUrl(target).outageMs ?? restartMs) : sessionTimeoutMs,
+    waitForRestart: true,
     waitForServer: true,
     closeTimeoutMs: shortMs,
     drainTimeoutMs: DRAIN_TIMEOUT_MS,

@@ -62,6 +62,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   sasl: true,
   tls: true,
   maxStallMs: true,
+  waitForRestart: true,
 }
 
 /** Throws `UsageError`. */

@@ -122,7 +122,8 @@ export class Agent {
     const zk = await ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
       establishTimeoutMs: this.#options.outageMs,
-      logger: this.#logger,
+      // Without a logger, the client's warnings go to the process.
+      logger: this.#options.logger && this.#logger,
       signal,
     })
     if (this.#lifecycle.state !== 'started') {

@@ -30,15 +30,18 @@ import { checkValueStore, type ValueStore } from '../values/value-store.ts'
  */
 export const CLOSE_TIMEOUT_MS = 1_000
 
-/** The options for a connection to a cluster's servers. `sasl`, `tls` and `maxStallMs` are options of the client. */
-export interface ClusterOptions extends Pick<ConnectOptions, 'sasl' | 'tls' | 'maxStallMs'> {
+/** The options for a connection to a cluster's servers. `sasl`, `tls`, `maxStallMs` and `waitForRestart` are options of the client. */
+export interface ClusterOptions extends Pick<
+  ConnectOptions,
+  'sasl' | 'tls' | 'maxStallMs' | 'waitForRestart'
+> {
   /** The `conclave://` URL of a hub, or the ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
   /** The cluster's name. Several clusters can use the same servers. Default: that of this process's agent, or `default`. */
   readonly cluster?: string | undefined
   /**
-   * With a hub: how many milliseconds adds, calls and requests wait while it is away. Default: `outage=` of the URL, or 150,000.
-   * The first connection waits this long only if one of the two is set.
+   * With a hub: how many milliseconds the first connection, adds, calls and requests wait while it is away. Default: `outage=` of
+   * the URL, or 150,000.
    */
   readonly outageMs?: number | undefined
   /** How long a process may be silent before the servers consider it dead. Default 10,000 ms. */
@@ -99,6 +102,7 @@ const SESSION_OPTIONS = [
   'sasl',
   'tls',
   'maxStallMs',
+  'waitForRestart',
   'logger',
   'platform',
   'signal',

@@ -41,7 +41,6 @@ export class HubConnection {
     })
   }
 
-  /** A wrong address must show soon, so the first connection waits for an outage only if `outageMs` is set. */
   static async open(options: ResolvedConnection): Promise<HubConnection> {
     const { connect, session, outageMs, platform, signal } = options
     const zk = await ZooKeeper.connect(connect, { ...session, establishTimeoutMs: outageMs })

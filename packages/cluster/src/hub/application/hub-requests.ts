@@ -1,4 +1,4 @@
-import { hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
+import { DEFAULT_OUTAGE_MS, hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
 import {
   Backoff,
   ClosedError,
@@ -16,8 +16,6 @@ import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures
 import { unpackError, type PackedError } from '../protocol/sent-errors.ts'
 import { isRefusal } from './seat.ts'
 
-/** A restart of two minutes, and the time to connect again. */
-export const DEFAULT_OUTAGE_MS = 150_000
 const RETRY_BACKOFF = { baseMs: 20, maxMs: 1_000 }
 
 export interface HubRequestOptions {

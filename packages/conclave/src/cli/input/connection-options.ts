@@ -67,9 +67,15 @@ export function checkServers(connect: string): string {
 }
 
 /** What to connect to, and how. An option wins over the environment, which wins over the file. */
-export function connectionOf({ connect, sessionTimeout, clientConfig }: ConnectionValues): ClientConfig {
+export function connectionOf({
+  connect,
+  sessionTimeout,
+  clientConfig,
+}: ConnectionValues): ClientConfig & { readonly waitForRestart: false } {
   const inherited = variable(CLIENT_CONFIG_VARIABLE)
   return {
+    // A person waits for the command, and must soon see a wrong address.
+    waitForRestart: false,
     // Without servers, the library would read the file that --client-config has replaced.
     ...(inherited &&
       clientConfig !== undefined &&

@@ -62,6 +62,7 @@ export async function withAccess(
   await using zk = await ZooKeeper.connect(url ?? { resolve: () => Promise.resolve([server!.endpoint]) }, {
     auth,
     sasl,
+    waitForRestart: false,
     signal: interruptSignal(),
   })
   const record = await hub.readAccess(zk)

@@ -62,6 +62,7 @@ async function join(options: JoinOptions, command: Command): Promise<void> {
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const settings = {
     ...connection,
+    waitForRestart: true,
     ...(await orAborted(loadNodeExports(options), signal)),
     cluster: options.cluster,
     tasks,

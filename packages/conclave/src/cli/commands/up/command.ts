@@ -115,6 +115,7 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   tellOfNodes(local.agent, hasProgram, signal)
   await using cluster = await connectCluster({
     ...connectionOf(options),
+    waitForRestart: true,
     connect: local.connect,
     lead: false,
     cluster: options.cluster,
