@@ -2,6 +2,7 @@ import type { Clock, Logger } from '@conclave/core'
 import type { LatencyStats } from './admin/server-stats.ts'
 import type { GroupCommit } from './pipeline/group-commit.ts'
 import type { ServerState } from './server-state.ts'
+import { loadCompressor } from './storage/compression/open-form.ts'
 import type { SnapshotForm } from './storage/compression/snapshot-form.ts'
 import type { DataFolder, ZxidFile } from './storage/data-folder.ts'
 import { recoverAt } from './storage/recovery.ts'
@@ -72,6 +73,8 @@ export class Snapshots {
     this.#sinceBytes = commit.appendedBytes
     this.#retention = new Retention(folder, options.keep, options.clock)
     this.#form = options.form
+    // A deployment may remove the module before the first snapshot, which also reports any failure to load it.
+    loadCompressor(options.form).catch(() => {})
     this.#since = options.since
     this.#logger = options.logger
     this.#clock = options.clock

@@ -5,17 +5,24 @@ import { FileSource, UncompressedSource, type ReadableFile, type SnapshotSource 
 
 // The compressing modules are loaded on demand, so that other servers start faster.
 
-/** Opens an empty file for writing a snapshot in this form. */
-export async function openSink(file: DiskFile, form: SnapshotForm): Promise<SnapshotSink> {
-  const plain = new FileSink(file)
+/** Resolves to the class that compresses in this form. */
+export async function loadCompressor(
+  form: SnapshotForm,
+): Promise<(new (plain: FileSink) => SnapshotSink) | undefined> {
   switch (form) {
     case 'none':
-      return plain
+      return undefined
     case 'gz':
-      return new (await import('./gzip-sink.ts')).GzipSink(plain)
+      return (await import('./gzip-sink.ts')).GzipSink
     case 'snappy':
-      return new (await import('./snappy-sink.ts')).SnappySink(plain)
+      return (await import('./snappy-sink.ts')).SnappySink
   }
+}
+
+/** Opens an empty file for writing a snapshot in this form. */
+export async function openSink(file: DiskFile, form: SnapshotForm): Promise<SnapshotSink> {
+  const [plain, Compressor] = [new FileSink(file), await loadCompressor(form)]
+  return Compressor === undefined ? plain : new Compressor(plain)
 }
 
 /** Opens a snapshot in this form for reading. */
