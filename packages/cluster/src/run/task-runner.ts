@@ -88,6 +88,7 @@ export class TaskRunner {
   readonly #closed = deferred<void>()
   #program: URL | undefined
   #code: TaskCode | undefined
+  #library: TaskCode | undefined
   #loadError: string | undefined
   #nextId = 1
   /** See `LeaderContact`. */
@@ -217,10 +218,13 @@ export class TaskRunner {
       this.#threads.set(thread, new BorrowedThread(host, this.#handlerOf(thread)))
       return this.#onReport(thread, { type: 'loaded', tasks: [], code: new Map() })
     }
+    const program = this.#findProgram()
+    // While the installation exists, a thread need not copy and compare its megabytes.
+    const library = program.protocol === 'file:' ? undefined : this.#library
     const data = {
       modules: modules.map(String),
       imports,
-      code: this.#code,
+      code: library === undefined ? this.#code : new Map([...library, ...this.#code!]),
       workerId,
       isShared,
       valuesFolder: values.folder,
@@ -230,8 +234,18 @@ export class TaskRunner {
       logger.log('warn', 'a thread is still loading the task modules', { modules: data.modules.join(', ') })
     const slow: Timer = platform.clock.setTimer(SLOW_LOAD_MS, warn, { unref: true })
     const print = this.#options.taskOutput === 'log' ? printToLog(logger) : printUnchanged
-    const options = { program: this.#program!, data, maxTaskHeapMb, print }
+    const options = { program, data, maxTaskHeapMb, print }
     this.#threads.set(thread, new ThreadHandle(options, this.#handlerOf(thread, slow)))
+  }
+
+  /** An installation has a copy of the program in memory, for the time after its files are removed. */
+  #findProgram(): URL {
+    try {
+      return threadProgram()
+    } catch {
+      // The thread reports the missing file, like a missing module.
+      return this.#program!
+    }
   }
 
   /** The first report, or the end of the thread, cancels `slow`. */
@@ -272,6 +286,7 @@ export class TaskRunner {
     switch (report.type) {
       case 'loaded':
         this.#code ??= report.code!
+        this.#library ??= report.library
         this.#loadError = undefined
         if (report.code !== undefined) this.#loaded.resolve(describeCode(report.tasks, report.code))
         return this.step({ type: 'threadLoaded', thread })

@@ -112,8 +112,13 @@ export interface Printed {
 }
 
 export type ThreadMessage =
-  /** `tasks` are the full names of the functions. Only the first thread sends `code`. */
-  | { readonly type: 'loaded'; readonly tasks: readonly string[]; readonly code: TaskCode | undefined }
+  /** `tasks` are the full names of the functions. Only the first thread sends `code` and `library`. */
+  | {
+      readonly type: 'loaded'
+      readonly tasks: readonly string[]
+      readonly code: TaskCode | undefined
+      readonly library?: TaskCode | undefined
+    }
   /** `module` is the URL of the module that cannot be loaded. */
   | { readonly type: 'unloadable'; readonly module: string; readonly error: TaskError }
   /** An attempt has a large input or result. */

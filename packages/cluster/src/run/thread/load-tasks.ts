@@ -33,7 +33,7 @@ export class LoadedTasks {
           this.#tasks.push({ ...task, name: `${taskModuleName(new URL(module))}#${name}` })
       }
       unpin?.()
-      return { type: 'loaded', tasks: namesOf(this.#tasks), code: await readCode?.() }
+      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...(await readCode?.()) }
     } catch (error) {
       return { type: 'unloadable', module, error: describeThrown(error) }
     }

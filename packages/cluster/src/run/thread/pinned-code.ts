@@ -8,16 +8,30 @@ import type { TaskCode } from '../task-code.ts'
 /** The name of a script that does nothing. All scripts with a higher id belong to the user. */
 const MARK = 'conclave:tasks-begin'
 
+/** Each entry point of an installation imports this module. See scripts/assemble.mjs. */
+const LIBRARY_MARK = '/lib/shipped-files.js'
+
+export interface RecordedCode {
+  readonly code: TaskCode
+  /** The modules of Conclave's installation, if the task modules import it. */
+  readonly library: TaskCode
+}
+
 /** Module hooks that serve the given texts in place of the files. Node.js reads CommonJS modules without hooks. */
 const HOOKS = `
 let texts
 const textOf = url => texts.get(url.replace(/[?#].*/, ''))
+function entryOf(specifier) {
+  const topic = /^conclave(?:$|\\/(.+))/.exec(specifier)
+  const mark = [...texts.keys()].find(url => url.endsWith('${LIBRARY_MARK}'))
+  return topic && mark ? new URL('entries/' + (topic[1] ?? 'index') + '.js', mark).href : ''
+}
 export const initialize = data => void (texts = data)
 export async function resolve(specifier, context, next) {
   try {
     return await next(specifier, context)
   } catch (error) {
-    const url = URL.canParse(specifier, context.parentURL) ? new URL(specifier, context.parentURL).href : ''
+    const url = entryOf(specifier) || (URL.canParse(specifier, context.parentURL) ? new URL(specifier, context.parentURL).href : '')
     if (textOf(url) === undefined) throw error
     return { url, format: 'module', shortCircuit: true }
   }
@@ -30,20 +44,27 @@ export async function load(url, context, next) {
 }`
 
 /** Call this before the task modules load. The returned function reads the user's files that were loaded since. */
-export function recordCode(modules: readonly string[]): () => Promise<TaskCode> {
+export function recordCode(modules: readonly string[]): () => Promise<RecordedCode> {
   const { cache } = nodeModule.createRequire(process.execPath)
   const before = new Set(Object.keys(cache))
   const mark = new Script('() => {}', { filename: MARK }).runInThisContext() as () => void
   return async () => {
-    const imported = [...(await scriptsAfter(mark)), ...Object.keys(cache).filter(path => !before.has(path))]
+    const scripts = await loadedScripts(mark)
+    const imported = [...scripts.afterMark, ...Object.keys(cache).filter(path => !before.has(path))]
     const own = imported.map(pathOf).filter(path => !path.includes(`${sep}node_modules${sep}`))
-    const code = new Map<string, string>()
-    for (const path of [...modules.map(pathOf), ...own].filter(isText)) {
-      const real = fs.existsSync(path) ? fs.realpathSync(path) : undefined
-      if (real !== undefined) code.set(real, fs.readFileSync(real, 'utf8'))
-    }
-    return code
+    const folder = scripts.all.find(url => url.endsWith(LIBRARY_MARK))?.replace(/[^/]*$/, '')
+    const library = scripts.all.filter(url => folder !== undefined && url.startsWith(folder))
+    return { code: readAll([...modules, ...own]), library: readAll(library) }
   }
+}
+
+function readAll(names: readonly string[]): TaskCode {
+  const code = new Map<string, string>()
+  for (const path of names.map(pathOf).filter(isText)) {
+    const real = fs.existsSync(path) ? fs.realpathSync(path) : undefined
+    if (real !== undefined) code.set(real, fs.readFileSync(real, 'utf8'))
+  }
+  return code
 }
 
 /**
@@ -70,7 +91,7 @@ export function pinCode(code: TaskCode): () => void {
 }
 
 /** Only the inspector lists the ES modules that a thread has loaded. Without it, the code is the task modules alone. */
-async function scriptsAfter(mark: () => void): Promise<string[]> {
+async function loadedScripts(mark: () => void): Promise<{ all: string[]; afterMark: string[] }> {
   const scripts: { readonly url: string; readonly scriptId: string }[] = []
   try {
     const session = new (await import('node:inspector')).Session()
@@ -79,14 +100,14 @@ async function scriptsAfter(mark: () => void): Promise<string[]> {
     session.post('Debugger.enable')
     session.disconnect()
   } catch {
-    return []
+    return { all: [], afterMark: [] }
   }
   // The inspector lists only scripts that are still in use.
   mark()
   const first = Number(scripts.find(({ url }) => url === MARK)?.scriptId)
-  return scripts
-    .filter(({ url, scriptId }) => url.startsWith('file:') && Number(scriptId) > first)
-    .map(({ url }) => url)
+  const files = scripts.filter(({ url }) => url.startsWith('file:'))
+  const afterMark = files.filter(({ scriptId }) => Number(scriptId) > first)
+  return { all: files.map(({ url }) => url), afterMark: afterMark.map(({ url }) => url) }
 }
 
 function pathOf(name: string): string {
