@@ -110,13 +110,38 @@ function libraryBuild(name) {
   }
 }
 
+/** Lets esbuild drop the modules of a package whose exports the thread does not use. */
+export const withoutSideEffects = {
+  name: 'without-side-effects',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\./ }, ({ path, resolveDir }) => ({
+      path: join(resolveDir, path),
+      sideEffects: false,
+    })),
+}
+
 /** These threads need little of `cluster`, and start faster without its chunks. */
-function threadsBuild() {
-  const entryPoints = {
-    'bundle-watchdog-thread': join(packages, 'cluster', 'dist', 'node', 'watchdog', 'watchdog-thread.js'),
-    'bundle-task-thread': join(packages, 'cluster', 'dist', 'run', 'task-thread.js'),
-  }
-  return { ...libraryBuild('cluster'), entryPoints }
+function threadBuilds() {
+  const [library, dist] = [libraryBuild('cluster'), join(packages, 'cluster', 'dist')]
+  return [
+    { ...library, entryPoints: { 'bundle-task-thread': join(dist, 'run', 'task-thread.js') } },
+    // The watchdog is one file, because a deployment may have removed all files before the first block.
+    {
+      ...library,
+      entryPoints: { 'bundle-watchdog-thread': join(dist, 'node', 'watchdog', 'watchdog-thread.js') },
+      splitting: false,
+      // `require` loads TLS only at that block, which saves an idle worker 3 MB.
+      format: 'cjs',
+      outExtension: { '.js': '.cjs' },
+      // The modules that use `import.meta` are dropped as unused.
+      logOverride: { 'empty-import-meta': 'silent' },
+      alias: modules,
+      minify: true,
+      keepNames: true,
+      lineLimit: 200,
+      plugins: [withoutSideEffects],
+    },
+  ]
 }
 
 function furtherEntries(name) {
@@ -148,7 +173,7 @@ function originalUrls(folder) {
 
 /** Does nothing before the first build. Leaves unchanged files alone, because programs may be running. */
 export default async function bundle() {
-  const libraries = [...WORKSPACES.map(libraryBuild), threadsBuild()]
+  const libraries = [...WORKSPACES.map(libraryBuild), ...threadBuilds()]
   const entries = [...PROGRAMS.values(), libraries]
     .flat()
     .flatMap(({ entryPoints }) => Object.values(entryPoints))

@@ -10,7 +10,7 @@ const STARTED = [
   'client/dist/heartbeat/heartbeat-worker.js',
   'cluster/dist/bundle-node-thread.js',
   'cluster/dist/bundle-task-thread.js',
-  'cluster/dist/bundle-watchdog-thread.js',
+  'cluster/dist/bundle-watchdog-thread.cjs',
   'conclave/dist/library/cron.js',
   'conclave/dist/library/lessons/lesson-tasks.js',
   'conclave/dist/library/modules/typescript-format.js',

@@ -2,7 +2,7 @@
 
 import { join, posix } from 'node:path'
 import { build } from 'esbuild'
-import { modules } from '../bundle.mjs'
+import { modules, withoutSideEffects } from '../bundle.mjs'
 import { root } from '../workspaces.mjs'
 import { specifierOf } from './specifiers.mjs'
 
@@ -16,7 +16,7 @@ const THREADS = [
 export async function addThreadCopies(files) {
   for (const [index, thread] of THREADS.entries()) {
     const name = posix.basename(thread)
-    const call = new RegExp(`shippedFile\\d*\\([^;]*?${name}"[^;]*\\)(?=;)`)
+    const call = new RegExp(`shippedFile\\d*\\([^;]*?${posix.parse(name).name}\\.c?js"[^;]*\\)(?=;)`)
     const callers = [...files].filter(([path, code]) => !path.startsWith('threads/') && call.test(code))
     if (callers.length === 0) throw new Error(`No call of shippedFile names ${name}.`)
     for (const [path, code] of callers) {
@@ -56,14 +56,4 @@ async function programOf(thread) {
     plugins: [withoutSideEffects],
   })
   return outputFiles[0].text
-}
-
-/** Lets esbuild drop the modules of a package whose exports the thread does not use. */
-const withoutSideEffects = {
-  name: 'without-side-effects',
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /^\./ }, ({ path, resolveDir }) => ({
-      path: join(resolveDir, path),
-      sideEffects: false,
-    })),
 }

@@ -112,7 +112,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     this.#worker = worker
     this.#home.health.on('problem', () => void this.publish())
     this.#ends.push(events.on('replaced', () => worker.forgetLeaders()))
-    await this.#sendDescription({})
+    await Promise.all([this.#sendDescription({}), this.watchdog?.loaded])
   }
 
   start(): Promise<void> {

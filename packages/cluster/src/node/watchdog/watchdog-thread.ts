@@ -1,4 +1,5 @@
-// The body of the watchdog. It loads the code for links only at the first block, which most applications never have.
+// The body of the watchdog. It runs the code for links only at the first block, which most applications never have. The build
+// puts that code into the same file.
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { Endpoint } from '@conclave/core'
@@ -48,5 +49,6 @@ async function tick(): Promise<void> {
 }
 
 data.port.on('message', onMessage)
+parentPort!.postMessage('loaded')
 // oxlint-disable-next-line no-restricted-globals -- The platform's clock would load all of `core` into this thread.
 setInterval(() => void tick(), TICK_MS)

@@ -46,6 +46,8 @@ export interface WatchdogOptions {
 export class Watchdog {
   /** Called after a block, while the worker has no link, and before any task begins. */
   onBlocked: ((forMs: number) => void) | undefined
+  /** Resolves when the thread needs no more files, or has ended. */
+  readonly loaded: Promise<unknown>
   readonly #options: WatchdogOptions
   readonly #state = new SharedState()
   readonly #claims = new Claims(message => this.#tell(message))
@@ -63,7 +65,7 @@ export class Watchdog {
     const { hub, nodeId, onFailure } = options
     const program = shippedFile(
       'the watchdog of workers',
-      () => new URL('../../../dist/bundle-watchdog-thread.js', import.meta.url),
+      () => new URL('../../../dist/bundle-watchdog-thread.cjs', import.meta.url),
     )
     const { port1, port2: port } = new MessageChannel()
     const workerData: WatchdogData = {
@@ -86,6 +88,7 @@ export class Watchdog {
       resourceLimits: { maxYoungGenerationSizeMb: 2 },
     })
     this.#thread.on('error', onFailure)
+    this.loaded = new Promise(resolve => this.#thread.once('message', resolve).once('exit', resolve))
     const tellSession = (): void =>
       this.#tell({ type: 'notes', notes: { session: hub.seat.seated!.session } })
     this.#stopListening = hub.seat.events.on('taken', tellSession)
@@ -130,6 +133,7 @@ export class Watchdog {
   /** The thread answers, so that no supervisor kills a process for a block that `maxBlockedMs` allows. */
   async serveProbes(endpoint: Endpoint, probes: Probes): Promise<Listener> {
     this.#probes = probes
+    await this.loaded
     this.#tell({ type: 'probes', endpoint })
     const [answer] = (await once(this.#thread, 'message')) as [Endpoint | SentError]
     if ('message' in answer) throw receiveError(answer)

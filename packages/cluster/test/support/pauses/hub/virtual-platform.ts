@@ -15,6 +15,11 @@ const CERTIFICATE = { raw: new X509Certificate(HUB_KEY.certificate).raw }
 
 /** The watchdog's thread acts only while a handler blocks, and nothing blocks in virtual time. */
 class IdleThread extends EventEmitter {
+  constructor() {
+    super()
+    queueMicrotask(() => this.emit('message', 'loaded'))
+  }
+
   terminate = (): Promise<number> => Promise.resolve(0)
 }
 
