@@ -67,11 +67,14 @@ export class HubWorld extends Hosts implements AsyncDisposable {
     }
   }
 
+  urlOf(hubs: readonly SimulatedHub[] = this.hubs): string {
+    const endpoints = hubs.map(hub => ({ host: hub.name, port: Port.applications }))
+    return formatHubUrl({ endpoints, name: 'app', secret: SECRET, pins: PINS })
+  }
+
   /** Starts an application on a host of its own. Its URL names these hubs. */
   async connect(name: string, hubs: readonly SimulatedHub[] = this.hubs): Promise<Application> {
-    const endpoints = hubs.map(hub => ({ host: hub.name, port: Port.applications }))
-    const url = formatHubUrl({ endpoints, name: 'app', secret: SECRET, pins: PINS })
-    const application = await Application.connect(this, this.addHost(name), url)
+    const application = await Application.connect(this, this.addHost(name), this.urlOf(hubs))
     this.applications.push(application)
     return application
   }

@@ -2,6 +2,7 @@ import { ZooKeeper, type TunnelStream } from '@conclave/client'
 import { hashOfToken, type Connection, type Endpoint, type Network } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
 import { SimulatedDisk } from '@conclave/testing'
+import type { AccessRecord } from '../../../../../hub/src/access/access-record.ts'
 import { QuorumWatch } from '../../../../../hub/src/ensemble/quorum-watch.ts'
 import { Tunnels } from '../../../../../hub/src/port/tunnels.ts'
 import type { HubService, HubServiceOptions } from '../../../../src/hub/service/hub-service.ts'
@@ -72,6 +73,8 @@ export class SimulatedHub {
   readonly name: string
   /** The present process, or the last. */
   host!: Host
+  /** The key and the secrets of the next start. */
+  access: AccessRecord = ACCESS
   readonly #world: Hosts
   readonly #options: Partial<HubServiceOptions>
   readonly #links = new Set<TunnelStream>()
@@ -228,7 +231,7 @@ export class SimulatedHub {
       },
       { ...SERVICE_OPTIONS, ...this.#options, ...options },
     )
-    tunnels.setAccess(ACCESS)
+    tunnels.setAccess(this.access)
   }
 
   #platformOf(host: Host) {

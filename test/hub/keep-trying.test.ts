@@ -1,0 +1,134 @@
+// @module-tag slow
+import { once } from 'node:events'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type Socket } from 'node:net'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { hashOfToken, nodeNetwork } from '@conclave/core'
+import { changeAccess, revokeSecret } from '@conclave/hub'
+import { eventually, TestProcess } from '@conclave/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { assemble } from '../../scripts/assemble.mjs'
+import { conclave, disposable, start } from './support/command.ts'
+import { hubScene, TASKS } from './support/scene.ts'
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const SECRET = 'conclave_Zk3vQ9xLw2RbT7nYc5HdJ8mPa4UeG6sF'
+const PRESETS = { secrets: [{ name: 'preset', scope: 'work', sha256: hashOfToken(SECRET), isPreset: true }] }
+
+function program(code: string, connect: string, folder: string) {
+  const file = join(folder, 'program.mjs')
+  writeFileSync(file, code)
+  return disposable(new TestProcess(process.execPath, [file], { env: { CONCLAVE_CONNECT: connect } }))
+}
+
+const NODE = `
+  import { joinCluster } from '${import.meta.resolve('conclave')}'
+  await joinCluster({ tasks: new URL('${TASKS.href}'), slots: 1, drainTimeoutMs: 0 })
+  console.log('ready')`
+
+test('hub - a node waits out a restart and a deployment without secrets, and exits with 1 if revoked', async () => {
+  await using scene = await hubScene({ presets: PRESETS })
+  const url = scene.url.replace(/app:[^@]*/, `preset:${SECRET}`)
+  const operator = await scene.connectAs('operate')
+  await scene.hub.close()
+  await using node = program(NODE, url, scene.folder)
+  await using command = start(['join', '--session-timeout', '1s', '--connect', url])
+  const status = await conclave(['status', '--session-timeout', '1s', '--connect', url])
+  expect(status).toMatchObject({ code: 1, stderr: expect.stringContaining('no hub') })
+  for (const each of [node, command]) await eventually(() => each.stderr.includes('in case it restarts'))
+  await scene.start()
+  await eventually(
+    () => node.stdout === 'ready\n' && (command.stdout + command.stderr).includes('is a node of'),
+  )
+  await command.terminate()
+
+  await scene.hub.close()
+  await scene.start({ presets: undefined })
+  await eventually(() => node.stderr.includes('keeps trying'))
+  await scene.hub.close()
+  await scene.start()
+  expect(await (await operator.queue('q').add('twice', 2)).result()).toBe(4)
+
+  await changeAccess(operator.zk, record => revokeSecret(record, 'preset'))
+  expect(await node.ended).toMatchObject({ code: 1 })
+  expect(node.stderr).toMatch(/has left the cluster.*revoked/)
+  expect(node.stderr + command.stderr).not.toContain(SECRET)
+})
+
+test('hub - an application outlasts a deployment with another cluster', async () => {
+  await using scene = await hubScene()
+  const warnings: string[] = []
+  const queue = (await scene.connect({ logger: { log: (_, message) => warnings.push(message) } })).queue('q')
+  await queue.work(() => 'done')
+  await scene.hub.close()
+  await scene.start({ cluster: 'other' })
+  await eventually(() => warnings.some(message => message.includes('other')))
+  await scene.hub.close()
+  await scene.start()
+  expect(await (await queue.add('run')).result()).toBe('done')
+})
+
+test('hub - is found among closed, rude and silent addresses', async () => {
+  await using scene = await hubScene()
+  const { port } = scene.proxy.endpoint
+  const peers = {
+    '127.0.0.3': (socket: Socket) => socket.destroy(),
+    '127.0.0.4': (socket: Socket) => socket.resume(),
+  }
+  for (const [host, accept] of Object.entries(peers)) {
+    const server = createServer(socket => accept(socket.on('error', () => {}))).listen(port, host)
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+  }
+  const lookup = vi.spyOn(nodeNetwork, 'lookup')
+  onTestFinished(() => lookup.mockRestore())
+  lookup.mockResolvedValueOnce(['127.0.0.2'])
+  lookup.mockResolvedValue(['127.0.0.2', '127.0.0.3', '127.0.0.4', '127.0.0.1'])
+  const cluster = await scene.connect({ connect: scene.url.replace('127.0.0.1', 'hub.test') })
+  expect(await cluster.queue('q').count()).toBe(0)
+})
+
+test('hub - a worker and a node recover after their release is removed', async () => {
+  await using scene = await hubScene()
+  const release = join(scene.folder, 'release')
+  await assemble(join(release, 'node_modules/conclave'))
+  cpSync(join(ROOT, 'package.json'), join(release, 'node_modules/conclave/package.json'))
+  const tasks = `
+    import { UnrecoverableError } from 'conclave'
+    export const crash = () => process.exit(1)
+    export function refuse() { throw new UnrecoverableError('no way') }`
+  writeFileSync(join(release, 'tasks.mjs'), tasks)
+  const code = `
+    import { existsSync } from 'node:fs'
+    import { connectCluster, joinCluster } from 'conclave'
+    await joinCluster({ tasks: new URL('file://${release}/tasks.mjs'), slots: 1, drainTimeoutMs: 0 })
+    const block = (file, { attempt }) => {
+      console.log('began')
+      while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+      return attempt
+    }
+    await (await connectCluster()).queue('q').work({ block }, { maxBlockedMs: 1_000 })
+    console.log('ready')`
+  await using worker = program(code, scene.url, release)
+  await worker.line(line => line === 'ready' || undefined)
+  for (const name of ['node_modules', 'tasks.mjs']) rmSync(join(release, name), { recursive: true })
+
+  const cluster = await scene.connect()
+  const [modules, queue] = [cluster.queue('modules'), cluster.queue('q')]
+  await expect((await modules.add('crash', null, { attempts: 1, maxLosses: 0 })).result()).rejects.toThrow()
+  const refused = await modules.add('refuse', null, { attempts: 5 })
+  await expect(refused.result()).rejects.toThrow('no way')
+  expect((await refused.info()).history).toHaveLength(1)
+
+  const file = join(scene.folder, 'go')
+  const blocked = await queue.add('block', file)
+  await eventually(() => worker.stdout.includes('began'))
+  // Only the watchdog can give the task back.
+  const other = await queue.work({ block: () => 'moved' })
+  expect(await blocked.result()).toBe('moved')
+  await other.close()
+  writeFileSync(file, '')
+  expect(await (await queue.add('block', file)).result()).toBe(1)
+  await worker.kill()
+})
