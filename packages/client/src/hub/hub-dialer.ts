@@ -29,6 +29,8 @@ const DIAL_MS = 10_000
 /** The pauses between overlapping attempts: among peers, and otherwise. */
 const PAUSE_MS = { peers: 200, other: 750 }
 const MAX_ATTEMPTS = 12
+/** Its code keeps messages from blaming the hub. */
+const BLOCKED = Object.assign(new Error('this process was blocked or suspended'), { code: 'ECANCELED' })
 
 /**
  * A process's way to its hub. It keeps a tunnel for as long as streams are open, and dials again for the next stream. As a
@@ -223,7 +225,7 @@ export class HubDialer implements Network {
       this.#isSilent = liveness.isInDoubt
       if (verdict === 'ping') tunnel.ping()
       if (verdict === 'silent') tunnel.destroy(new Error('the hub has gone silent'))
-      else if (verdict === 'frozen') tunnel.destroy(new Error('this process was frozen'))
+      else if (verdict === 'frozen') tunnel.destroy(BLOCKED)
       else if (this.#streams === 0) tunnel.end()
       else if (liveness.isInDoubt) void this.#dial()
       else this.#stopDialing()

@@ -1,4 +1,5 @@
 import { silentLogger, type Logger } from '../logger.ts'
+import { warnAloud } from './warn-aloud.ts'
 
 /** A web service may pass the query of a request as options, so the messages have no bound. */
 const MAX_WARNINGS = 100
@@ -9,6 +10,5 @@ export function warnOnce(message: string, logger: Logger = silentLogger): void {
   const messages = warned.get(logger) ?? new Set()
   if (messages.has(message) || messages.size === MAX_WARNINGS) return
   warned.set(logger, messages.add(message))
-  if (logger === silentLogger) process.emitWarning(message, 'ConclaveWarning')
-  else logger.log('warn', message)
+  warnAloud(logger, message)
 }

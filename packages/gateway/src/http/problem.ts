@@ -83,9 +83,11 @@ const STATUSES: Readonly<Record<string, number>> = {
   CONNECTION_LOSS: 503,
   SESSION_EXPIRED: 503,
   CLIENT_CLOSED: 503,
+  CLOSED: 503,
   NO_QUEUE_LEADER: 503,
   STORE_UNAVAILABLE: 503,
   ADD_UNKNOWN: 503,
+  ANSWER_LOST: 503,
   // Many clients repeat a request after 429 or 503, which would add the first tasks twice.
   PARTLY_ADDED: 507,
 }

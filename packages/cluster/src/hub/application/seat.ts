@@ -135,7 +135,11 @@ export class Seat {
     this.#timer?.cancel()
     this.isTaken = false
     const before = this.trouble
-    this.trouble = `the hub at ${formatEndpoint(dialer.endpoint)} is away (${error?.message ?? 'it has ended the stream'})`
+    const hub = `the hub at ${formatEndpoint(dialer.endpoint)}`
+    this.trouble =
+      codeOf(error) === 'ECANCELED'
+        ? `${error!.message}, and connects to ${hub} again`
+        : `${hub} is away (${error?.message ?? 'it has ended the stream'})`
     if (this.#closed !== undefined) return this.#closed.resolve()
     const isRefused = isRefusal(error)
     // After a first tunnel, the dialer reports `AUTH_FAILED` only for a revoked secret.
