@@ -26,6 +26,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   "the grace of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
   'ended leases of one task': ['cluster/tasks/retry-rules MAX_LAPSES'],
   'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
+  'the absence of a task module': ['cluster/dispatch/module-precedence CLAIM_MS'],
   'an add to a full queue, without progress': ['cluster/queues/client/queue-connection DEFAULT_WAIT_MS'],
   "a call's wait for the store": ['cluster/queues/leader/cold/store-time STORE_TIME_MS'],
   'a backoff': ['cluster/tasks/retry-rules DEFAULT_MAX_DELAY_MS'],

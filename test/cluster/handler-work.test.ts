@@ -69,7 +69,7 @@ test.each(Object.keys(PLACES))('handlers - run maps, jobs, calls and schedules: 
   expect(await cluster.call('stop', null, { attempts: 1 })).toBe('closed')
 })
 
-test('handlers - a task module comes first, so a handler can pass work to its namesake', async () => {
+test('handlers - a task module comes before its namesake, also while its node restarts', async () => {
   const { connect } = await PLACES.hub()
   await using node = await joinCluster({ connect, tasks: TASKS, slots: 1, queues: {} })
   await using cluster = await connectCluster({ connect })
@@ -84,7 +84,11 @@ test('handlers - a task module comes first, so a handler can pass work to its na
     ])
   expect(await answers()).toEqual(new Set([2]))
   await node.close()
-  expect(await answers()).toEqual(new Set(['handler']))
+  const waiting = answers()
+  await expect(cluster.call('twice', 1, { timeoutMs: 1_000 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(await cluster.call('q#twice', 1)).toBe('handler')
+  await using _ = await joinCluster({ connect, tasks: TASKS, slots: 1, queues: {} })
+  expect(await waiting).toEqual(new Set([2]))
 })
 
 test('handlers - the command line and HTTP reach them under any name', async () => {

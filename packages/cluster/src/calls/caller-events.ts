@@ -11,6 +11,8 @@ export interface PendingCall {
 export type CallerEvent =
   /** The present nodes of the cluster. */
   | { readonly type: 'nodes'; readonly nodes: readonly CallableNode[] }
+  /** The full names of the functions that handlers must leave to task modules. See `ModulePrecedence`. */
+  | { readonly type: 'claims'; readonly tasks: readonly string[] }
   /** These pools exist, although `nodes` may not have listed them yet. */
   | { readonly type: 'poolsRead'; readonly pools: readonly CallablePool[] }
   /** With `linkId`, the node keeps its calls through a broken link. */

@@ -1,5 +1,5 @@
 import { assert, Backoff, shuffle, type Machine, type Random } from '@conclave/core'
-import { ambiguityOf } from '../tasks/task.ts'
+import { ambiguityOf, isTaskNamed } from '../tasks/task.ts'
 import type { CallableNode, CallablePool } from '../members/cluster-nodes.ts'
 import type { CallerEffect, CallerEvent, PendingCall } from './caller-events.ts'
 import { KnownTasks, namesOn } from './known-tasks.ts'
@@ -74,6 +74,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   /** By the name that callers use. */
   readonly #byTask = new Map<string, Meaning>()
   readonly #tasks = new KnownTasks()
+  #claimed: readonly string[] = []
   #nowMs = 0
   #effects: CallerEffect[] = []
 
@@ -104,6 +105,10 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     return this.#tasks.has(task)
   }
 
+  isClaimed(task: string): boolean {
+    return this.#claimed.some(full => isTaskNamed(full, task))
+  }
+
   step(event: CallerEvent & { readonly nowMs: number }): readonly CallerEffect[] {
     this.#effects = []
     const { nowMs } = event
@@ -111,6 +116,11 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     switch (event.type) {
       case 'nodes':
         this.#list(event.nodes, nowMs)
+        this.#placeWaiting(nowMs)
+        break
+      case 'claims':
+        this.#claimed = event.tasks
+        this.#byTask.clear()
         this.#placeWaiting(nowMs)
         break
       case 'poolsRead':
@@ -360,9 +370,11 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
       node => node.goneAtMs === Infinity && (node.tasks === undefined || namesOn(node, task).length > 0),
     )
     // Task modules come first, as in `ModulePrecedence`. A leader that cannot be asked for its tasks holds no call back.
-    const isForModules = all.some(
-      ({ pool, tasks, backoff }) => pool === undefined && (tasks !== undefined || backoff.attempts === 0),
-    )
+    const isForModules =
+      this.isClaimed(task) ||
+      all.some(
+        ({ pool, tasks, backoff }) => pool === undefined && (tasks !== undefined || backoff.attempts === 0),
+      )
     const nodes = isForModules ? all.filter(({ pool }) => pool === undefined) : all
     const names = nodes.map(node => namesOn(node, task)).filter(({ length }) => length > 0)
     const meaning = { nodes, ambiguity: ambiguityOf(task, names) }

@@ -11,7 +11,7 @@ import {
   type Deferred,
   type Network,
 } from '@conclave/core'
-import { limited, orGivenUp } from '@conclave/recipes'
+import { limited, NodeCache, orGivenUp } from '@conclave/recipes'
 import type { LinkSource } from '../secret/cluster-network.ts'
 import type { TaskError } from '../tasks/task-error.ts'
 import { decodeValue } from '../tasks/value-encoding.ts'
@@ -21,6 +21,7 @@ import { CallFailedError, CallLostError, NoTaskNodeError, OverloadedError } from
 import type { CallerEffect, CallerEvent } from './caller-events.ts'
 import { CallerMachine } from './caller-machine.ts'
 import { ClusterNodes } from '../members/cluster-nodes.ts'
+import { decodeClaims, moduleAwaited } from '../members/module-claims.ts'
 import { nodeIdOf } from '../link/messages.ts'
 import { within } from '../znodes/within.ts'
 import { namesOn } from './known-tasks.ts'
@@ -68,6 +69,7 @@ export class Caller {
   #reading: Promise<void> | undefined
   #network: Network | undefined
   #nodes: ClusterNodes | undefined
+  #claims: NodeCache | undefined
 
   constructor(options: LinkSource) {
     const { clock, random } = options.platform
@@ -114,7 +116,7 @@ export class Caller {
           new ClosedError('the connection to the cluster', usedAttempts > 0 ? 'unknown' : 'not-applied'),
         )
       for (const link of this.#links.values()) link.close()
-      await this.#nodes?.close()
+      await Promise.all([this.#nodes?.close(), this.#claims?.close()])
     })
   }
 
@@ -129,15 +131,24 @@ export class Caller {
   async #connect(): Promise<void> {
     const network = await this.#options.network.open()
     const nodes = new ClusterNodes(this.#options, () => this.#list())
+    const claims = new NodeCache(this.#options.zk, this.#options.layout.moduleClaims)
+    const onClaims = (): void =>
+      this.#runner.step({
+        type: 'claims',
+        tasks: decodeClaims(claims.current?.data).names.map(({ task }) => task),
+      })
+    for (const name of ['added', 'changed', 'removed'] as const) claims.on(name, onClaims)
     try {
-      await nodes.start()
+      await Promise.all([nodes.start(), claims.start()])
       this.#lifecycle.assertOpen()
     } catch (error) {
-      await nodes.close()
+      await Promise.all([nodes.close(), claims.close()])
       throw error
     }
     this.#nodes = nodes
+    this.#claims = claims
     this.#network = network
+    onClaims()
     this.#list()
   }
 
@@ -217,6 +228,10 @@ export class Caller {
     const nodes = (this.#nodes?.callable ?? []).filter(
       node => node.tasks === undefined || namesOn(node, task).length > 0,
     )
+    const handlers = nodes.flatMap(node => (node.pool === undefined ? [] : namesOn(node, task)))
+    const hasModule = nodes.some(({ pool, tasks }) => pool === undefined && tasks !== undefined)
+    if (handlers.length > 0 && !hasModule && this.#machine.isClaimed(task))
+      return moduleAwaited(task, handlers)
     if (
       nodes.some(({ pool }) => pool?.isResting) &&
       nodes.every(({ pool, tasks }) => pool?.isResting ?? tasks === undefined)

@@ -1,3 +1,4 @@
+import { moduleAwaited } from '../members/module-claims.ts'
 import type { Entry } from './agenda.ts'
 import type { BacklogSpec } from './backlog.ts'
 import type { WorkerLoad } from './worker-load.ts'
@@ -24,6 +25,8 @@ export function stallOf(spec: BacklogSpec, workers: readonly WorkerLoad[]): stri
   if (serving.some(worker => worker.knows(spec)))
     return `the workers with the task '${task}' are not connected`
   if (serving.length === 0 && queue !== undefined) return `no node or worker serves the queue '${queue}'`
+  const handlers = serving.flatMap(worker => (worker.hasHandlers ? worker.namesOf(spec) : []))
+  if (handlers.length > 0) return moduleAwaited(task, handlers)
   if (handlerQueue !== undefined) return `no worker of the queue '${handlerQueue}' has the task '${task}'`
   const known = [...new Set(serving.flatMap(worker => worker.tasksFor(queue)))].sort()
   const some = `${known.slice(0, 20).join(', ')}${known.length > 20 ? ', ...' : ''}`

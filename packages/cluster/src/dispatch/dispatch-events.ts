@@ -1,4 +1,5 @@
 import type { AwaitedTask, WaitItem, Interleaving } from '../link/messages.ts'
+import type { ModuleClaims } from '../members/module-claims.ts'
 import type { WorkerPayload } from '../members/worker-payload.ts'
 import type { Begun } from '../znodes/segment.ts'
 import type { AttemptResult } from '../tasks/outcome.ts'
@@ -68,6 +69,8 @@ export type DispatchEvent<Write> =
   /** The parent of these tasks knows their function under this name. */
   | { readonly type: 'backlogRenamed'; readonly backlogId: string; readonly task: string }
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
+  /** What an earlier leader has stored. It comes after the stored jobs, and before the first worker. */
+  | { readonly type: 'claimsLoaded'; readonly claims: ModuleClaims }
   /** The leader assigns nothing until `registryRead`. Workers that it has not found yet may have tasks. */
   | { readonly type: 'registryAwaited' }
   /** `isRecorded`: the records name all queued tasks that workers have. */

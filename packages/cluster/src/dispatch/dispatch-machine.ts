@@ -1,5 +1,6 @@
 import { assert, type Machine } from '@conclave/core'
 import type { BegunItem } from '../link/messages.ts'
+import type { ModuleClaims } from '../members/module-claims.ts'
 import type { Begun } from '../znodes/segment.ts'
 import { isInterrupted } from '../tasks/outcome.ts'
 import { postponementOf } from '../tasks/retry-later.ts'
@@ -25,6 +26,7 @@ const WAKE_MS = SELF_AFTER_MS / 2
 
 export interface DispatchPorts extends Partial<Pick<AbsencePorts, 'reserveFor' | 'isStandIn'>> {
   readonly needsOfTask?: NeedsOfTask
+  readonly storeClaims?: (read: () => ModuleClaims, isForNewJob: boolean) => void
 }
 
 /** Plain data for reports and tests. */
@@ -49,6 +51,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #recalls = new Recalls(this.#agenda, this.#table)
   readonly #waits: WaitKeeper
   readonly #absences: Absences
+  readonly #storeClaims: DispatchPorts['storeClaims']
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
   /** No timeout is running, so the leader can sleep. */
@@ -57,7 +60,13 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #nowMs = 0
   #effects: DispatchEffect<Write>[] = []
 
-  constructor({ needsOfTask = () => [], reserveFor = () => {}, isStandIn = false }: DispatchPorts = {}) {
+  constructor({
+    needsOfTask = () => [],
+    reserveFor = () => {},
+    isStandIn = false,
+    storeClaims,
+  }: DispatchPorts = {}) {
+    this.#storeClaims = storeClaims
     this.#absences = new Absences(this.#agenda, this.#table, {
       reserveFor,
       isStandIn,
@@ -72,6 +81,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#isIdle ? Infinity : this.#checkedAtMs + WAKE_MS,
       this.#agenda.wakeAtMs,
       this.#recalls.checkAtMs,
+      this.#table.precedence.wakeAtMs,
     )
   }
 
@@ -81,6 +91,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#effects = []
     if (this.#isIdle) this.#checkedAtMs = nowMs
     this.#handle(event)
+    if (this.#table.precedence.follow(event, nowMs))
+      this.#storeClaims?.(() => this.#table.precedence.claims, event.type === 'backlogAdded')
     this.#agenda.update(nowMs)
     this.#record()
     if (!('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
@@ -163,6 +175,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'backlogRemoved':
         this.#forget(event.backlogId)
         return this.#dropEverywhere(event.backlogId)
+      case 'claimsLoaded':
+        return
       case 'registryAwaited':
         this.#table.isFinding = true
         return
@@ -268,6 +282,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   }
 
   #forget(backlogId: string): void {
+    this.#table.precedence.forgetJob(backlogId)
     this.#commits.remove(backlogId)
     this.#agenda.remove(backlogId)
     this.#table.health.forgetBacklog(backlogId)

@@ -1,17 +1,55 @@
-import { ambiguityOf } from '../tasks/task.ts'
+import type { ModuleClaim, ModuleClaims } from '../members/module-claims.ts'
+import { ambiguityOf, functionNameOf, isTaskNamed } from '../tasks/task.ts'
+import type { BacklogSpec } from './backlog.ts'
+import type { DispatchEvent } from './dispatch-events.ts'
 import type { Demand, WorkerLoad } from './worker-load.ts'
+
+/** A restart looks like the removal of a task module. Only after this time does the name pass to its handler. */
+export const CLAIM_MS = 600_000
+/** Keeps the stored claims far below the size limit of a znode. */
+const MAX_STORED_CLAIMS = 1_000
 
 /**
  * Keeps a job or a durable call from handlers while a task module has its task. A handler often has the name of the function
  * to which it passes its heavy work. A name that several queues have means none of their handlers, so it waits for a module.
+ *
+ * Claims bridge the restart of a module's nodes. A job that a module could run stays with modules for good. A name that
+ * a module and a handler have had at the same time stays with the module for `CLAIM_MS`.
  */
 export class ModulePrecedence {
   readonly #workers: ReadonlyMap<string, WorkerLoad>
   /** Each worker of a round asks about the same backlog. */
   readonly #answers = new Map<Demand, boolean>()
+  /** By `keyOf`. */
+  #names = new Map<string, ModuleClaim>()
+  /** All jobs, by id. */
+  readonly #jobs = new Map<string, BacklogSpec>()
+  /** By `order`, which only jobs have. */
+  readonly #claimedJobs = new Set<bigint | undefined>()
 
   constructor(workers: ReadonlyMap<string, WorkerLoad>) {
     this.#workers = workers
+  }
+
+  get claims(): ModuleClaims {
+    const newest = new Map<string, bigint>()
+    for (const job of this.#jobs.values())
+      if (this.#claimedJobs.has(job.order) && job.order! > (newest.get(demandOf(job)) ?? -1n))
+        newest.set(demandOf(job), job.order!)
+    return {
+      names: [...this.#names.values()].slice(0, MAX_STORED_CLAIMS),
+      jobs: Array.from(newest, ([demand, order]) => [demand, String(order)] as const).slice(
+        0,
+        MAX_STORED_CLAIMS,
+      ),
+    }
+  }
+
+  /** When the next claim ends. */
+  get wakeAtMs(): number {
+    let atMs = Infinity
+    for (const { leftAtMs = Infinity } of this.#names.values()) atMs = Math.min(atMs, leftAtMs + CLAIM_MS)
+    return atMs
   }
 
   applies(demand: Demand): boolean {
@@ -25,9 +63,69 @@ export class ModulePrecedence {
     if (this.#answers.size > 0) this.#answers.clear()
   }
 
+  forgetJob(backlogId: string): void {
+    this.#claimedJobs.delete(this.#jobs.get(backlogId)?.order)
+    this.#jobs.delete(backlogId)
+  }
+
+  /** Call this once the event has changed the workers. Returns whether the claims must be stored. */
+  follow<Write>(event: DispatchEvent<Write>, nowMs: number): boolean {
+    switch (event.type) {
+      case 'claimsLoaded': {
+        const { names, jobs } = event.claims
+        const newest = new Map(jobs)
+        this.#names = new Map(names.map(claim => [keyOf(claim), claim]))
+        for (const job of this.#jobs.values())
+          if (job.order! <= BigInt(newest.get(demandOf(job)) ?? -1)) this.#claimedJobs.add(job.order)
+        return this.#reviewNames(nowMs)
+      }
+      case 'backlogAdded': {
+        const { spec } = event.backlog
+        if (spec.order === undefined) return false
+        this.#jobs.set(spec.id, spec)
+        return this.#claimJobs([spec])
+      }
+      case 'workerLinked':
+        return [this.#claimJobs(this.#jobs.values()), this.#reviewNames(nowMs)].includes(true)
+      case 'workerLeaving':
+      case 'workerAbsent':
+      case 'workerLapsed':
+      case 'workerGone':
+        return this.#reviewNames(nowMs)
+      default:
+        return nowMs >= this.wakeAtMs && this.#reviewNames(nowMs)
+    }
+  }
+
+  /** Returns whether any claim is new. */
+  #claimJobs(jobs: Iterable<BacklogSpec>): boolean {
+    const { size } = this.#claimedJobs
+    const modules = this.#present().filter(({ hasHandlers }) => !hasHandlers)
+    for (const job of jobs)
+      if (modules.some(worker => worker.hasFirstClaim(job))) this.#claimedJobs.add(job.order)
+    return this.#claimedJobs.size > size
+  }
+
+  /** Returns whether the claims on names have changed. */
+  #reviewNames(nowMs: number): boolean {
+    const before = this.#names
+    const present = this.#present()
+    const handlers = present.filter(({ hasHandlers }) => hasHandlers)
+    if (before.size === 0 && handlers.length === 0) return false
+    const hasNamesake = ({ task: full }: ModuleClaim): boolean =>
+      [full, functionNameOf(full)].some(task => handlers.some(each => each.namesOf({ task }).length > 0))
+    const names = new Map<string, ModuleClaim>()
+    for (const [key, { leftAtMs = nowMs, ...claim }] of before)
+      if (nowMs < leftAtMs + CLAIM_MS) names.set(key, { ...claim, leftAtMs: Math.min(leftAtMs, nowMs) })
+    for (const [key, claim] of functionsOf(present))
+      if (before.has(key) || hasNamesake(claim)) names.set(key, claim)
+    this.#names = names
+    return JSON.stringify([...names.values()]) !== JSON.stringify([...before.values()])
+  }
+
   #decide(demand: Demand): boolean {
-    const present = [...this.#workers.values()].filter(worker => !worker.isAbsent)
-    if (present.some(worker => worker.hasFirstClaim(demand))) return true
+    const present = this.#present()
+    if (this.#isClaimed(demand) || present.some(worker => worker.hasFirstClaim(demand))) return true
     // Paused workers count, so that a pause does not decide what a name means.
     const names = present
       .filter(worker => worker.helps(demand.queue) && worker.hasLabels(demand.needs))
@@ -35,4 +133,35 @@ export class ModulePrecedence {
       .filter(({ length }) => length > 0)
     return ambiguityOf(demand.task, names) !== undefined
   }
+
+  #isClaimed({ task, needs, order }: Demand): boolean {
+    if (this.#claimedJobs.has(order)) return true
+    return [...this.#names.values()].some(
+      claim =>
+        claim.leftAtMs !== undefined &&
+        isTaskNamed(claim.task, task) &&
+        needs.every(label => claim.labels.includes(label)),
+    )
+  }
+
+  #present(): WorkerLoad[] {
+    return [...this.#workers.values()].filter(worker => !worker.isAbsent)
+  }
+}
+
+function demandOf({ task, needs }: Demand): string {
+  return keyOf({ task, labels: needs })
+}
+
+function keyOf({ task, labels }: ModuleClaim): string {
+  return `${task}\n${labels.join()}`
+}
+
+/** Returns the functions of all task modules, by `keyOf`. */
+function functionsOf(workers: readonly WorkerLoad[]): Map<string, ModuleClaim> {
+  const functions = new Map<string, ModuleClaim>()
+  for (const { hasHandlers, tasks, withheldTasks, labels } of workers)
+    for (const task of hasHandlers ? [] : [...tasks, ...withheldTasks])
+      functions.set(keyOf({ task, labels }), { task, labels })
+  return functions
 }

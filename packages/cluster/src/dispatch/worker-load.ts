@@ -25,7 +25,7 @@ const MIN_OWN_REFILL = 1 / 8
 const NEGLIGIBLE_MS = 2
 
 /** What decides whether a worker can run the tasks of a backlog. */
-export type Demand = WantedTask & Pick<BacklogSpec, 'needs'>
+export type Demand = WantedTask & Pick<BacklogSpec, 'needs'> & Partial<Pick<BacklogSpec, 'order'>>
 
 /** What the workers of one node share. A task that kills their process takes the tasks of all of them along. */
 export class NodeLoad {

@@ -1,6 +1,7 @@
 import { isRecord, withFields, type Endpoint, type Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../death/death-watch.ts'
+import { ClaimStore } from '../dispatch/claim-store.ts'
 import { Dispatcher } from '../dispatch/dispatcher.ts'
 import type { LeaseMemory } from '../dispatch/lease-machine.ts'
 import { Leases } from '../dispatch/leases.ts'
@@ -106,6 +107,7 @@ export class Leader {
       },
     })
     const unreachable = new FencedValue({ zk, logger, path: layout.unreachable, fence })
+    const claims = new ClaimStore(options, logger)
     const leases: Leases = new Leases(
       { ...options, logger, onFailure, queueLeases: () => queues.leases() },
       {
@@ -130,6 +132,7 @@ export class Leader {
         queues.service?.recordSteps(workerId, ticket as Ticket, requests),
       onProgress: (ticket, progress) => queues.service?.machine.noteProgress(ticket as Ticket, progress),
       queuesCommitted: async () => queues.service?.durable(),
+      storeClaims: (read, isForNewJob) => claims.store(read, isForNewJob),
       askForName: backlogId => queues.service?.askParents(backlogId),
       needsOfTask: task => queues.service?.machine.needsOf(task as TaskId) ?? [{ type: 'outside' }],
       reserveFor: absentees => queues.service?.machine.reservations.update(absentees),
@@ -153,8 +156,11 @@ export class Leader {
     this.#duties = [
       { start: () => awaitRestore({ zk, layout, logger }, lease.signal), close: () => {} },
       {
-        start: () => Promise.all([jobs.start(), queues.start(), leases.load()]),
-        close: () => (jobs.close(), queues.close()),
+        start: async () => {
+          const [stored] = await Promise.all([claims.load(), jobs.start(), queues.start(), leases.load()])
+          dispatcher.step({ type: 'claimsLoaded', claims: stored })
+        },
+        close: () => (claims.close(), jobs.close(), queues.close()),
       },
       {
         start: () => {

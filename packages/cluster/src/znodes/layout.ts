@@ -57,6 +57,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /set-aside/<name>    a copy of a damaged znode
  *                        /unreachable         the workers that the leader cannot connect to
  *                        /leases              what the next leader must know about the leases of a hub's workers
+ *                        /module-claims       the names and jobs that wait for a task module, although a handler could run them
  *                        /schedules/<name>    a schedule
  *                        /partitions          the owner of each partition
  *                        /fleet               how many nodes people want, and which ones are drained
@@ -102,6 +103,7 @@ export class ClusterLayout {
   readonly setAside: string
   readonly unreachable: string
   readonly leases: string
+  readonly moduleClaims: string
   readonly schedules: string
   readonly partitions: string
   readonly fleet: string
@@ -145,6 +147,7 @@ export class ClusterLayout {
     this.setAside = `${this.root}/set-aside`
     this.unreachable = `${this.root}/unreachable`
     this.leases = `${this.root}/leases`
+    this.moduleClaims = `${this.root}/module-claims`
     this.partitions = `${this.root}/partitions`
     this.schedules = `${this.root}/schedules`
     this.fleet = `${this.root}/fleet`

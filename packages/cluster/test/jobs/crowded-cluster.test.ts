@@ -71,7 +71,7 @@ async function costOfJob(othersOfEachKind: number): Promise<{ requests: number; 
     new HandlerWorkers(options, startNode),
     async () => {},
   )
-  await coordination.advance(100)
+  await coordination.advance(500)
   requests = counter.bytes = 0
   const job = await cluster.submit('work', [1])
   await coordination.advance(100)
