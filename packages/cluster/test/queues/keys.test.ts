@@ -210,3 +210,27 @@ test('close - lets an add arrive whose schema has not answered yet', async () =>
   await world.advance(1_000)
   expect(begun).toEqual(['a'])
 })
+
+test.for([false, true])(
+  'debounce key - counts towards keyRateLimit, apart from other keys; new leader: %s',
+  async restarts => {
+    await using scene = await start()
+    const { queue, does, add, begun } = scene
+    const run = async (name: string, options: object) => does((await add({ name }, options)).result())
+    await does(queue.configure({ keyRateLimit: { max: 1, durationMs: HOUR_MS } }))
+    await run('first', { debounceKey: 'k' })
+    if (restarts) await scene.restart()
+    const second = await add({ name: 'second' }, { debounceKey: 'k' })
+    await run('ordered', { orderKey: 'k' })
+    await run('other', { debounceKey: 'other' })
+    await run('keyed', { debounceKey: 'third', key: 'acme' })
+    await add({ name: 'keyed again' }, { debounceKey: 'fourth', key: 'acme' })
+    await run('plain', {})
+    expect(begun).toEqual(['first', 'ordered', 'other', 'keyed', 'plain'])
+    const wait = expect.objectContaining({ reason: 'keyRateLimit', key: 'k' })
+    expect((await does(second.info())).waits).toEqual([wait])
+    expect((await does(queue.stats())).waits).toContainEqual(wait)
+    await does(queue.configure({ keyRateLimit: null }))
+    expect(await does(second.result())).toBe('second')
+  },
+)

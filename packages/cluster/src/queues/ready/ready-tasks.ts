@@ -15,7 +15,7 @@ import type { TaskTable } from '../ledger/task-table.ts'
 import { OrderKeys } from './order-keys.ts'
 import { RowTimers } from './row-timers.ts'
 import { ShelfWaits } from './shelf-waits.ts'
-import { ALL_ORDER_KEYS, NEW_ORDER_KEYS, Turns, type KindQueue } from './turns.ts'
+import { ALL_ORDER_KEYS, debouncedKeyOf, NEW_ORDER_KEYS, Turns, type KindQueue } from './turns.ts'
 
 /** What a task waits for. */
 export const Phase = {
@@ -156,7 +156,12 @@ export class ReadyTasks {
   keyOf(row: Row): string | undefined {
     const { details, orderKeys, kinds } = this.#tasks
     const key = details[row]?.key
-    if (key !== undefined || orderKeys[row] === undefined) return key
+    if (key !== undefined) return key
+    if (orderKeys[row] === undefined) {
+      const debounceKey = details[row]?.debounceKey
+      const isLimited = debounceKey !== undefined && this.#withKeyLimits.has(kinds[row]!.queue)
+      return isLimited ? debouncedKeyOf(debounceKey) : undefined
+    }
     if (this.#sharing[row] === Sharing.none || this.#withKeyLimits.has(kinds[row]!.queue))
       return orderKeys[row].text
     return this.#sharing[row] === Sharing.newOrderKeys ? NEW_ORDER_KEYS : ALL_ORDER_KEYS

@@ -18,6 +18,18 @@ export const ALL_ORDER_KEYS = ''
  */
 export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
+const DEBOUNCED = '\0debounced '
+
+/** Returns the key under which a debounce key counts towards the limits per key. It shares them with no equal key of another sort. */
+export function debouncedKeyOf(debounceKey: string): string {
+  return DEBOUNCED + debounceKey
+}
+
+/** Returns the key as the user has written it. */
+export function shownKeyOf(key: string): string {
+  return key.startsWith(DEBOUNCED) ? key.slice(DEBOUNCED.length) : key
+}
+
 /** The tasks of one key in one queue, or all tasks without a key. */
 interface Group {
   readonly gate: Gate

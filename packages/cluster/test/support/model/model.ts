@@ -558,7 +558,10 @@ function isWithin(task: Task | undefined, ancestor: Task): boolean {
 }
 
 export function keyOf(task: Task): string | undefined {
-  return task.options.key ?? task.options.orderKey
+  const { key, orderKey, debounceKey } = task.options
+  const { keyConcurrency, keyRateLimit } = task.queue.settings
+  const isLimited = debounceKey !== undefined && (keyConcurrency ?? keyRateLimit) !== undefined
+  return key ?? orderKey ?? (isLimited ? `debounced ${debounceKey}` : undefined)
 }
 
 function isBehind(task: Task): boolean {

@@ -13,6 +13,7 @@ import type { TaskFields, TaskTable } from '../../ledger/task-table.ts'
 import type { QueueStats } from '../../model/views.ts'
 import type { QueueWait } from '../../model/waits.ts'
 import { Phase, type ReadyTasks } from '../../ready/ready-tasks.ts'
+import { debouncedKeyOf, shownKeyOf } from '../../ready/turns.ts'
 import type { QueuePorts } from '../../state/queue-state.ts'
 
 /** How many keys a queue names for each reason, and among how many it looks for them. */
@@ -61,9 +62,10 @@ export function waitsOfTask(state: WaitsState, task: TaskFields, row: Row, dueAt
   if (!isDue && !waits.some(hold => hold.untilMs === untilMs)) waits.push({ ...delayOf(task), untilMs })
   waits.push(...predecessorOf(state, task, row))
   if (!isDue) return waits
+  const limitedKey = key ?? (details?.debounceKey && debouncedKeyOf(details.debounceKey))
   const limits = [
     ...limitsOf(state, kind.queue),
-    ...(key === undefined ? [] : limitsOf(state, kind.queue, key)),
+    ...(limitedKey === undefined ? [] : limitsOf(state, kind.queue, limitedKey)),
   ]
   waits.push(...limits)
   if (limits.some(({ untilMs }) => untilMs === undefined))
@@ -169,8 +171,9 @@ function delayOf({ details }: TaskFields): QueueWait {
 }
 
 /** The limits of a key that are used up, or else those of the queue. */
-function limitsOf(state: WaitsState, queue: QueueEntry, key?: string): QueueWait[] {
-  const { running = 0, held = 0, limiter } = state.ready.turns.usageOf(queue, key) ?? {}
+function limitsOf(state: WaitsState, queue: QueueEntry, limitedKey?: string): QueueWait[] {
+  const { running = 0, held = 0, limiter } = state.ready.turns.usageOf(queue, limitedKey) ?? {}
+  const key = limitedKey && shownKeyOf(limitedKey)
   const [owner, concurrency, rate] =
     key === undefined
       ? (['queue', 'concurrency', 'rateLimit'] as const)
