@@ -96,7 +96,13 @@ test('queues of the cluster - are refused above their limit', async () => {
   await world.passing(
     Promise.all(Array.from({ length: MAX_QUEUES }, (_, at) => add(at === 0 ? 'q' : `待${at}`))),
   )
-  await expect(world.passing(add('one more'))).rejects.toThrow(`the cluster has ${MAX_QUEUES} queues`)
+  // A refusal after the wait would never come.
+  const patient = producer.queue('one more', Infinity)
+  await expect(world.passing(patient.add('work'))).rejects.toMatchObject({
+    code: 'QUEUE_FULL',
+    retryable: false,
+    message: `the queue 'one more' cannot take this task: the cluster has 1000 queues with tasks or settings; use fewer names, or remove a queue`,
+  })
 })
 
 test('retryDead - gives each fold only a part of the dead letters', async () => {

@@ -216,14 +216,30 @@ test('inbox - takes 1,000 queues, so a queue in use keeps its place', async () =
   await does(queue.add('work').then(task => task.result()))
   await scene.stop()
   const adds = Array.from({ length: 1_010 }, (_, at) =>
-    producer.queue(`new${at}`, 500).add('work', null, { delayMs: HOUR_MS }),
+    producer.queue(`new${at}`, Infinity).add('work', null, { delayMs: HOUR_MS }),
   )
   const settled = await does(Promise.allSettled(adds))
   expect(settled.filter(({ status }) => status === 'fulfilled')).toHaveLength(999)
-  expect(settled.at(-1)).toMatchObject({ reason: { code: 'QUEUE_FULL', outcome: 'not-applied' } })
+  expect(settled.at(-1)).toMatchObject({
+    reason: { code: 'QUEUE_FULL', outcome: 'not-applied', retryable: false },
+  })
   await expect(does(producer.queue('another').pause())).rejects.toThrow('the cluster has 1000 queues')
   await scene.start()
   expect(await does(queue.add('other', { name: 'kept' }).then(task => task.result()))).toBe('kept')
+})
+
+test('inbox - an add to a further queue waits for a leader that can forget unused queues', async () => {
+  await using scene = await startScene()
+  const { producer, does } = scene
+  await scene.start()
+  const add = (name: string) => producer.queue(name, Infinity).add('work', null, { delayMs: HOUR_MS })
+  const [first] = await does(Promise.all(Array.from({ length: 1_000 }, (_, at) => add(`new${at}`))))
+  await does(first!.cancel())
+  await scene.stop()
+  const further = add('further')
+  await expect(does(producer.queue('hasty', 500).add('work'))).rejects.toMatchObject({ retryable: true })
+  await scene.start()
+  expect(await does(further)).toMatchObject({ isDuplicate: false })
 })
 
 test('inbox - a copied frame counts from its atMs', async () => {

@@ -32,7 +32,7 @@ import {
 import { pushAbortable, sendCommand } from './commands.ts'
 import { countTasks, groupFailures, limitOf, listTasks, waitOf } from './list-tasks.ts'
 import type { Entry } from './outbox.ts'
-import type { QueueConnection } from './queue-connection.ts'
+import { DEFAULT_WAIT_MS, type QueueConnection } from './queue-connection.ts'
 import { queueEvents, queueFailures } from './queue-events.ts'
 import type {
   AddOptions,
@@ -78,6 +78,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   readonly #connection: QueueConnection
   readonly #preparer: TaskPreparer
   readonly #waitMs: number
+  readonly #roomMs: number
   readonly #startWorker: StartWorker
   readonly #bulk: BulkActions
 
@@ -103,6 +104,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     this.#connection = connection
     this.#preparer = new TaskPreparer(name, options)
     this.#waitMs = waitMs
+    this.#roomMs = options.waitMs ?? DEFAULT_WAIT_MS
     this.#startWorker = startWorker
     this.#bulk = new BulkActions(connection, name, listSchedules)
   }
@@ -344,6 +346,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       what: prepared,
       line: prepared.line,
       waitMs: this.#waitMs,
+      roomMs: this.#roomMs,
       atMs,
       isOver: false,
       isSent: false,

@@ -1,7 +1,15 @@
 import type { TaskKind } from '../../tasks/step-request.ts'
 import { decodeReference } from '../../values/value-reference.ts'
 import { digestOf, type Tally, type Unread, type Usage } from '../model/inbox-usage.ts'
-import { CAPACITY, MAX_KINDS, MAX_QUEUES, TASK_BYTES, jsonBytes } from '../model/limits.ts'
+import {
+  CAPACITY,
+  MAX_KINDS,
+  MAX_QUEUES,
+  TASK_BYTES,
+  TOO_MANY_QUEUES,
+  jsonBytes,
+  tooManyKinds,
+} from '../model/limits.ts'
 import type { Command } from '../model/messages.ts'
 import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
 import type { Entry } from './outbox.ts'
@@ -93,7 +101,10 @@ export class InboxRoom {
 
   #whyNoQueue(queue: string): string | undefined {
     const isKnown = this.#unread.has(queue) || !this.#isNew(queue)
-    return isKnown || this.#total.queues < MAX_QUEUES ? undefined : `the cluster has ${MAX_QUEUES} queues`
+    if (isKnown || this.#total.queues < MAX_QUEUES) return undefined
+    return this.#usage.hasUnusedQueues
+      ? `no leader takes tasks, and the cluster has ${MAX_QUEUES} queues`
+      : TOO_MANY_QUEUES
   }
 
   #whyFull(queue: string): string | undefined {
@@ -110,7 +121,7 @@ export class InboxRoom {
   #whyNoKind(): string | undefined {
     const kinds = 'different combinations of queue, name and labels'
     if (this.#total.kinds >= MAX_INBOX_KINDS) return `${NO_LEADER} tasks with ${MAX_INBOX_KINDS} ${kinds}`
-    return this.#usage.kinds > MAX_KINDS ? `the cluster has tasks with ${MAX_KINDS} ${kinds}` : undefined
+    return this.#usage.kinds > MAX_KINDS ? `no leader takes tasks, and ${tooManyKinds('labels')}` : undefined
   }
 
   #count(queue: string, frameBytes: number): Unread {

@@ -3,7 +3,7 @@ import { Fifo } from '../../dispatch/fifo.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
-import { BATCH_BYTES, jsonBytes } from '../model/limits.ts'
+import { BATCH_BYTES, isLastingRefusal, jsonBytes, TOO_MANY_QUEUES } from '../model/limits.ts'
 import { refusedAdds, type Command, type Frame, type FrameItem, type ItemStatus } from '../model/messages.ts'
 
 export const MAX_FRAME_ITEMS = 2_048
@@ -21,6 +21,8 @@ export interface Entry {
   line: string
   /** How long the entry may wait while its queue accepts no add. */
   readonly waitMs: number
+  /** Replaces `waitMs` while the queue answers that it is full. A hub's restart needs more patience than that. Default: `waitMs`. */
+  readonly roomMs?: number | undefined
   atMs: number
   /** Set once its caller has an answer. */
   isOver: boolean
@@ -52,7 +54,14 @@ interface SendBuffer {
   /** No entry is late before this time. */
   expiresAtMs: number
   /** Set while the queue is full. */
-  full: { readonly reason: string; readonly delayMs: number; readonly retryAtMs: number } | undefined
+  full:
+    | {
+        readonly reason: string
+        readonly sinceMs: number
+        readonly delayMs: number
+        readonly retryAtMs: number
+      }
+    | undefined
 }
 
 /** Commands have their own buffer, so that they pass a full queue. No queue has this name. */
@@ -87,7 +96,7 @@ export class Outbox {
       this.#buffers.set(name, buffer)
     }
     buffer.entries.push(entry)
-    buffer.expiresAtMs = Math.min(buffer.expiresAtMs, entry.atMs + entry.waitMs)
+    buffer.expiresAtMs = Math.min(buffer.expiresAtMs, entry.atMs + shortestWaitOf(entry))
   }
 
   /**
@@ -118,6 +127,7 @@ export class Outbox {
             entries.push(entry)
           } else if (typeof reason !== 'string') reject(entry, () => reason)
           else if (name === COMMANDS) reject(entry, () => refusalOf(entry.what as Command, reason))
+          else if (isLastingRefusal(reason)) reject(entry, () => new QueueFullError(name, reason))
           else {
             markFull(buffer, reason, nowMs)
             break
@@ -169,6 +179,7 @@ export class Outbox {
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
     const noOwnIds = notes.find(status => status[1] === 'full' && status[3] === 'ownIds')?.[2]
+    const refusedKinds = new Set(notes.flatMap(([at, type]) => (type === 'full' ? kindOf(entries[at]!) : [])))
     const again = new Map<SendBuffer, { readonly reason: string; readonly entries: Entry[] }>()
     for (const [index, entry] of entries.entries()) {
       const buffer = this.#buffers.get(bufferOf(entry))!
@@ -178,11 +189,14 @@ export class Outbox {
         continue
       }
       if (reason === noOwnIds && hasOwnId(entry)) reject(entry, () => new UsageError(reason))
+      // The later adds of the queue may have other kinds, which the leader has not looked at.
+      if (isLastingRefusal(reason) && (reason === TOO_MANY_QUEUES || refusedKinds.has(kindOf(entry))))
+        reject(entry, () => new QueueFullError(bufferOf(entry), reason))
       if (!again.has(buffer)) again.set(buffer, { reason, entries: [] })
       again.get(buffer)!.entries.push(entry)
     }
     for (const [buffer, { reason, entries: own }] of again) {
-      if (reason !== noOwnIds) markFull(buffer, reason, nowMs)
+      if (reason !== noOwnIds && !isLastingRefusal(reason)) markFull(buffer, reason, nowMs)
       requeue(buffer, own)
     }
   }
@@ -241,7 +255,7 @@ export class Outbox {
         if (nowMs >= atMs && !spared.has(entry.waitMs)) reject(entry, errorOf)
         if (entry.isOver) continue
         buffer.entries.push(entry)
-        buffer.expiresAtMs = Math.min(buffer.expiresAtMs, atMs)
+        buffer.expiresAtMs = Math.min(buffer.expiresAtMs, atMs, nowMs + shortestWaitOf(entry))
       }
     }
     if (this.#inFlight === undefined) this.#dropEmptyBuffers()
@@ -266,7 +280,7 @@ export function refusalOf({ type }: Command, reason: string): Error {
 
 function markFull(buffer: SendBuffer, reason: string, nowMs: number): void {
   const delayMs = Math.min(MAX_RETRY_MS, buffer.full === undefined ? FIRST_RETRY_MS : 2 * buffer.full.delayMs)
-  buffer.full = { reason, delayMs, retryAtMs: nowMs + delayMs }
+  buffer.full = { reason, sinceMs: buffer.full?.sinceMs ?? nowMs, delayMs, retryAtMs: nowMs + delayMs }
 }
 
 function requeue(buffer: SendBuffer, entries: Entry[]): void {
@@ -277,8 +291,22 @@ function requeue(buffer: SendBuffer, entries: Entry[]): void {
   }
 }
 
-function deadlineOf({ atMs, waitMs }: Entry, { movedAtMs }: SendBuffer): number {
-  return Math.max(atMs, movedAtMs) + waitMs
+/** The wait for room begins with the first refusal, unless `waitMs` is over by then. */
+function deadlineOf(
+  { atMs, waitMs, roomMs = waitMs, isSent }: Entry,
+  { movedAtMs, full }: SendBuffer,
+): number {
+  const fromMs = Math.max(atMs, movedAtMs)
+  if (full === undefined || isSent) return fromMs + waitMs
+  return Math.max(fromMs + roomMs, Math.min(full.sinceMs + roomMs, fromMs + waitMs))
+}
+
+function shortestWaitOf({ waitMs, roomMs = waitMs }: Entry): number {
+  return Math.min(waitMs, roomMs)
+}
+
+function kindOf({ what }: Entry): TaskKind | undefined {
+  return 'kind' in what ? what.kind : undefined
 }
 
 function bufferOf({ what }: Entry): string {

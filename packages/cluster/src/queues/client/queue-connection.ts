@@ -46,7 +46,7 @@ import { StallWatch } from './stall-watch.ts'
 import { warnOfIgnored } from '../../tasks/ignored-options.ts'
 
 /** How long an add waits for room or for the servers. */
-const DEFAULT_WAIT_MS = 30_000
+export const DEFAULT_WAIT_MS = 30_000
 /** How long a request waits for a leader, unless its caller says otherwise. A takeover takes less. */
 const REQUEST_TIMEOUT_MS = 15_000
 /** Longer than the leader waits for a worker. */
@@ -79,7 +79,7 @@ export interface AnswerWatch {
 /** One process's connection to all queues of a cluster. It connects at its first use. */
 export class QueueConnection {
   readonly source: RoutedSource
-  /** How long an add or a command waits by default. */
+  /** How long an add or a command waits for an answer by default. */
   readonly waitMs: number
   readonly clock: Clock
   spareLeader: LeaderOnDemand | undefined

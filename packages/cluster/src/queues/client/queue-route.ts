@@ -39,7 +39,7 @@ export interface QueueRoute {
 }
 
 export interface QueueHub {
-  /** Replaces the default timeouts of adds and requests. */
+  /** Replaces the default timeouts of adds and requests, except the wait for room in a full queue. */
   readonly outageMs: number
   /** Why the hub cannot be reached, or takes no writes. */
   readonly trouble: string | undefined

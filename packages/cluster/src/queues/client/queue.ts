@@ -26,7 +26,7 @@ export interface QueueOptions {
    * that is not named here throws `UsageError`. `null` accepts any input.
    */
   readonly schemas?: Readonly<Record<string, StandardSchemaV1 | null>> | undefined
-  /** How many milliseconds an add waits while the queue is full or unreachable. Default 30,000. */
+  /** How many milliseconds an add waits while the queue is full or unreachable. Default 30,000, and `outageMs` while a hub is away. */
   readonly waitMs?: number | undefined
 }
 

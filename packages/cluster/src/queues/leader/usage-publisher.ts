@@ -59,9 +59,9 @@ export class UsagePublisher {
   }
 }
 
-function outlineOf({ serial, fill, kinds, queues }: Usage): string {
+function outlineOf({ serial, fill, kinds, hasUnusedQueues, queues }: Usage): string {
   const sizes = Object.entries(queues).map(
     ([queue, [bytes, maxBytes]]) => `${queue} ${Math.floor((PARTS * bytes) / maxBytes)} ${maxBytes}`,
   )
-  return `${serial} ${Math.floor(PARTS * fill)} ${kinds} ${sizes.join()}`
+  return `${serial} ${Math.floor(PARTS * fill)} ${kinds} ${hasUnusedQueues} ${sizes.join()}`
 }

@@ -51,7 +51,7 @@ import { Inspection } from '../admin/inspection.ts'
 import { settleDue } from '../rules/journals/journal-news.ts'
 import { HeldTasks } from './held-tasks.ts'
 import { KindBacklog } from './kind-backlog.ts'
-import { forgetUnusedKinds } from '../rules/tasks/kinds.ts'
+import { couldForgetQueues, forgetUnusedKinds } from '../rules/tasks/kinds.ts'
 import { outlookOf, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
 import { newQueueState, type KindRegistry, type QueuePorts, type QueueState } from '../state/queue-state.ts'
@@ -195,7 +195,13 @@ export class QueueMachine {
     const sizes = [...queues].map(
       ([name, { countedBytes, settings }]) => [name, [countedBytes, settings.maxBytes]] as const,
     )
-    return { fill: this.#state.load.fill, kinds: kinds.size, queues: Object.fromEntries(sizes) }
+    const hasUnusedQueues = couldForgetQueues(this.#state) || undefined
+    return {
+      fill: this.#state.load.fill,
+      kinds: kinds.size,
+      hasUnusedQueues,
+      queues: Object.fromEntries(sizes),
+    }
   }
 
   /** The producers whose last frame the ledger knows. Delete one when it can send no more frames. */

@@ -1,13 +1,21 @@
 import { ConclaveError } from '@conclave/core'
 import { summaryOf, type TaskError } from '../../tasks/task-error.ts'
+import { isLastingRefusal } from './limits.ts'
 
-/** The queue had no room during the whole wait, so the task was not added. */
+/**
+ * The queue had no room during the whole wait, so the task was not added. At the cluster's limit of queues or of task names,
+ * the error comes at once, and is not `retryable`.
+ */
 export class QueueFullError extends ConclaveError {
   override readonly name = 'QueueFullError'
   /** The name of the queue. */
   readonly queue: string
   constructor(queue: string, reason: string) {
-    super(`the queue '${queue}' is full: ${reason}`, { code: 'QUEUE_FULL', retryable: true })
+    const retryable = !isLastingRefusal(reason)
+    const message = retryable
+      ? `the queue '${queue}' is full: ${reason}`
+      : `the queue '${queue}' cannot take this task: ${reason}; use fewer names, or remove a queue`
+    super(message, { code: 'QUEUE_FULL', retryable })
     this.queue = queue
   }
 }

@@ -15,6 +15,8 @@ export interface Usage {
   /** See `Load.fill`. */
   readonly fill: number
   readonly kinds: number
+  /** Set if there are many queues, and a leader could forget some of them to make room for another. */
+  readonly hasUnusedQueues?: true | undefined
   readonly queues: Readonly<Record<string, readonly [bytes: number, maxBytes: number]>>
 }
 

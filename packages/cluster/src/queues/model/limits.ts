@@ -31,6 +31,17 @@ export const MAX_VARIANTS = 16
 /** Each combination of queue, task name and labels has at least one kind. */
 export const MAX_KINDS = 10_000
 
+export const TOO_MANY_QUEUES: string = `the cluster has ${MAX_QUEUES} queues with tasks or settings`
+
+export function tooManyKinds(last: 'labels' | 'options'): string {
+  return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and ${last}`
+}
+
+/** Whether waiting for room is useless. A leader reports these limits as `full`, because old producers know no other refusal. */
+export function isLastingRefusal(reason: string): boolean {
+  return [TOO_MANY_QUEUES, tooManyKinds('labels'), tooManyKinds('options')].includes(reason)
+}
+
 /** The target size of a frame, a commit and a page. One more item still fits the servers' limit of 1 MB. */
 export const BATCH_BYTES = 256 * 1024
 /** The servers refuse a request of 1 MiB. The rest is for the paths and the access lists of a transaction. */

@@ -2,7 +2,7 @@ import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../tasks/retry-rules.ts'
 import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
 import type { Catalogue, KindEntry } from '../../ledger/catalogue.ts'
 import { kindIdOf } from '../../model/kind-id.ts'
-import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS } from '../../model/limits.ts'
+import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS, TOO_MANY_QUEUES, tooManyKinds } from '../../model/limits.ts'
 import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
@@ -52,7 +52,7 @@ export function internKind(state: AdmissionState, given: TaskKind, isForced = fa
   const { catalogue } = state.ledger
   const kind = storedKindOf(state, given)
   if (!isForced && catalogue.kinds.size >= MAX_KINDS)
-    return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and ${mayMix(state) ? 'labels' : 'options'}`
+    return tooManyKinds(mayMix(state) ? 'labels' : 'options')
   const problem = isForced ? undefined : queueProblem(state, kind.queue)
   if (problem !== undefined) return problem
   const number = catalogue.nextKind
@@ -65,7 +65,16 @@ export function internKind(state: AdmissionState, given: TaskKind, isForced = fa
 /** Returns why the cluster cannot have this queue. */
 export function queueProblem({ ledger: { catalogue } }: LedgerState, name: string): string | undefined {
   if (catalogue.queues.has(name) || catalogue.queues.size < MAX_QUEUES) return undefined
-  return `the cluster has ${MAX_QUEUES} queues with tasks or settings`
+  return TOO_MANY_QUEUES
+}
+
+/** See `Usage.hasUnusedQueues`. */
+export function couldForgetQueues({ ledger: { catalogue } }: LedgerState): boolean {
+  if (catalogue.queues.size < MANY_QUEUES) return false
+  const used = new Set(Array.from(catalogue.kinds.values(), ({ queue, tasks }) => tasks > 0 && queue))
+  return [...catalogue.queues.values()].some(
+    queue => !used.has(queue) && Object.keys(queue.stored).length === 0,
+  )
 }
 
 /** Call this between groups of records. */
