@@ -41,6 +41,9 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'the inbox, while no leader answers': ['FRAMES', 'BYTES', 'KINDS'].map(
     name => `${INBOX} MAX_INBOX_${name}`,
   ),
+  'unanswered adds and events of one connection': ['TASKS', 'BYTES'].map(
+    name => `cluster/queues/client/open-adds MAX_OPEN_${name}`,
+  ),
   'the name of a queue or a task': ['cluster/tasks/queue-options MAX_NAME_CHARS'],
   'a key, or an own id': [
     same('cluster/tasks/queue-options MAX_KEY_CHARS', 'cluster/tasks/own-id MAX_OWN_ID_CHARS'),

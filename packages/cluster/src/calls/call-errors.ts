@@ -38,15 +38,3 @@ export class NoTaskNodeError extends ConclaveError {
     super(`no node runs '${task}': ${reason ?? known}`, { code: 'NO_TASK_NODE', outcome, retryable: true })
   }
 }
-
-/** The called nodes, or the caller itself, have reached their limit of calls in flight. */
-export class OverloadedError extends ConclaveError {
-  override readonly name = 'OverloadedError'
-  constructor(who: string, outcome: Outcome = 'not-applied') {
-    super(`${who} too many open calls: call later, or submit a job`, {
-      code: 'OVERLOADED',
-      outcome,
-      retryable: true,
-    })
-  }
-}

@@ -85,9 +85,11 @@ export class DurableCalls {
       placing: trace === undefined ? undefined : { trace },
     }
     const waitMs = Math.min(timeoutMs + this.#connection.waitMs, MAX_TIMER_MS)
-    return new Promise((resolve, reject) =>
-      this.#connection.push(newEntry({ what, line: input, waitMs }, this.#connection.clock, resolve, reject)),
-    )
+    const { openAdds, clock } = this.#connection
+    return new Promise((resolve, reject) => {
+      openAdds.assertRoom()
+      this.#connection.push(openAdds.track(newEntry({ what, line: input, waitMs }, clock, resolve, reject)))
+    })
   }
 
   /** A command needs no leader, unlike `QueuedTask.cancel`. */

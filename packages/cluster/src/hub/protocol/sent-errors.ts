@@ -1,6 +1,7 @@
 import { ConnectionLossError } from '@conclave/client'
 import { ConclaveError, messageOf, NewerFormatError, TimeoutError, UsageError } from '@conclave/core'
-import { CallFailedError, CallLostError, NoTaskNodeError, OverloadedError } from '../../calls/call-errors.ts'
+import { CallFailedError, CallLostError, NoTaskNodeError } from '../../calls/call-errors.ts'
+import { OverloadedError } from '../../tasks/overloaded-error.ts'
 import { CorruptJobError } from '../../jobs/job-record.ts'
 import { JobStateError } from '../../jobs/job.ts'
 import { JobNotFoundError } from '../../jobs/result-reader.ts'

@@ -28,7 +28,9 @@ export function sendCommand(
       settle,
       reject,
     )
-    pushAbortable(connection, [entry], signal)
+    // A pause or a cancellation must pass, because it may be the cure.
+    if (command.type === 'send') connection.openAdds.assertRoom()
+    pushAbortable(connection, [connection.openAdds.track(entry)], signal)
   })
 }
 

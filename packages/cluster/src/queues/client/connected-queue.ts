@@ -158,12 +158,15 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   ): Promise<QueuedTask<Output>> {
     return new Promise((resolve, reject) => {
       checkTaskOptions('add', options, ADD_OPTIONS)
+      const { openAdds } = this.#connection
+      openAdds.assertRoom()
       const push = (prepared: PreparedTask, target: Pick<Turn, 'push'>): void => {
         const entry = this.#entryOf(
           withTrace(prepared, trace),
           (id, status) => resolve(this.#handleOf(id, status)),
           reject,
         )
+        openAdds.track(entry)
         if (options.signal === undefined) target.push(entry)
         else pushAbortable(target, [entry], options.signal)
       }
@@ -172,6 +175,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       prepared.catch(() => {})
       const turn = this.#connection.takeTurn(this.name)
       this.#awaitSchema(prepared, options.signal)
+        .finally(openAdds.hold(1, 0))
         .then(each => push(each, turn))
         .catch(reject)
         .finally(turn.end)
@@ -193,6 +197,8 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   ): Promise<QueuedTask<Output>[]> {
     reviewOptions('addMany', options, { encoding: true, signal: true })
     checkTaskOptions('addMany', { encoding: options.encoding })
+    const { openAdds } = this.#connection
+    openAdds.assertRoom()
     return addInParts<NewQueuedTask<Tasks, Name>, Output>(tasks, {
       prepare: each => {
         checkTaskOptions('a task of addMany', each, MANY_FIELDS)
@@ -201,7 +207,9 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       },
       onLastSent: turn.end,
       send: (part, onAdded) =>
-        new Promise((resolve, reject) => {
+        new Promise<void>((resolve, reject) => {
+          // Other calls may have used the room while a schema checked the array.
+          if (Array.isArray(tasks)) openAdds.assertRoom()
           let left = part.length
           const onDurable: Entry['resolve'] = (id, status) => {
             onAdded(this.#handleOf(id, status))
@@ -217,7 +225,12 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
           }
           const entries = part.map(prepared => this.#entryOf(withTrace(prepared, trace), onDurable, onFailed))
           pushAbortable(turn, entries, options.signal)
-        }),
+        }).finally(
+          openAdds.hold(
+            part.length,
+            part.reduce((sum, { line }) => sum + line.length, 0),
+          ),
+        ),
     })
   }
 

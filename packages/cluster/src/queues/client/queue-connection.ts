@@ -38,6 +38,7 @@ import { AddOrder, type Turn } from './add-order.ts'
 import { DirectRoute } from './direct-route.ts'
 import { LeaderConnection, type QueueSource, type RoutedSource } from './leader-connection.ts'
 import { LargeInputs } from './large-inputs.ts'
+import { OpenAdds } from './open-adds.ts'
 import type { Entry } from './outbox.ts'
 import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
 import { Producer } from './producer.ts'
@@ -82,6 +83,7 @@ export class QueueConnection {
   /** How long an add or a command waits for an answer by default. */
   readonly waitMs: number
   readonly clock: Clock
+  readonly openAdds: OpenAdds = new OpenAdds()
   spareLeader: LeaderOnDemand | undefined
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   readonly #closing = new AbortController()

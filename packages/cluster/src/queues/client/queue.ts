@@ -100,7 +100,8 @@ export interface Queue<Tasks = AnyTaskModule> extends Omissible<{
   /**
    * Adds a task. Once this resolves, the task is durable and runs even if this process dies. It needs no
    * node, unless the input has more than 256 KiB and there is no `valueStore`. Throws `QueueFullError`,
-   * `InvalidInputError`, `UsageError`, `TimeoutError` and `AddUnknownError`.
+   * `InvalidInputError`, `UsageError`, `TimeoutError` and `AddUnknownError`. If too many adds of this process wait
+   * for their answer, it throws `OverloadedError`.
    *
    * @example
    * const task = await queue.add('welcome', 'ada@example.com', { attempts: 5, backoff: { delayMs: 1_000 } })
