@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs'
-import { root } from './examples.ts'
+import { readDocument } from './examples.ts'
 
 /**
  * A block of a document with the language `console`: commands with their output. A line that begins with `$ ` is a command,
@@ -16,9 +15,9 @@ export interface CommandStep {
   readonly output: readonly string[]
 }
 
-/** Returns all such blocks of a document. `document` is its path from the root of the repository. */
+/** Returns all such blocks of a document. See `readDocument`. */
 export function commandsIn(document: string): readonly CommandExample[] {
-  const text = readFileSync(`${root}${document}`, 'utf8')
+  const text = readDocument(document)
   return [...text.matchAll(/^```console\n([\s\S]*?)^```/gm)].map(({ 1: block = '', index }) => ({
     document,
     line: text.slice(0, index).split('\n').length + 1,

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
@@ -24,9 +25,20 @@ export interface Example {
   readonly isEndless: boolean
 }
 
-/** Returns all examples of a document. `document` is its path from the root of the repository. */
+/** `document` is a path from the root of the repository, or `COMMIT:PATH` for the document of a release. */
+export function readDocument(document: string): string {
+  return document === pathOf(document)
+    ? readFileSync(`${root}${document}`, 'utf8')
+    : execFileSync('git', ['show', document], { cwd: root, encoding: 'utf8' })
+}
+
+export function pathOf(document: string): string {
+  return document.slice(document.indexOf(':') + 1)
+}
+
+/** Returns all examples of a document. See `readDocument`. */
 export function examplesIn(document: string): readonly Example[] {
-  const text = readFileSync(`${root}${document}`, 'utf8')
+  const text = readDocument(document)
   return [...text.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(({ 1: code = '', index }) => ({
     document,
     line: text.slice(0, index).split('\n').length + 1,

@@ -5,8 +5,8 @@ import { expect } from 'vitest'
 import { Page } from './page.ts'
 
 /** Runs each program of the README, one after the other in the same project. */
-export async function followReadme(nodeModules?: string): Promise<void> {
-  await using page = new Page('README.md', { nodeModules })
+export async function followReadme(nodeModules?: string, document = 'README.md'): Promise<void> {
+  await using page = new Page(document, { nodeModules })
   const programs = page.examples.filter(({ prints }) => prints.length > 0)
   expect(programs.map(({ file }) => file)).toEqual([
     'queue.ts',
@@ -23,12 +23,15 @@ export async function followReadme(nodeModules?: string): Promise<void> {
 const SLOW_STEP = "setTimeout((await import('node:fs')).existsSync('killed') ? 0 : 3_600_000)"
 
 /** Follows Getting started from the first task to the test. */
-export async function followGettingStarted(nodeModules?: string): Promise<void> {
+export async function followGettingStarted(
+  nodeModules?: string,
+  document = 'docs/guides/getting-started.md',
+): Promise<void> {
   const rewrite = (code: string) =>
     code
       .replace('setTimeout(20_000)', 'pause')
       .replace('    console.log(`worker ${process.pid} packs', `    const pause = ${SLOW_STEP}\n$&`)
-  await using page = new Page('docs/guides/getting-started.md', { nodeModules, rewrite })
+  await using page = new Page(document, { nodeModules, rewrite })
 
   const first = await page.leaveRunning('worker.ts')
   await page.follow('sign-up.ts')
