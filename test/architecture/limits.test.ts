@@ -28,6 +28,10 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
   'the absence of a task module': ['cluster/dispatch/module-precedence CLAIM_MS'],
   'an add to a full queue, without progress': ['cluster/queues/client/queue-connection DEFAULT_WAIT_MS'],
+  'a call without its caller': [
+    'cluster/calls/call-server run',
+    'cluster/hub/service/resumable-requests closed',
+  ],
   "a call's wait for the store": ['cluster/queues/leader/cold/store-time STORE_TIME_MS'],
   'a backoff': ['cluster/tasks/retry-rules DEFAULT_MAX_DELAY_MS'],
 

@@ -288,7 +288,7 @@ export class Schedules {
   }
 }
 
-/** Throws `UsageError`. */
+/** Throws `UsageError`. @internal */
 export function checkScheduleName(name: string): void {
   const isWord = typeof name === 'string' && name !== '' && !name.includes('/')
   const problem = isWord ? pathProblem(`/${name}`) : 'it must be one word without /'
@@ -296,7 +296,7 @@ export function checkScheduleName(name: string): void {
     throw new UsageError(`'${String(name)}' cannot be the name of a schedule: ${problem}`)
 }
 
-/** Checks what needs no parser of cron expressions. Throws `UsageError`. */
+/** Checks what needs no parser of cron expressions. Throws `UsageError`. @internal */
 export function checkSchedule(name: string, definition: ScheduleDefinition): void {
   const { times, task, input: _, ...options } = { ...definition }
   checkByRules('schedule', options, SCHEDULE_RULES)

@@ -64,7 +64,11 @@ async function costOfJob(othersOfEachKind: number): Promise<{ requests: number; 
   await leader.start()
   leader.workerAdded(worker.instance)
   const { zk, process } = await coordination.connect({ onRequest })
-  const options = resolveConnection({ connect: '', cluster: layout.cluster, platform: process.platform })
+  const options = resolveConnection({
+    connect: 'zk:2181',
+    cluster: layout.cluster,
+    platform: process.platform,
+  })
   await using cluster = new ConnectedCluster(
     zk,
     options,

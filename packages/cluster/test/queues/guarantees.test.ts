@@ -110,7 +110,7 @@ test.for([
     await untilBegun(first)
     const worker = [...world.nodes].find(({ id }) => id === runsOf(first)[0]!.nodeId)!
     if (delayMs > 0) worker.toPeers.hold()
-    first.task!.cancel().catch(world.history.fail)
+    first.task!.cancel().catch(error => error.code === 'ANSWER_LOST' || world.history.fail(error))
     await world.advance(100)
     world.kill(world.leader!)
     worker.toPeers.cut()

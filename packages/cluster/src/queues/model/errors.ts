@@ -2,6 +2,14 @@ import { ConclaveError } from '@conclave/core'
 import { summaryOf, type TaskError } from '../../tasks/task-error.ts'
 import { isLastingRefusal } from './limits.ts'
 
+/** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */
+export function answerLost(doubt: string): ConclaveError {
+  return new ConclaveError(`the answer was lost with a leader or a connection, so it is unknown ${doubt}`, {
+    code: 'ANSWER_LOST',
+    outcome: 'unknown',
+  })
+}
+
 /**
  * The queue had no room during the whole wait, so the task was not added. At the cluster's limit of queues or of task names,
  * the error comes at once, and is not `retryable`.
@@ -120,12 +128,4 @@ export class InvalidInputError extends ConclaveError {
   constructor(task: string, problem: string, cause?: unknown) {
     super(`the input of '${task}' is invalid: ${problem}`, { code: 'INVALID_INPUT', cause })
   }
-}
-
-/** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */
-export function answerLost(doubt: string): ConclaveError {
-  return new ConclaveError(`the answer was lost with a leader or a connection, so it is unknown ${doubt}`, {
-    code: 'ANSWER_LOST',
-    outcome: 'unknown',
-  })
 }

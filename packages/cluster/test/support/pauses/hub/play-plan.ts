@@ -1,4 +1,5 @@
 import { deferred, messageOf } from '@conclave/core'
+import { ignoring } from '../../../../src/znodes/ignoring.ts'
 import type { Application } from './application.ts'
 import { checkWaits, type Outage, type Stop } from './bounds.ts'
 import { cause } from './faults.ts'
@@ -128,7 +129,10 @@ class Performance {
           ...(isPerKey && { key: laneName }),
         })
         this.#addedAtMs.set(name, world.clock.nowMs())
-        if (isCancelled) await world.sleep(cancelAfterMs).then(() => producer.host.run(() => task.cancel()))
+        if (isCancelled)
+          await world
+            .sleep(cancelAfterMs)
+            .then(() => producer.host.run(() => task.cancel().catch(ignoring('ANSWER_LOST'))))
         await producer.host.run(() => task.result())
         if (!journal.runsOf(name).some(({ end }) => end === 'ended' || ignoresSignal))
           journal.report('end', `${name} succeeds, although no run has ended`)
