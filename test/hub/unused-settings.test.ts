@@ -31,6 +31,9 @@ test('hub - each option that cannot work warns once, and the others do not', asy
   }
   expect(await namesOf(work(place))).toEqual(Object.keys(place))
   expect(await namesOf(work({ host: '127.0.0.1', healthPort: 0, port: 0 }))).toEqual([])
+  const direct = logger =>
+    scene.connect({ connect: `embedded:${join(folder, 'direct')}`, outageMs: 9, logger })
+  expect(await namesOf(direct)).toEqual(['outageMs'])
   const agent = { connect: scene.url, nodes: 0, command: ['true'], store: folder }
   expect(await namesOf(async logger => (await startAgent({ ...agent, logger })).close())).toEqual(['store'])
 })

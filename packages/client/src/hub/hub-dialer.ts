@@ -17,7 +17,7 @@ import {
 import { AuthFailedError } from '../server-errors.ts'
 import { HUB_VERSIONS, isHubMismatch, type HubAnswer, type HubGrant, type HubRefusal } from './handshake.ts'
 import { parseHubUrl, type HubAddress } from './hub-url.ts'
-import { Liveness, TICK_MS } from './liveness.ts'
+import { BLOCKED, Liveness, TICK_MS } from './liveness.ts'
 import { overlap, type OverlapRules } from './overlap.ts'
 import { PinnedTls } from './pinned-tls.ts'
 import { pauseAfter, turnedAway } from './refusals.ts'
@@ -29,8 +29,6 @@ const DIAL_MS = 10_000
 /** The pauses between overlapping attempts: among peers, and otherwise. */
 const PAUSE_MS = { peers: 200, other: 750 }
 const MAX_ATTEMPTS = 12
-/** Its code keeps messages from blaming the hub. */
-const BLOCKED = Object.assign(new Error('this process was blocked or suspended'), { code: 'ECANCELED' })
 
 /**
  * A process's way to its hub. It keeps a tunnel for as long as streams are open, and dials again for the next stream. As a

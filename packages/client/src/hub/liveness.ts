@@ -6,6 +6,11 @@ const UNANSWERED_MS = 5_000
 /** After a freeze of this length, the connection has probably vanished. A new one is faster than finding that out. */
 const FROZEN_MS = 10_000
 
+/** Ends a connection after the verdict `frozen`. Its code keeps messages from blaming the hub. */
+export const BLOCKED: Error = Object.assign(new Error('this process was blocked or suspended'), {
+  code: 'ECANCELED',
+})
+
 /** `sent`: bytes have left, but none have arrived. */
 export type Traffic = 'none' | 'sent' | 'heard'
 

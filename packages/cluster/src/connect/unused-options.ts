@@ -22,16 +22,19 @@ const UNUSED_WITH_HUB: Readonly<Record<string, string>> = {
   cron: 'the hub reads the cron expressions',
 }
 
+const UNUSED_WITHOUT_HUB = { outageMs: 'set waitMs of a queue, or timeoutMs of a call' }
+
 /** An agent passes none of these to its copies. */
 const UNUSED_BY_AGENT = ['store', 'storeFolder', 'valueStore', 'cron']
 
-export function warnOfUnusedWithHub(
+export function warnOfUnused(
   options: object,
   { connect, logger }: Pick<ResolvedConnection, 'connect' | 'logger'>,
 ): void {
-  if (!isHubUrl(connect)) return
-  for (const [name, reason] of Object.entries(UNUSED_WITH_HUB))
-    if (isWanted(options, name)) warnOnce(`the option ${name} has no effect with a hub: ${reason}`, logger)
+  const [route, unused] = isHubUrl(connect) ? ['with', UNUSED_WITH_HUB] : ['without', UNUSED_WITHOUT_HUB]
+  for (const [name, reason] of Object.entries(unused))
+    if (isWanted(options, name))
+      warnOnce(`the option ${name} has no effect ${route} a hub: ${reason}`, logger)
 }
 
 export function warnOfUnusedByAgent(options: object, logger: Logger): void {

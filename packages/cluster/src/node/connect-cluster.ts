@@ -2,7 +2,7 @@ import { isHubUrl } from '@conclave/client'
 import { checkOptions, isRecord, UsageError } from '@conclave/core'
 import type { Cluster } from '../connect/cluster.ts'
 import { resolveConnection, type ClusterOptions } from '../connect/options.ts'
-import { warnOfUnusedWithHub } from '../connect/unused-options.ts'
+import { warnOfUnused } from '../connect/unused-options.ts'
 import { HubCluster } from '../hub/application/hub-cluster.ts'
 import { HubConnection } from '../hub/application/hub-connection.ts'
 import type { WorkOptions } from '../tasks/queue-worker.ts'
@@ -29,7 +29,7 @@ export async function connectCluster<Tasks = AnyTaskModule>(
   if (isRecord(lead)) checkOptions('lead', lead, { host: true, advertisedHost: true, port: true })
   else if (lead !== undefined && typeof lead !== 'boolean')
     throw new UsageError('lead must be true, false or an object such as { port: 7000 }')
-  warnOfUnusedWithHub(options, resolved)
+  warnOfUnused(options, resolved)
   if (isHubUrl(resolved.connect)) {
     const hub = await HubConnection.open(resolved)
     return new HubCluster(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>

@@ -1,5 +1,5 @@
 import { isHubUrl } from '@conclave/client'
-import { warnOfUnusedWithHub } from '../connect/unused-options.ts'
+import { warnOfUnused } from '../connect/unused-options.ts'
 import type { HubConnection } from '../hub/application/hub-connection.ts'
 import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
@@ -14,7 +14,7 @@ import { resolveJoin, type JoinOptions, type ResolvedJoin } from './options.ts'
  */
 export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): Promise<ClusterNode<Tasks>> {
   const resolved = resolveJoin(options)
-  warnOfUnusedWithHub(options, resolved)
+  warnOfUnused(options, resolved)
   return loadAndStartNode<Tasks>(resolved)
 }
 

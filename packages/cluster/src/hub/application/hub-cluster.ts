@@ -9,7 +9,7 @@ import type { CallRequest } from '../../calls/caller.ts'
 import { BaseCluster, submittedJobOf, type ConnectionWorkers } from '../../connect/base-cluster.ts'
 import type { Cluster, SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreControl } from '../../connect/store-control.ts'
-import { warnOfUnusedWithHub } from '../../connect/unused-options.ts'
+import { warnOfUnused } from '../../connect/unused-options.ts'
 import type { ClusterRestartOptions } from '../../fleet/restart-fleet.ts'
 import type { Job } from '../../jobs/job.ts'
 import type { LeaderInfo } from '../../members/observe-leader.ts'
@@ -155,7 +155,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
 
   async backup(file: string, given: BackupOptions = {}): Promise<BackupInfo> {
     const { signal, ...options } = commandOptions('backup', given)
-    warnOfUnusedWithHub(options, this.#hub.options)
+    warnOfUnused(options, this.#hub.options)
     const { receiveBackup } = await import('../../backup/back-up.ts')
     return receiveBackup(this.#source.platform, file, signal, onItem =>
       this.#requests.ask('backup', [options], { ...ONCE, signal, onItem }),
@@ -164,7 +164,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
 
   async restore(file: string, given: RestoreOptions = {}): Promise<RestoreInfo> {
     const { signal, ...options } = commandOptions('restore', given)
-    warnOfUnusedWithHub(options, this.#hub.options)
+    warnOfUnused(options, this.#hub.options)
     await checkBackup(file, { signal })
     return this.#requests.ask('restore', [options], {
       ...ONCE,

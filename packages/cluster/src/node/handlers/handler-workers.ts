@@ -1,7 +1,7 @@
 import { isHubUrl } from '@conclave/client'
 import { ClosedError, onNextTurn, silentLogger } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
-import { warnOfUnusedWithHub } from '../../connect/unused-options.ts'
+import { warnOfUnused } from '../../connect/unused-options.ts'
 import { checkRuntime } from '../../link/runtime.ts'
 import { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, WorkOptions } from '../../tasks/queue-worker.ts'
@@ -49,7 +49,7 @@ export class HandlerWorkers {
     if (!isHubUrl(this.#connection.connect)) checkRuntime()
     const handlers = new HandlerTable(queue, given)
     const work = resolveWork(options)
-    warnOfUnusedWithHub(options, this.#connection)
+    warnOfUnused(options, this.#connection)
     this.#assertOpen()
     const { handle, settings, started } = (this.#node ??= this.#start(work.settings))
     checkSameNode(settings, work.settings)
