@@ -72,7 +72,8 @@ const closing: Probe = async ({ route }, method, name) => {
 
 /** A call that has begun before these requests is now waiting. */
 async function settle(cluster: Cluster): Promise<void> {
-  for (let round = 0; round < 10; round++) await Promise.all([cluster.status(), cluster.queues.list()])
+  for (let round = 0; round < 15; round++)
+    await Promise.all([cluster.status(), cluster.queues.list(), cluster.zk.sync('/')])
 }
 
 /** Each probe has its methods, and the fates that it allows them. An endless iteration just ends. */

@@ -92,6 +92,17 @@ export const STORIES: readonly Story[] = [
     ],
   ]),
   [
+    'a durable call that has begun has an unknown outcome after close()',
+    async ({ route, begun }) => {
+      const cluster = await route.connect()
+      const answer = answerOf(() => cluster.call('hang', 'durable', { durable: true }))
+      await begun('durable')
+      await cluster.close()
+      return answer
+    },
+    thrown('ClosedError CLOSED unknown'),
+  ],
+  [
     'a running task is cancelled once, and removed once',
     async ({ cluster, begun }) => {
       const task = await served(cluster).add('hang', 'cancelled')

@@ -48,7 +48,7 @@ test('liveness - pings when idle or unanswered, and gives up after silence or a 
   }
   expect(verdictsOf('none', 'none', 'none', 'heard', 'none')).toBe('..ping..')
   expect(verdictsOf('sent', 'sent', ...Array(19).fill('none'))).toBe(`ping${'.'.repeat(19)}silent`)
-  expect([9_999, 10_000].map(ms => new Liveness(0).tick('heard', ms))).toEqual([undefined, 'frozen'])
+  expect([19_999, 20_000].map(ms => new Liveness(0).tick('heard', ms))).toEqual([undefined, 'frozen'])
 })
 
 async function tunnels(onStream, secret = '') {

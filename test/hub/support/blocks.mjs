@@ -26,7 +26,9 @@ if (role === 'worker') {
 } else {
   const answer = cluster.call('wait', null, { attempts: 1 }).catch(error => error.code)
   await new Promise(resolve => process.once('SIGUSR2', resolve))
+  const late = cluster.call('block', 1, { attempts: 1 }).catch(error => error.code)
   block(Number(blockMs))
+  say(`late ${await late}`)
   await cluster.call('release')
   say(`answer ${await answer}`)
   await cluster.close()

@@ -61,6 +61,7 @@ export class HubDialer implements Network {
   #isRevoked = false
   #dialing: AbortController | undefined
   #tunnel: Tunnel | undefined
+  #liveness: Liveness | undefined
 
   /** With a `grant`, another thread has already used the URL. Throws `UsageError`. */
   constructor(url: string, grant?: HubGrant) {
@@ -101,6 +102,8 @@ export class HubDialer implements Network {
   readonly lookup: Network['lookup'] = host => nodeNetwork.lookup(host)
 
   #serveWaiting(): void {
+    // After a block, this runs before the next tick. A request in the old tunnel would have an unknown outcome.
+    if (this.#liveness?.isFrozen(nodeClock.wallMs()) === true) this.#tunnel?.destroy(BLOCKED)
     for (const [stream, service] of this.#waiting) {
       if (this.#tunnel === undefined) return void this.#dial()
       this.#waiting.delete(stream)
@@ -215,7 +218,7 @@ export class HubDialer implements Network {
 
   /** A hub that is only slow keeps its tunnel, unless a new connection is answered first. */
   #watch(tunnel: Tunnel): () => void {
-    const liveness = new Liveness(nodeClock.wallMs())
+    const liveness = (this.#liveness = new Liveness(nodeClock.wallMs()))
     const plan = (): Timer => realClock.setTimer(TICK_MS, tick, { unref: true })
     const tick = (): void => {
       timer = plan()

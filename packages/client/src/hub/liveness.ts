@@ -3,8 +3,8 @@ export const TICK_MS = 250
 const IDLE_MS = 750
 const DOUBT_MS = 1_000
 const UNANSWERED_MS = 5_000
-/** After a freeze of this length, the connection has probably vanished. A new one is faster than finding that out. */
-const FROZEN_MS = 10_000
+/** The hub ends a connection that is silent for this long. */
+const FROZEN_MS = 20_000
 
 /** Ends a connection after the verdict `frozen`. Its code keeps messages from blaming the hub. */
 export const BLOCKED: Error = Object.assign(new Error('this process was blocked or suspended'), {
@@ -34,8 +34,12 @@ export class Liveness {
     return (this.#unansweredMs ?? 0) >= DOUBT_MS
   }
 
+  isFrozen(wallMs: number): boolean {
+    return wallMs - this.#tickedAtMs >= FROZEN_MS
+  }
+
   tick(traffic: Traffic, wallMs: number): 'ping' | 'silent' | 'frozen' | undefined {
-    if (wallMs - this.#tickedAtMs >= FROZEN_MS) return 'frozen'
+    if (this.isFrozen(wallMs)) return 'frozen'
     this.#tickedAtMs = wallMs
     if (traffic === 'heard') {
       this.#idleMs = 0

@@ -338,7 +338,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const open = free.filter(({ link }) => link === 'open')
     if (open.length === 0) {
       // An application joins first, and then starts its workers one by one.
-      const mayCome = call.isEarly && !this.#tasks.hasModules
+      const mayCome = (call.isEarly && !this.#tasks.hasModules) || this.isClaimed(call.task)
       const isUnknown = able.length === 0 && !mayCome && !this.knows(call.task)
       return isUnknown && this.#nodes.size > 0 ? this.#fail(call, 'noNode') : void this.#waiting.add(call)
     }

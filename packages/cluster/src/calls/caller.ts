@@ -24,6 +24,7 @@ import { CallerMachine } from './caller-machine.ts'
 import { ClusterNodes } from '../members/cluster-nodes.ts'
 import { decodeClaims, moduleAwaited } from '../members/module-claims.ts'
 import { nodeIdOf } from '../link/messages.ts'
+import { untilAnswered } from '../znodes/until-answered.ts'
 import { within } from '../znodes/within.ts'
 import { namesOn } from './known-tasks.ts'
 
@@ -122,7 +123,7 @@ export class Caller {
   }
 
   #start(): Promise<void> {
-    this.#starting ??= this.#connect().catch((error: unknown) => {
+    this.#starting ??= untilAnswered(this.#options.zk, () => this.#connect()).catch((error: unknown) => {
       this.#starting = undefined
       throw error
     })
@@ -130,6 +131,7 @@ export class Caller {
   }
 
   async #connect(): Promise<void> {
+    this.#lifecycle.assertOpen()
     const network = await this.#options.network.open()
     const nodes = new ClusterNodes(this.#options, () => this.#list())
     const claims = new NodeCache(this.#options.zk, this.#options.layout.moduleClaims)

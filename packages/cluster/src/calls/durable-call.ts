@@ -1,4 +1,4 @@
-import { MAX_TIMER_MS, orAborted } from '@conclave/core'
+import { ClosedError, MAX_TIMER_MS, orAborted } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
 import { Candidates } from '../members/candidates.ts'
@@ -64,8 +64,10 @@ export class DurableCalls {
       trace => this.#add(request, trace),
       id => [formatTaskId(id)],
     )
+    let isAdded = false
     try {
       const id = await orGivenUp(adding, signal)
+      isAdded = true
       return await orGivenUp(new TaskHandle<Output>(this.#connection, id).result({ signal }), signal)
     } catch (error) {
       if (error instanceof TaskCancelledError) throw new JobCancelledError(error.taskId)
@@ -73,6 +75,8 @@ export class DurableCalls {
         const { workerId = '', ...thrown }: CallError = error.error
         throw new CallFailedError(request.task, workerId, thrown)
       }
+      if (isAdded && error instanceof ClosedError)
+        throw new ClosedError('the connection to the cluster', 'unknown')
       if (signal.aborted) await this.#cancel(adding)
       throw error
     }

@@ -112,8 +112,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
       order,
     }
     this.priority = priority
-    // A limit that all tasks together cannot reach needs no protection.
-    this.isLimited = (options.concurrency ?? Infinity) < job.ends.length && distribution !== 'static'
+    this.isLimited = options.concurrency !== undefined && distribution !== 'static'
     this.#isLimitReserved = this.isLimited && job.isInherited && !isOnce
     this.#maxAssigned = Math.min(options.concurrency ?? Infinity, isOnce ? MAX_RECORDED_TASKS : Infinity)
     this.fencingToken = job.retriedAt

@@ -225,7 +225,7 @@ describe('leases - an absent worker', () => {
 describe('leases - jobs and late limits', () => {
   const LIMIT = { concurrency: 1 }
   /** Resolves when `w` runs the first task of a job. With `failures`, that many attempts have failed before. */
-  async function startJob({ world, cluster, w, told }, options, failures = 0) {
+  async function startJob({ world, cluster, w, told }, options, failures: number, inputs = [0]) {
     const handlerOf =
       (name: string) =>
       async (index, { signal, attempt }) => {
@@ -236,7 +236,7 @@ describe('leases - jobs and late limits', () => {
       }
     await w.worker.close()
     await w.queue().work({ part: handlerOf('w') }, { concurrency: 4 })
-    const job = await cluster.submit('part', failures === 0 ? [0, 1] : [0], options)
+    const job = await cluster.submit('part', inputs, options)
     await world.sleep(1_000)
     await (await world.connect('rival')).queue().work({ part: handlerOf('rival') }, { concurrency: 4 })
     expect(told.splice(0)).toEqual(['0 begins on w'])
@@ -244,6 +244,7 @@ describe('leases - jobs and late limits', () => {
   }
   const KINDS = [
     ['a limit', LIMIT, 0, [1, 1]],
+    ['a limit and one task', LIMIT, 0, [1]],
     ['a last attempt', { attempts: 2 }, 1, [2]],
   ] as const
   const FAULTS = {
@@ -258,10 +259,12 @@ describe('leases - jobs and late limits', () => {
   }
 
   describe.for(KINDS)('a job with %s', ([, options, failures, attempts]) => {
+    const inputs = [...attempts.keys()]
+
     test.for(Object.entries(FAULTS))('moves only after the abort if %s', ([, fault]) =>
       story(async scene => {
         const { world, cluster, told, w } = scene
-        const job = await startJob(scene, options, failures)
+        const job = await startJob(scene, options, failures, inputs)
         await fault(scene)
         await world.sleep(5_000)
         const absence = { workerId: w.worker.id.split('/')[0], movesAtMs: expect.any(Number) }
@@ -278,7 +281,7 @@ describe('leases - jobs and late limits', () => {
     test('aborts before the end of its grace', () =>
       story(async scene => {
         const { world, cluster, told, w } = scene
-        await startJob(scene, options, failures)
+        await startJob(scene, options, failures, inputs)
         await world.hub.stop()
         w.cutOff()
         await world.hub.start()
@@ -290,7 +293,7 @@ describe('leases - jobs and late limits', () => {
     test('aborts nothing in a planned restart of two minutes, although its worker returns late', () =>
       story(async scene => {
         const { world, told, w } = scene
-        await startJob(scene, options, failures)
+        await startJob(scene, options, failures, inputs)
         await world.hub.stop()
         w.cutOff()
         await world.sleep(120_000)

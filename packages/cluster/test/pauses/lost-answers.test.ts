@@ -48,6 +48,16 @@ describe.for([
       expect(await acting).toBe(answer)
     }))
 
+  test('has an unknown outcome after close()', () =>
+    withHub(async world => {
+      const scene = await startQueue(world)
+      const acting = act(scene).catch(error => error)
+      await scene.acted()
+      scene.app.breakTunnel()
+      await scene.app.cluster.close()
+      expect(await acting).toMatchObject({ code: 'CLOSED', outcome: 'unknown' })
+    }))
+
   test('is the same, or has an unknown outcome, after a restart of the hub', () =>
     withHub(async world => {
       const scene = await startQueue(world)

@@ -107,7 +107,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
       throw new CallLostError(
         task,
         attempts,
-        `the hub has lost the last attempt at '${task}', because it was restarted or replaced, or was away for too long`,
+        `the last attempt at '${task}' is lost: the hub was restarted, or this process was without a connection for too long`,
       )
     }
   }

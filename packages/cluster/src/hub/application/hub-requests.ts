@@ -13,6 +13,7 @@ import {
 } from '@conclave/core'
 import { Exchange, ExchangeCut } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
+import { onlyReads } from '../protocol/scopes.ts'
 import { unpackError, type PackedError } from '../protocol/sent-errors.ts'
 import { isRefusal } from './seat.ts'
 
@@ -126,7 +127,7 @@ export class HubRequests {
         }
       }
     } catch (error) {
-      const isUnderWay = id !== undefined && (exchange?.hasConnected === true || outcome === 'unknown')
+      const isUnderWay = !onlyReads(name) && (exchange?.hasConnected === true || outcome === 'unknown')
       throw isUnderWay && error instanceof ClosedError
         ? new ClosedError('the connection to the cluster', 'unknown')
         : error

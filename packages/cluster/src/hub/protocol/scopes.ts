@@ -51,6 +51,10 @@ export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
   repair: 'operate',
 }
 
+export function onlyReads(name: ProcedureName): boolean {
+  return ['any', 'figures', 'read'].includes(PROCEDURE_NEEDS[name])
+}
+
 /** @internal */
 export function hasScope({ scope }: HubGrant, need: HubScope | 'any'): boolean {
   if (need === 'any' || need === scope) return true

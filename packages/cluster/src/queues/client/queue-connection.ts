@@ -22,6 +22,7 @@ import { ChangeFeed } from '../model/change-feed.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
 import {
   ANSWERED_ONCE,
+  READING_REQUESTS,
   type QueueLeaderMessage,
   type ProducerMessage,
   type Request,
@@ -160,7 +161,7 @@ export class QueueConnection {
           await orAborted(this.#start(), signal)
           this.#requests.set(number, open)
           this.#sendRequest(number, open)
-          return (await orGivenUp(open.answer.promise, signal, () => open.sends > 0)) as Answer
+          return (await orGivenUp(open.answer.promise, signal, () => mayHaveActed(open))) as Answer
         },
       )
     } catch (error) {
@@ -251,7 +252,8 @@ export class QueueConnection {
       this.#producer.close(failure)
       this.#stalls.close()
       this.#outcomes.failAll(() => error)
-      for (const { answer } of this.#requests.values()) answer.reject(error)
+      const unsure = failure ?? new ClosedError('the connection to the cluster', 'unknown')
+      for (const open of this.#requests.values()) open.answer.reject(mayHaveActed(open) ? unsure : error)
       this.#dropPushed()
       await Promise.all([this.#leader?.close(), this.spareLeader?.close()])
     })
@@ -372,4 +374,8 @@ export class QueueConnection {
   #send(message: ProducerMessage): void {
     this.#leader?.send(message)
   }
+}
+
+function mayHaveActed({ request, sends }: OpenRequest): boolean {
+  return sends > 0 && !READING_REQUESTS.has(request.type)
 }
