@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually, TestProcess } from '@conclave/testing'
 import { describe, test } from 'vitest'
@@ -45,4 +46,14 @@ describe.for([11_000, 24_000])('a block of %i ms', blockMs => {
     expect(caller.stdout).toContain('late 1')
     expect(runsOf(worker)).toEqual(['begins', 'begins'])
   })
+})
+
+test.concurrent('a block beyond maxBlockedMs moves its call to another worker', async ({ expect }) => {
+  await using scene = await hubScene()
+  const worker = await scene.worker({ maxBlockedMs: 1_000 })
+  const cluster = await scene.connect()
+  const answer = cluster.call('run', { name: 'call', file: join(scene.folder, 'never') })
+  await worker.line(line => line === 'began call' || undefined)
+  await cluster.queue('q').work({ run: (_, { attempt }) => attempt })
+  expect(await answer).toBe(2)
 })
