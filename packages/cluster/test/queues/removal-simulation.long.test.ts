@@ -2,6 +2,7 @@ import { codeOf } from '@conclave/core'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { REWRITE_MS } from '../../src/queues/shelf/shelf-limits.ts'
+import { ignoring } from '../../src/znodes/ignoring.ts'
 import { ALL_STATES, startRemovalScene } from '../support/queues/removal-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
 
@@ -38,7 +39,8 @@ test.for(range(Number(process.env['CONCLAVE_SEEDS'] ?? 4)))(
         return 'cut'
       }
       const periods = { retentionMs: hours * HOUR_MS, deadLetterMs: hours * HOUR_MS }
-      await does(Promise.all([queue.configure(periods), ...targets.map(at => tasks[at].remove())]))
+      const remove = (at: number) => tasks[at].remove().catch(ignoring('ANSWER_LOST'))
+      await does(Promise.all([queue.configure(periods), ...targets.map(remove)]))
       for (const at of targets) kept.delete(at)
       await world.advance(pauseMs)
       expect(await does(queue.count({ state: ALL_STATES }))).toBe(kept.size)
