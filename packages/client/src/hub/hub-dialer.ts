@@ -102,7 +102,7 @@ export class HubDialer implements Network {
   readonly lookup: Network['lookup'] = host => nodeNetwork.lookup(host)
 
   #serveWaiting(): void {
-    // After a block, this runs before the next tick. A request in the old tunnel would have an unknown outcome.
+    // After a block, the hub may have closed the tunnel unnoticed. A request sent there would have an unknown outcome.
     if (this.#liveness?.isFrozen(nodeClock.wallMs()) === true) this.#tunnel?.destroy(BLOCKED)
     for (const [stream, service] of this.#waiting) {
       if (this.#tunnel === undefined) return void this.#dial()

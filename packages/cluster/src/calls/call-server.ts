@@ -12,7 +12,7 @@ const MAX_INPUT_BYTES = 64 * 1024 * 1024
 /** Many calls are I/O-bound, so even a worker with one slot runs several calls at a time. */
 export const MIN_CALL_SLOTS = 4
 
-/** After the end of a link, the node counts ticks. So a thread that was blocked first lets its callers link again. */
+/** The node counts ticks instead of time, so that callers can still reconnect after its thread was blocked. */
 const TICK_MS = 250
 /** How long a call runs without its caller, and how long the caller can still learn how the call has ended. */
 export const UNLINKED_MS = { run: 5_000, answer: 60_000 }

@@ -32,7 +32,7 @@ import { namesOn } from './known-tasks.ts'
 const MAX_CALLS = 10_000
 /** How long the call of an unknown task waits for the servers, before it fails. */
 const READ_POOLS_MS = 2_000
-/** The answers of this time share one receipt. Their node keeps them until then. */
+/** Receipts are batched for this long. A node keeps each answer until its receipt arrives. */
 const RECEIPT_MS = 100
 
 export interface CallRequest {

@@ -12,7 +12,7 @@ import type { WorkerLinks } from './worker-links.ts'
 
 /** A thousand workers may go and return one by one, so the changes of this time are published together. */
 const PUBLISH_MS = 50
-/** They share one znode with all absent workers. */
+/** The absences of all jobs and workers must fit into one znode. */
 const MAX_PUBLISHED_JOBS = 1_000
 
 /** Like `WorkerAbsence`, without a clock. */

@@ -133,7 +133,7 @@ export interface Backlog extends Supply {
   readonly isLimited?: boolean
   /** Whether a job holds back exclusive tasks that a worker may have from an earlier leader. Queues have `Reservations`. */
   readonly isReserved?: boolean
-  /** No worker has such tasks without the leader's knowledge. */
+  /** Releases the reserved tasks. Call this once no absent worker can have them. */
   endReservation?(): void
   /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
   isExclusive(item: Item): boolean

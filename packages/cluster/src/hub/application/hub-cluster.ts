@@ -37,7 +37,7 @@ interface Abortable {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A cluster that is used through its hub. It checks all arguments that may not survive the way to the hub. */
+/** A cluster that is used through its hub. It checks arguments first, because a wrong value may not be serializable. */
 export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tasks> {
   readonly schedules: Schedules
   readonly store: StoreControl

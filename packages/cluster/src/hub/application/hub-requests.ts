@@ -36,7 +36,7 @@ type Result<Name extends ProcedureName> = ReturnType<Procedures[Name]>
 
 /** For a request whose repetition would act twice, or fail. */
 export const ONCE: HubRequestOptions = { mayRepeat: () => false }
-/** For such a request with a single answer. */
+/** Like `ONCE`, but the next tunnel fetches the answer. */
 export const RESUMED: HubRequestOptions = { ...ONCE, isResumable: true }
 
 /** Sends requests to a hub, and repeats them during an outage. */

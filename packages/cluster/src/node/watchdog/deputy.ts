@@ -100,7 +100,7 @@ export class Deputy {
       link.send({ pool: message.pool, type: 'recalled' } satisfies WorkerMessage)
   }
 
-  /** The caller then keeps waiting for the calls that the worker has. It closes the link. */
+  /** Tells a caller that the worker is only blocked, so that its calls stay there. The caller closes the link. */
   #putOffCaller(ticket: number): void {
     const isBlocked = this.#notes.introduction!.pools!.some(pool => !this.#isOverdue(pool))
     const link: Link = new Link(this.#dialer.open('link'), nodeClock, {

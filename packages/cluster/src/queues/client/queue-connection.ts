@@ -68,12 +68,12 @@ interface OpenRequest {
   readonly answer: Deferred<unknown>
   /** See `ANSWERED_ONCE`. */
   readonly token: string | undefined
-  /** On how many links the request has left. */
+  /** How often the request was sent. Each new link sends it again. */
   sends: number
   readonly watch: AnswerWatch
 }
 
-/** `isLost` is set if the answer is that to a repetition, which may have found the work of the first request done. */
+/** `isLost` is set if a leader has run a repeated request again. The first request may already have done the work. */
 export interface AnswerWatch {
   isLost?: boolean
 }

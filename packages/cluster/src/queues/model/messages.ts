@@ -151,7 +151,7 @@ export const READING_REQUESTS: ReadonlySet<string> = new Set<Request['type']>([
   'stalledWaits',
 ])
 
-/** These would answer a repetition with "nothing has changed". So they have a token, by which the leader finds its first answer. */
+/** Repeating one of these requests would report that nothing has changed. So each has a token, and the leader keeps its first answer. */
 export const ANSWERED_ONCE: ReadonlySet<string> = new Set<Request['type']>([
   'cancel',
   'remove',
