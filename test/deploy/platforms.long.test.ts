@@ -8,9 +8,9 @@ import { blockOf, shell } from './support/guides.ts'
 import { HubSite, type Variables } from './support/hub-site.ts'
 
 const COMMANDS = {
-  fly: /^hub = "(.*)"/m.exec(blockOf('fly', '[processes]'))![1]!,
-  render: /dockerCommand: (.*)/.exec(blockOf('render', 'pserv'))![1]!,
-  ecs: JSON.parse(blockOf('ecs', '"family"')).containerDefinitions[0].command.join(' '),
+  fly: /^hub = "(.*)"/m.exec(blockOf('platforms', '[processes]'))![1]!,
+  render: /dockerCommand: (.*)/.exec(blockOf('platforms', 'pserv'))![1]!,
+  ecs: JSON.parse(blockOf('platforms', '"family"')).containerDefinitions[0].command.join(' '),
 }
 
 /** Runs the guide's `hub init` with the name that the hub has here. */
@@ -29,9 +29,9 @@ async function expectToServe(site: HubSite, env: Variables, backups: string): Pr
 test.for(Object.entries(COMMANDS))(
   'platforms - the hub of %s runs a task, and takes a backup',
   { tags: ['root'] },
-  async ([guide, command]) => {
+  async ([, command]) => {
     await using site = new HubSite(['hub', 'web'])
-    await init(site, guide)
+    await init(site, 'platforms')
     const { CONCLAVE_CONNECT = '', CONCLAVE_OPERATOR: _, ...env } = site.variablesIn('secrets.env')
     await site.startHub(command, env)
     await expectToServe(site, { CONCLAVE_CONNECT }, '/data/backups')

@@ -5,7 +5,7 @@ import { CAPACITY, FOLD_SHARE, OUTCOME_SHARE, RESERVE, WASTE_SHARE } from '../sr
 import { MAX_INBOX_BYTES } from '../src/queues/client/inbox-room.ts'
 import { MAX_SERVER_COPY_BYTES } from '../src/values/server-copies.ts'
 
-const guide = readFileSync(new URL('../../../docs/guides/memory.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../../docs/guides/capacity.md', import.meta.url), 'utf8')
 
 test.for([
   // An eighth is for small queues, and an eighth for the flows that go on without room.

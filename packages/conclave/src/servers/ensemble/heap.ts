@@ -1,7 +1,7 @@
 import { UsageError } from '@conclave/core'
 
 /**
- * The most that one cluster keeps on each server, in MiB. These are the rows of docs/guides/memory.md, which a test of the
+ * The most that one cluster keeps on each server, in MiB. These are the rows of docs/guides/capacity.md, which a test of the
  * package `cluster` derives from the limits of queues and jobs.
  */
 export const CLUSTER_MIB = {

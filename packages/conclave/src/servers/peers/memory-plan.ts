@@ -11,7 +11,7 @@ export interface MemoryPlan extends HubLimits {
   readonly heapMib: number
 }
 
-/** Divides the memory between a hub and its server. docs/guides/memory.md has the shares. Throws `UsageError`. */
+/** Divides the memory between a hub and its server. docs/guides/capacity.md has the shares. Throws `UsageError`. */
 export function planMemory(memoryBytes: number): MemoryPlan {
   const mib = Math.min(MAX_MIB, Math.floor(memoryBytes / MIB))
   if (mib < MIN_MIB)
