@@ -26,7 +26,10 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   "the grace of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
   'ended leases of one task': ['cluster/tasks/retry-rules MAX_LAPSES'],
   'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
-  'the absence of a task module': ['cluster/dispatch/module-precedence CLAIM_MS'],
+  'the absence of a task module': [
+    'cluster/dispatch/module-precedence SHORT_CLAIM_MS',
+    'cluster/dispatch/module-precedence CLAIM_MS',
+  ],
   'an add to a full queue, without progress': ['cluster/queues/client/queue-connection DEFAULT_WAIT_MS'],
   'a call without its caller': [
     'cluster/calls/call-server run',

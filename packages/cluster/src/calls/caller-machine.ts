@@ -66,6 +66,8 @@ interface CallState extends PendingCall {
 interface Meaning {
   readonly nodes: readonly KnownNode[]
   readonly ambiguity: string | undefined
+  /** Whether handlers have the task, and must leave it to a task module. */
+  readonly awaitsModule: boolean
 }
 
 /** Routes each call to the less busy of two random nodes. When a node dies, its calls fail over to other nodes. */
@@ -364,7 +366,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     const open = free.filter(({ link }) => link === 'open')
     if (open.length === 0) {
       // An application joins first, and then starts its workers one by one.
-      const mayCome = (call.isEarly && !this.#tasks.hasModules) || this.isClaimed(call.task)
+      const mayCome = (call.isEarly && !this.#tasks.hasModules) || this.#meaningOf(call.task).awaitsModule
       const isUnknown = able.length === 0 && !mayCome && !this.knows(call.task)
       return isUnknown && this.#nodes.size > 0 ? this.#fail(call, 'noNode') : void this.#waiting.add(call)
     }
@@ -415,7 +417,11 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
       )
     const nodes = isForModules ? all.filter(({ pool }) => pool === undefined) : all
     const names = nodes.map(node => namesOn(node, task)).filter(({ length }) => length > 0)
-    const meaning = { nodes, ambiguity: ambiguityOf(task, names) }
+    const meaning = {
+      nodes,
+      ambiguity: ambiguityOf(task, names),
+      awaitsModule: nodes.length < all.length && this.isClaimed(task),
+    }
     this.#byTask.set(task, meaning)
     return meaning
   }

@@ -6,15 +6,19 @@ import type { Demand, WorkerLoad } from './worker-load.ts'
 
 /** A restart looks like the removal of a task module. Only after this time does the name pass to its handler. */
 export const CLAIM_MS = 600_000
+/** A handler that first appears after the module has left probably replaces it. So that name waits only for a usual restart. */
+export const SHORT_CLAIM_MS = 60_000
 /** Keeps the stored claims far below the size limit of a znode. */
 const MAX_STORED_CLAIMS = 1_000
+
+type ModuleFunction = Pick<ModuleClaim, 'task' | 'labels'>
 
 /**
  * Keeps a job or a durable call from handlers while a task module has its task. A handler often has the name of the function
  * to which it passes its heavy work. A name that several queues have means none of their handlers, so it waits for a module.
  *
- * Claims bridge the restart of a module's nodes. A job that a module could run stays with modules for good. A name that
- * a module and a handler have had at the same time stays with the module for `CLAIM_MS`.
+ * Claims bridge the restart of a module's nodes. A job that a module could run stays with modules for good. A name stays
+ * with its module for `SHORT_CLAIM_MS`, or for `CLAIM_MS` if a handler has had it at the same time.
  */
 export class ModulePrecedence {
   readonly #workers: ReadonlyMap<string, WorkerLoad>
@@ -37,7 +41,9 @@ export class ModulePrecedence {
       if (this.#claimedJobs.has(job.order) && job.order! > (newest.get(demandOf(job)) ?? -1n))
         newest.set(demandOf(job), job.order!)
     return {
-      names: [...this.#names.values()].slice(0, MAX_STORED_CLAIMS),
+      names: [...this.#names.values()]
+        .sort((a, b) => Number(b.isShared) - Number(a.isShared))
+        .slice(0, MAX_STORED_CLAIMS),
       jobs: Array.from(newest, ([demand, order]) => [demand, String(order)] as const).slice(
         0,
         MAX_STORED_CLAIMS,
@@ -48,7 +54,7 @@ export class ModulePrecedence {
   /** When the next claim ends. */
   get wakeAtMs(): number {
     let atMs = Infinity
-    for (const { leftAtMs = Infinity } of this.#names.values()) atMs = Math.min(atMs, leftAtMs + CLAIM_MS)
+    for (const claim of this.#names.values()) atMs = Math.min(atMs, endOf(claim))
     return atMs
   }
 
@@ -111,14 +117,14 @@ export class ModulePrecedence {
     const before = this.#names
     const present = this.#present()
     const handlers = present.filter(({ hasHandlers }) => hasHandlers)
-    if (before.size === 0 && handlers.length === 0) return false
-    const hasNamesake = ({ task: full }: ModuleClaim): boolean =>
+    const hasNamesake = ({ task: full }: ModuleFunction): boolean =>
       [full, functionNameOf(full)].some(task => handlers.some(each => each.namesOf({ task }).length > 0))
     const names = new Map<string, ModuleClaim>()
-    for (const [key, { leftAtMs = nowMs, ...claim }] of before)
-      if (nowMs < leftAtMs + CLAIM_MS) names.set(key, { ...claim, leftAtMs: Math.min(leftAtMs, nowMs) })
+    for (const [key, claim] of before)
+      if (nowMs < endOf(claim))
+        names.set(key, { ...claim, leftAtMs: Math.min(claim.leftAtMs ?? nowMs, nowMs) })
     for (const [key, claim] of functionsOf(present))
-      if (before.has(key) || hasNamesake(claim)) names.set(key, claim)
+      names.set(key, { ...claim, isShared: before.get(key)?.isShared === true || hasNamesake(claim) })
     this.#names = names
     return JSON.stringify([...names.values()]) !== JSON.stringify([...before.values()])
   }
@@ -153,13 +159,17 @@ function demandOf({ task, needs }: Demand): string {
   return keyOf({ task, labels: needs })
 }
 
-function keyOf({ task, labels }: ModuleClaim): string {
+function endOf({ leftAtMs = Infinity, isShared }: ModuleClaim): number {
+  return leftAtMs + (isShared ? CLAIM_MS : SHORT_CLAIM_MS)
+}
+
+function keyOf({ task, labels }: ModuleFunction): string {
   return `${task}\n${labels.join()}`
 }
 
 /** Returns the functions of all task modules, by `keyOf`. */
-function functionsOf(workers: readonly WorkerLoad[]): Map<string, ModuleClaim> {
-  const functions = new Map<string, ModuleClaim>()
+function functionsOf(workers: readonly WorkerLoad[]): Map<string, ModuleFunction> {
+  const functions = new Map<string, ModuleFunction>()
   for (const { hasHandlers, tasks, withheldTasks, labels } of workers)
     for (const task of hasHandlers ? [] : [...tasks, ...withheldTasks])
       functions.set(keyOf({ task, labels }), { task, labels })

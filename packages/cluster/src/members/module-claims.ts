@@ -1,12 +1,14 @@
 import { isRecord } from '@conclave/core'
 import { isLabels } from '../tasks/task-options.ts'
 
-/** A function of a task module whose name a handler has had at the same time. */
+/** A function of a task module, whose name handlers must leave to the module. */
 export interface ModuleClaim {
   /** The full name. */
   readonly task: string
   /** The labels of the module's nodes. */
   readonly labels: readonly string[]
+  /** Whether a handler has had the name at the same time. */
+  readonly isShared: boolean
   /** When the last of these nodes left. Absent while such a node is present. */
   readonly leftAtMs?: number | undefined
 }
@@ -45,6 +47,8 @@ export function decodeClaims(data: Uint8Array | null | undefined): ModuleClaims 
 
 function isClaim(value: unknown): boolean {
   if (!isRecord(value)) return false
-  const { task, labels, leftAtMs = 0 } = value
-  return typeof task === 'string' && isLabels(labels) && Number.isFinite(leftAtMs)
+  const { task, labels, isShared, leftAtMs = 0 } = value
+  return (
+    typeof task === 'string' && isLabels(labels) && typeof isShared === 'boolean' && Number.isFinite(leftAtMs)
+  )
 }

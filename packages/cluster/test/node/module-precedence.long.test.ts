@@ -1,6 +1,6 @@
 import '../support/pauses/virtual-modules.ts'
 import { expect, test } from 'vitest'
-import { CLAIM_MS } from '../../src/dispatch/module-precedence.ts'
+import { CLAIM_MS, SHORT_CLAIM_MS } from '../../src/dispatch/module-precedence.ts'
 import { refusalOf, withApplications, type Applications } from '../support/applications.ts'
 
 const HANDLERS = { resize: () => 'handler' }
@@ -43,6 +43,19 @@ test.for(['module', 'handler'])(
     }),
 )
 
+test('namesakes - work waits for the task module if the handler first appears during its restart', () =>
+  withApplications(async scene => {
+    const [app, client] = [await scene.connect('app'), await scene.connect('client')]
+    const node = await joinModule(scene, 'first')
+    await scene.world.sleep(1_000)
+    await node.close()
+    await app.work(HANDLERS)
+    const answers = askAll(client.cluster)
+    await scene.world.sleep(SHORT_CLAIM_MS - 5_000)
+    await joinModule(scene, 'second')
+    expect(await answers).toEqual(['module', 'module', 'module'])
+  }))
+
 test('namesakes - a job stays with its task module for good, also under the next leader', () =>
   withApplications(async scene => {
     const [app, client] = [await scene.connect('app'), await scene.connect('client')]
@@ -51,7 +64,8 @@ test('namesakes - a job stays with its task module for good, also under the next
     await scene.world.sleep(2_000)
     await node.close()
     await app.work(HANDLERS)
-    // No handler has met this module, so new work need not wait.
+    // No handler has met this module, so new work waits only for a usual restart.
+    await scene.world.sleep(SHORT_CLAIM_MS)
     expect(await askAll(client.cluster)).toEqual(['handler', 'handler', 'handler'])
     await scene.world.sleep(CLAIM_MS + 10_000)
     await joinModule(scene, 'second')
