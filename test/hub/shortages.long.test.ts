@@ -1,11 +1,13 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { deferred } from '@conclave/core'
 import { changeAccess, revokeSecret, startHub } from '@conclave/hub'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster, Lock } from 'conclave'
 import { expect, onTestFailed, test } from 'vitest'
+import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
+import { IS_FULL_SIZE } from '../limits/support/scene.ts'
 import { fillDiskOf } from '../support/full-disk.ts'
 import { BIN, conclave } from './support/command.ts'
 import { all, hubScene } from './support/scene.ts'
@@ -61,13 +63,17 @@ async function fillWithZnodes(zk) {
   return paths
 }
 
-function smallDisk() {
+function ignoreQuota(error) {
+  if (error.code !== 'QUOTA_EXCEEDED') throw error
+}
+
+function smallDisk(mib = 48) {
   const folder = temporaryFolder()
   const filler = join(folder.path, 'filler')
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=48m', 'tmpfs', folder.path])
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', folder.path])
   return {
     path: folder.path,
-    fill: () => expect(() => writeFileSync(filler, Buffer.alloc(48 << 20), { flag: 'a' })).toThrow('ENOSPC'),
+    fill: () => expect(() => writeFileSync(filler, Buffer.alloc(mib * MIB), { flag: 'a' })).toThrow('ENOSPC'),
     reserve: join(folder.path, 'data', 'conclave-server.reserve'),
     makeRoom: () => rmSync(filler),
     async [Symbol.asyncDispose]() {
@@ -175,6 +181,38 @@ test(
     expect(scene.hub.stderr).not.toContain('the transaction log cannot be written')
   },
 )
+
+// This scene runs in `npm run test:limits`.
+if (IS_FULL_SIZE)
+  test(
+    'three hubs - writes go on beyond the size of the disks, and an operator acts while another program fills them',
+    { tags: ['root', 'apache-zookeeper'] },
+    async () => {
+      await using disk = smallDisk(320)
+      await using hubs = new ThreeHubs()
+      Object.assign(hubs.env, QUICK_JAVA)
+      onTestFailed(() => void process.stderr.write(hubs.logs))
+      for (const hub of HUBS) symlinkSync(mkdtempSync(join(disk.path, 'hub-')), hubs.pathOf(hub))
+      await hubs.serve(HUBS)
+      await using cluster = await connectCluster({ connect: hubs.url, outageMs: 120_000 })
+      await cluster.zk.create('/often')
+      const data = Buffer.alloc(500_000, 1)
+      // The hub refuses writes while its disk is nearly full, until the next purge.
+      const write = () => cluster.zk.setData('/often', data).then(() => true, ignoreQuota)
+      for (let bytes = 0; bytes < 110 * MIB; bytes += data.length)
+        await eventually(write, { timeoutMs: 60_000 })
+      const [task, unwanted] = [await cluster.queue('q').add('run'), await cluster.queue('q').add('run')]
+
+      disk.fill()
+      await eventually(() => write().then(isWritten => !isWritten))
+      const operator = ['--connect', hubs.env['CONCLAVE_OPERATOR']!]
+      expect((await conclave(['queues', 'list', ...operator])).output).toMatch(/^q /m)
+      expect(await unwanted.cancel()).toBe(true)
+      disk.makeRoom()
+      await cluster.queue('q').work(() => 'done')
+      expect(await task.result()).toBe('done')
+    },
+  )
 
 test('hub - large values, calls and znodes stay below three quarters of the memory, and the shortage ends with the znodes', async () => {
   await using folder = temporaryFolder()

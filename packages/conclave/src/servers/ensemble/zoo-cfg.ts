@@ -117,6 +117,7 @@ export function hubZooCfg(
   servers: readonly EnsembleServer[],
   self: EnsembleServer,
   clientHost: string,
+  logBytesPerSnapshot: number,
 ): string {
   return `# The hub writes this file at each start.
 dataDir=./data
@@ -130,7 +131,7 @@ maxSessionTimeout=86400000
 
 # A server reads its newest log again before each election, and all logs since the snapshot at a start.
 txnLogSizeLimitInKb=16384
-snapSizeLimitInKb=524288
+snapSizeLimitInKb=${Math.floor(logBytesPerSnapshot / 1024)}
 preAllocSize=4096
 
 ${COMMON}

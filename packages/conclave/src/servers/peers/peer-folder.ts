@@ -4,6 +4,7 @@ import { acceptFormat, nodeDisk, parseJson, UsageError } from '@conclave/core'
 import { PEER_FOLDER } from '../embedded/folder.ts'
 import { dataFilesIn, hasWrites, removeEmptyFiles } from '../ensemble/data-files.ts'
 import type { PeerState } from './founding.ts'
+import { purgeLogs } from './log-purge.ts'
 
 const VERSION = 'version-2'
 /** docs/reference/rules/formats.md lists the versions. A folder without the file has version 1. */
@@ -64,6 +65,10 @@ export class PeerFolder {
   write(name: string, text: string): void {
     writeFileSync(join(this.path, `${name}.new`), text, { mode: 0o600, flush: true })
     renameSync(join(this.path, `${name}.new`), join(this.path, name))
+  }
+
+  purgeLogs(): Promise<void> {
+    return purgeLogs(this.#data)
   }
 
   /** Makes the data of the single hub those of the server. Both have the same format. */

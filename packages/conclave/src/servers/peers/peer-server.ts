@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { copyFileSync, readFileSync, statSync, truncateSync } from 'node:fs'
+import { copyFileSync, readFileSync, statfsSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { askServer, type SaslCredentials } from '@conclave/client'
 import { nodeClock, nodePlatform, sleep, tlsNetwork, type TlsOptions } from '@conclave/core'
@@ -10,6 +10,7 @@ import { findProcess, killProcess, launch } from '../ensemble/server-process.ts'
 import { DAY_MS } from '../ensemble/tls/certificates.ts'
 import { hubZooCfg } from '../ensemble/zoo-cfg.ts'
 import { renewElectionLinks, RenewalTimer } from './election-links.ts'
+import { logBytesPerSnapshot } from './log-purge.ts'
 import { HOSTS_FILE, lookUpPeers, writeAddresses } from './peer-addresses.ts'
 import type { PeerFolder } from './peer-folder.ts'
 import { loopbackOf, namesOf, portOf, serverOf, type Peer } from './peer-list.ts'
@@ -66,9 +67,15 @@ export class PeerServer {
     this.#renewal = new RenewalTimer()
     const { username, password } = this.login
     this.#folder.write('jaas.conf', `Server { ${LOGIN_MODULE} required user_${username}="${password}"; };\n`)
+    const { blocks, bsize } = statfsSync(this.#folder.path)
     await launch(this.#folder.path, serverOf(self), {
       installation,
-      zooCfg: hubZooCfg(peers.map(serverOf), serverOf(self), loopbackOf(self)),
+      zooCfg: hubZooCfg(
+        peers.map(serverOf),
+        serverOf(self),
+        loopbackOf(self),
+        logBytesPerSnapshot(blocks * bsize),
+      ),
       javaOptions: [
         ...['-Xms64m', '-Xmn32m', `-Xmx${heapMib}m`, '-XX:+ExitOnOutOfMemoryError'],
         '-Djava.security.auth.login.config=jaas.conf',

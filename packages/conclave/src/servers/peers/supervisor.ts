@@ -190,6 +190,8 @@ class Supervisor implements ServerSupervisor {
     const look = async (): Promise<void> => {
       const others = await this.#ask()
       isStuck = isJoining && !['join', 'start'].includes(this.#decide(others).type)
+      // The purge comes first, because a full disk fails all other upkeep.
+      await this.#folder.purgeLogs()
       this.server.maintain(nodeClock.wallMs())
     }
     while (this.server.isRunning && !isStuck) {
