@@ -13,6 +13,7 @@ import {
 } from '@conclave/cluster'
 import {
   deferred,
+  formatEndpoint,
   isLoopback,
   Lifecycle,
   limitLogger,
@@ -118,6 +119,12 @@ export class Hub {
     const listener = await openPort({ host, port }, nodeClock, {
       isReady: () => this.#health.isReady,
       onTls: (socket, onAdmitted) => this.#tunnels.accept(socket, onAdmitted),
+      onZooKeeperClient: remote =>
+        this.#settings.logger.log(
+          'warn',
+          "a ZooKeeper client cannot use the hub's port; run 'conclave services serve --zookeeper 2181' beside it, or give a Node.js program the hub's URL",
+          { remote: formatEndpoint(remote) },
+        ),
     })
     this.#ends.push(() => listener.close())
     this.endpoint = listener.endpoint

@@ -4,6 +4,8 @@ import { answerProbe, listenWith, type Clock, type Endpoint, type Listener, type
 
 /** The first byte of a TLS handshake. No HTTP method begins with it. */
 const TLS_HANDSHAKE = 0x16
+/** The length of ZooKeeper's handshake. Old clients omit its last byte. */
+const ZOOKEEPER_HANDSHAKES = [44, 45]
 /** A connection that has shown no secret ends after this time. So does a prober's. */
 const STRANGER_MS = 10_000
 /** Beyond this number the oldest stranger goes, so that idle connections lock nobody out. */
@@ -13,11 +15,14 @@ export interface PortOwner {
   readonly isReady: () => boolean
   /** Call `onAdmitted` when the client has shown a secret. */
   onTls(socket: Socket, onAdmitted: () => void): void
+  /** Called only for the first client that speaks ZooKeeper's protocol without a tunnel. */
+  onZooKeeperClient?(remote: Endpoint): void
 }
 
 /** Opens the one port of applications, which also answers HTTP probes. Rejects with `ListenError`. */
 export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwner): Promise<Listener> {
   const strangers = new Map<Socket, Timer>()
+  let hasSeenZooKeeper = false
   const forget = (socket: Socket): Socket => {
     strangers.get(socket)?.cancel()
     strangers.delete(socket)
@@ -40,6 +45,10 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
     socket.once('data', (first: Buffer) => {
       if (first[0] === TLS_HANDSHAKE)
         return unlessAbandoned(socket, first, () => owner.onTls(socket, () => forget(socket)))
+      if (!hasSeenZooKeeper && first.length >= 4 && ZOOKEEPER_HANDSHAKES.includes(first.readInt32BE())) {
+        hasSeenZooKeeper = true
+        owner.onZooKeeperClient?.({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })
+      }
       socket.pause().unshift(first)
       probes.emit('connection', socket)
       socket.resume()
