@@ -20,7 +20,7 @@ import { parseHubUrl, type HubAddress } from './hub-url.ts'
 import { BLOCKED, Liveness, TICK_MS } from './liveness.ts'
 import { overlap, type OverlapRules } from './overlap.ts'
 import { PinnedTls } from './pinned-tls.ts'
-import { pauseAfter, turnedAway } from './refusals.ts'
+import { pauseAfter, REFUSED_BY_HUB, turnedAway } from './refusals.ts'
 import { TunnelStream } from './tunnel-stream.ts'
 import { Tunnel } from './tunnel.ts'
 
@@ -43,6 +43,8 @@ export class HubDialer implements Network {
   readonly endpoint: Endpoint
   /** Known from the first tunnel on. */
   grant: HubGrant | undefined
+  /** The hub's last answer, if it has said that the secret is revoked. */
+  revocation: Error | undefined
   /** Private, so that no inspection of a client shows the secret. */
   readonly #url: string
   readonly #address: HubAddress
@@ -60,7 +62,6 @@ export class HubDialer implements Network {
   /** The refusals since the last tunnel. */
   #refusals = 0
   #quietUntilMs = -Infinity
-  #isRevoked = false
   #dialing: AbortController | undefined
   #tunnel: Tunnel | undefined
   #liveness: Liveness | undefined
@@ -142,7 +143,7 @@ export class HubDialer implements Network {
   }
 
   #fail(error: Error): void {
-    const isOutage = isHubMismatch(error) && this.grant !== undefined && !this.#isRevoked
+    const isOutage = isHubMismatch(error) && this.grant !== undefined && this.revocation === undefined
     if (isOutage)
       this.#quietUntilMs =
         realClock.nowMs() + pauseAfter(++this.#refusals, this.#address.endpoints.length, nodeRandom)
@@ -191,7 +192,7 @@ export class HubDialer implements Network {
     const tunnel: Tunnel = new Tunnel(socket, {
       onGreeting: greeting => {
         const answer = greeting as HubAnswer
-        this.#isRevoked = answer.refusal?.isRevoked === true
+        this.revocation = answer.refusal?.isRevoked === true ? errorOf(answer.refusal) : undefined
         if (answer.refusal !== undefined) throw errorOf(answer.refusal)
         if (this.#dialing !== dialing) return tunnel.end()
         const doubted = this.#tunnel
@@ -253,5 +254,6 @@ export function hubOf({ platform }: { readonly platform: Pick<Platform, 'network
 
 function errorOf({ code, message }: HubRefusal): Error {
   if (code !== 'AUTH_FAILED') return new ConclaveError(message, { code })
-  return Object.assign(new AuthFailedError(), { message })
+  const cause = Object.assign(new Error(message), { code: REFUSED_BY_HUB })
+  return Object.assign(new AuthFailedError({ cause }), { message })
 }

@@ -3,6 +3,9 @@ import { messageOf, type Random } from '@conclave/core'
 /** The `code` of a refusal that counts as an outage, in the manner of the system's `ECONNREFUSED`. */
 export const TURNED_AWAY = 'TURNED_AWAY'
 
+/** The `code` of the cause of an `AuthFailedError` that concerns the URL's secret, and not `auth` or `sasl`. */
+export const REFUSED_BY_HUB = 'REFUSED_BY_HUB'
+
 const FIRST_PAUSE_MS = 1_000
 /** Below the default timeout of a session, so that locks outlive a rollback. */
 const MAX_PAUSE_MS = 5_000

@@ -34,7 +34,7 @@ const HINTS: Readonly<Record<string, string>> = {
 }
 
 /** Causes with these codes say more than any hint. */
-const EXPLAINING_CAUSES = new Set(['EMBEDDED_SERVER', 'UNANSWERED', 'NO_SASL'])
+const EXPLAINING_CAUSES = new Set(['EMBEDDED_SERVER', 'UNANSWERED', 'NO_SASL', 'REFUSED_BY_HUB'])
 
 /** Reports an error in one sentence, with stacks and causes if `verbose`. Returns the exit code. */
 export function report(error: unknown, verbose: boolean): number {
