@@ -178,6 +178,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--value-store': 'tasks.js',
   '--values-folder': 'tasks.js',
   '--weight': 'heavy',
+  '--zookeeper': '65536',
   '-B': '0',
   '-N': '0',
   '-b': '0',

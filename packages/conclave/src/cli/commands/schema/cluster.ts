@@ -243,7 +243,7 @@ export const InstanceChange = z.object({
 /** `conclave services serve` */
 export const RegistryEndpoints = z.object({
   endpoints: z
-    .partialRecord(z.enum(['consul', 'eureka', 'prometheus', 'dns']), z.string())
+    .partialRecord(z.enum(['consul', 'eureka', 'prometheus', 'dns', 'zookeeper']), z.string())
     .describe('The host and port of each protocol that is served.'),
 })
 

@@ -11,12 +11,18 @@ import { aborted, interruptSignal } from '../../interrupt.ts'
 import { jsonLine, say } from '../../terminal/output.ts'
 import { parseAcl } from '../../input/access-list.ts'
 import { addRegistryOptions, formatOption, type RegistryValues } from './registry.ts'
+import {
+  checkZooKeeperValues,
+  describeZooKeeperPort,
+  serveZooKeeper,
+  type ZooKeeperValues,
+} from './serve-zookeeper.ts'
 
 const TOKEN_VARIABLE = 'CONCLAVE_REGISTRY_TOKEN'
 const READ_TOKEN_VARIABLE = 'CONCLAVE_REGISTRY_READ_TOKEN'
 
-interface ServeOptions extends RegistryValues, AccessValues, Partial<Record<RegistryProtocol, number>> {
-  readonly host: string
+interface ServeOptions
+  extends RegistryValues, AccessValues, ZooKeeperValues, Partial<Record<RegistryProtocol, number>> {
   readonly format: InstanceFormat
   readonly datacenter: string
   readonly allowChecks?: readonly string[]
@@ -25,24 +31,38 @@ interface ServeOptions extends RegistryValues, AccessValues, Partial<Record<Regi
   readonly maxWaiting?: number
   readonly maxBodySize?: number
   readonly acl?: ReturnType<typeof parseAcl>
-  readonly readOnly?: true
   readonly json?: true
 }
 
+type Protocol = RegistryProtocol | 'zookeeper'
+
 /** Where people find each protocol. */
-const PLACES: Readonly<Record<RegistryProtocol, (address: string, url: string) => string>> = {
+const PLACES: Readonly<Record<Protocol, (address: string, url: string, values: ServeOptions) => string>> = {
+  zookeeper: (address, _, values) => describeZooKeeperPort(address, values),
   consul: (_, url) => `Consul's API is at ${url}`,
   eureka: (_, url) => `Eureka's API is at ${url}/eureka/`,
   prometheus: (_, url) => `Prometheus finds its targets at ${url}/targets`,
   dns: address => `DNS is at ${address}, with names such as web.service.consul`,
 }
 
-/** `conclave services serve`: the registry for clients of other systems. */
+/** `conclave services serve`: the registry, and the znodes of a hub, for clients of other systems. */
 export function serveCommand(): Command {
   const port = (flag: string, what: string): Option =>
     new Option(`--${flag} <port>`, what).argParser(wholeNumber(0, 65_535))
   return addAccessOptions(addRegistryOptions(new Command('serve')))
-    .description('serve the registry to clients of Consul, Eureka, DNS and Prometheus, until Ctrl-C')
+    .description('serve clients of ZooKeeper, Consul, Eureka, DNS and Prometheus, until Ctrl-C')
+    .addOption(
+      port(
+        'zookeeper',
+        "serve a hub's znodes to ZooKeeper's clients on this port of the loopback address, usually 2181",
+      ),
+    )
+    .addOption(
+      new Option(
+        '--zookeeper-trust <whom>',
+        'which users of this machine may use that port: owner is this user and root (default: owner)',
+      ).choices(['owner', 'everybody']),
+    )
     .addOption(port('consul', "serve Consul's HTTP API on this port, usually 8500"))
     .addOption(port('eureka', "serve Eureka's HTTP API on this port, usually 8761"))
     .addOption(port('dns', 'serve DNS over UDP and TCP on this port, usually 8600'))
@@ -77,8 +97,10 @@ export function serveCommand(): Command {
 Port 0 means any free port. Several of these processes can serve at once.
 Without a token, every user of this machine may look up services, and only you may change them.
 With ${TOKEN_VARIABLE}, every HTTP client needs a token. ${READ_TOKEN_VARIABLE} is for those who only read.
+ZooKeeper's clients need no token. They get the rights of the secret in the hub's URL.
 
 Examples:
+  $ conclave services serve --zookeeper 2181
   $ conclave services serve --consul 8500 --eureka 8761 --dns 8600
   $ conclave services serve --connect zk1:2181,zk2:2181,zk3:2181 --dns 8600 --read-only`,
     )
@@ -90,26 +112,34 @@ async function serve(values: ServeOptions, command: Command): Promise<void> {
   const logger = verboseLogger(command)
   const options = { ...optionsOf(values), ...auditLogger(command) }
   const { checkRegistryOptions, serveRegistry } = await import('@conclave/registry')
-  checkRegistryOptions(options)
+  if (hasRegistry(values)) checkRegistryOptions(options)
   const { ZooKeeper } = await import('../../../library/connect.ts')
-  const { AuthFailedError } = await import('@conclave/client')
+  const { AuthFailedError, hubOf } = await import('@conclave/client')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const connection = connectionOf(values)
   const { connect, ...others } = connection
+  await checkZooKeeperValues(values, connect)
   await using zk = await explainConnecting(
     connection,
     ZooKeeper.connect(connect, { ...others, ...(values.acl && { acl: values.acl }), ...logger, signal }),
   )
   reportOutages(zk, signal)
-  await using server = await serveRegistry(zk, { ...options, signal })
-  tell(server, values)
+  await using port = await serveZooKeeper(zk, values, options.logger)
+  await using server = hasRegistry(values) ? await serveRegistry(zk, { ...options, signal }) : undefined
+  tellEndpoints({ ...(port && { zookeeper: port.endpoint }), ...server?.endpoints }, values)
+  if (server !== undefined) tellToken(server, values)
   // Without a session, this process would serve its last state for ever.
   const ended = new Promise<never>((_resolve, reject) =>
     zk.on('state', change => {
-      if (change.state === 'closed' && change.reason === 'authFailed') reject(new AuthFailedError())
+      if (change.state === 'closed' && change.reason === 'authFailed')
+        reject(hubOf(zk)?.revocation ?? new AuthFailedError())
     }),
   )
   await Promise.race([aborted(signal), ended])
+}
+
+function hasRegistry({ consul, eureka, dns, prometheus }: ServeOptions): boolean {
+  return (consul ?? eureka ?? dns ?? prometheus) !== undefined
 }
 
 function optionsOf(values: ServeOptions): RegistryOptions {
@@ -126,8 +156,8 @@ function optionsOf(values: ServeOptions): RegistryOptions {
     readOnly,
   } = values
   const hasHttp = (consul ?? eureka ?? prometheus) !== undefined
-  if (!hasHttp && dns === undefined)
-    throw new UsageError('name a port with --consul, --eureka, --dns or --prometheus')
+  if (!hasRegistry(values) && values.zookeeper === undefined)
+    throw new UsageError('name a port with --zookeeper, --consul, --eureka, --dns or --prometheus')
   const tokens = tokensOfEnvironment()
   if (hasHttp && !isLoopback(host) && (tokens.read ?? tokens.write ?? values.tokens) === undefined)
     throw new UsageError(`others can reach ${host}, so set a token in ${TOKEN_VARIABLE}`)
@@ -162,17 +192,17 @@ function tokensOfEnvironment(): NonNullable<RegistryOptions['tokens']> {
   }
 }
 
-/** Unless the owner needs it, the token goes only to a terminal, and so into no log. */
-function tell(
-  server: RegistryServer,
-  { json, readOnly, consul, eureka, tokens, tlsCert }: ServeOptions,
-): void {
-  const scheme = tlsCert === undefined ? 'http' : 'https'
-  const endpoints = (Object.entries(server.endpoints) as [RegistryProtocol, Endpoint][]).map(
+function tellEndpoints(endpoints: Partial<Record<Protocol, Endpoint>>, values: ServeOptions): void {
+  const scheme = values.tlsCert === undefined ? 'http' : 'https'
+  const addresses = (Object.entries(endpoints) as [Protocol, Endpoint][]).map(
     ([name, endpoint]) => [name, formatEndpoint(endpoint)] as const,
   )
-  if (json) process.stdout.write(`${jsonLine({ endpoints: Object.fromEntries(endpoints) })}\n`)
-  else for (const [name, address] of endpoints) say(PLACES[name](address, `${scheme}://${address}`))
+  if (values.json) process.stdout.write(`${jsonLine({ endpoints: Object.fromEntries(addresses) })}\n`)
+  else for (const [name, address] of addresses) say(PLACES[name](address, `${scheme}://${address}`, values))
+}
+
+/** Unless the owner needs it, the token goes only to a terminal, and so into no log. */
+function tellToken(server: RegistryServer, { readOnly, consul, eureka, tokens }: ServeOptions): void {
   const { read, write } = tokensOfEnvironment()
   if (readOnly || (consul ?? eureka) === undefined || (read ?? write ?? tokens) !== undefined) return
   if (!server.admitsOwner) return say(`To change anything, clients need the token ${server.token}`)
