@@ -6,10 +6,11 @@ import type { Platform } from '../../platform.ts'
 import { uuid } from '../../random.ts'
 import { isStillRunning, ownIdentity } from '../process-identity.ts'
 import { removeSocket } from '../unix-socket.ts'
-import { takeKernelLock, type KernelLock, type KernelLockKind } from './kernel-lock.ts'
+import { KERNEL_LOCKS, takeKernelLock, type KernelLock, type KernelLockKind } from './kernel-lock.ts'
 import {
   DATA_LOCK,
   isBefore,
+  kernelLockPath,
   LOCK_FORMAT,
   lockIds,
   lockPrefix,
@@ -142,17 +143,12 @@ export class FolderLock implements AsyncDisposable {
   async #announce(): Promise<void> {
     const path = this.#pathOf(this.id)
     const temporary = `${path}${UNFINISHED}`
-    // Only Linux has pid namespaces. Elsewhere, the pid is the proof.
-    const kinds: KernelLockKind[] = process.platform === 'linux' ? ['flock', 'socket'] : []
     try {
-      for (const kind of [...kinds, undefined]) {
+      for (const kind of [...KERNEL_LOCKS, undefined]) {
         const isReal = await this.#write(temporary, kind)
         if (isReal) this.#realFile = resolve(path)
         if (!isReal || kind === undefined) break
-        this.#kernelLock = await takeKernelLock(
-          kind,
-          kind === 'socket' ? socketPath(this.#folder, this.id) : temporary,
-        )
+        this.#kernelLock = await takeKernelLock(kind, kernelLockPath(kind, this.#folder, this.id, temporary))
         if (this.#kernelLock !== undefined) break
         await this.#remove(temporary)
       }

@@ -42,6 +42,12 @@ export function socketPath(folder: string, id: string): string {
   return resolve(folder, `conclave-server.${id.slice(-12)}`)
 }
 
+/** Returns what the kernel holds for the lock with this file. */
+export function kernelLockPath(kind: KernelLockKind, folder: string, id: string, file: string): string {
+  if (kind === 'pipe') return `\\\\.\\pipe\\conclave-${id}`
+  return kind === 'socket' ? socketPath(folder, id) : file
+}
+
 export async function lockIds(disk: Disk, folder: string, name: string): Promise<string[]> {
   const files = await disk.list(folder).catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return []
@@ -81,9 +87,7 @@ async function judge(folder: string, file: string, claim: Claim): Promise<Verdic
   if (theirs === undefined) return verdictOfOldOwner(folder, claim, ours)
   const isPidRunning = isStillRunning(claim)
   const kernelLock =
-    kind === undefined
-      ? 'unknown'
-      : await askKernelLock(kind, kind === 'socket' ? socketPath(folder, id) : file)
+    kind === undefined ? 'unknown' : await askKernelLock(kind, kernelLockPath(kind, folder, id, file))
   const predatesBoot = Date.parse(startedAt) < nodeClock.wallMs() - uptime() * 1_000
   return verdictOf({ ours, theirs, kernelLock, isPidRunning, predatesBoot })
 }
