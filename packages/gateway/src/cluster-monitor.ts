@@ -23,6 +23,7 @@ const FIGURES_MS = 1_000
 export interface MonitorHandler {
   /** Whether clients can kill, freeze and add nodes. */
   readonly hasControls: boolean
+  readonly unavailableControls?: ClusterView['unavailableControls']
   readonly hasLessons: boolean
   /** Whether a client follows the events. */
   isWatched(): boolean
@@ -104,7 +105,7 @@ export class ClusterMonitor {
   }
 
   #describe(): ClusterView {
-    const { hasControls, hasLessons } = this.#handler
+    const { hasControls, unavailableControls, hasLessons } = this.#handler
     const view = this.#model.view(this.#clock.wallMs())
     const { workers = [], versionProblems = [], damage, hubs } = this.#observer?.status ?? {}
     const unreachable = workers.flatMap(({ nodeId, unreachable: reason, absence, port }) =>
@@ -117,7 +118,16 @@ export class ClusterMonitor {
     const nodes = view.nodes.map(node => ({ ...node, absence: absences.get(node.id) }))
     const probed = { ...this.#serverFacts.current, queues: this.#queues.result }
     const troubles = findTroubles({ ...view, ...probed, unreachable, versionProblems, damage, hubs })
-    return { ...view, nodes, absentWorkers, hubs, hasControls, hasLessons, troubles }
+    return {
+      ...view,
+      nodes,
+      absentWorkers,
+      hubs,
+      hasControls,
+      ...(unavailableControls && { unavailableControls }),
+      hasLessons,
+      troubles,
+    }
   }
 
   #changed(apply: (nowMs: number) => void): void {

@@ -153,6 +153,7 @@ export class Gateway {
     this.#trends = new TrendRecorder(cluster.queues, this.#clock)
     this.#monitor = new ClusterMonitor({ cluster, servers, trends: this.#trends }, this.#clock, {
       hasControls: controls !== undefined,
+      unavailableControls: controls?.unavailable?.slice(),
       hasLessons: lessons !== undefined,
       isWatched: () => this.#events.clients > 0,
       onView: view => this.#events.publish('view', view),

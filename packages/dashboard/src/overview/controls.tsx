@@ -3,6 +3,10 @@ import type { JSX } from 'preact'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 
+export function offers({ unavailableControls = [] }: ClusterView, action: string): boolean {
+  return !unavailableControls.some(each => each === action)
+}
+
 /** Buttons that break the cluster on purpose. Only a gateway beside an agent offers them. */
 export function Controls({ view }: { readonly view: ClusterView }): JSX.Element | null {
   const { isBusy, failure, act } = useAction()
@@ -23,8 +27,8 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
     <div class="btns" role="group" aria-label="Break the cluster on purpose">
       <span class={failure === undefined ? 'note invitation' : 'note'}>{failure ?? 'Try to break it:'}</span>
       {button('Kill the leader', leader, 'kill')}
-      {button('Freeze a worker', worker, 'freeze')}
-      {button('Isolate a worker', worker, 'isolate')}
+      {offers(view, 'freeze') && button('Freeze a worker', worker, 'freeze')}
+      {offers(view, 'isolate') && button('Isolate a worker', worker, 'isolate')}
       <button class="btn" disabled={isBusy} onClick={() => act('POST', '/nodes')}>
         Add a node
       </button>

@@ -5,6 +5,7 @@ import { AbsenceText, DeclareDead } from '../frame/absence.tsx'
 import { count, duration, number, ordinal } from '../frame/format.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
+import { offers } from './controls.tsx'
 
 export interface NodeCardProps {
   readonly nodeId: string
@@ -94,7 +95,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
       {failure !== undefined && <p class="note">{failure}</p>}
       <div class="btns">
         {view.hasControls &&
-          ACTIONS.map(({ name, action }) => (
+          ACTIONS.filter(({ action }) => offers(view, action)).map(({ name, action }) => (
             <button
               key={action}
               class={action === 'kill' ? 'btn kill' : 'btn'}

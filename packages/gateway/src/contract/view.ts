@@ -198,6 +198,10 @@ export const ClusterView = z
     cluster: z.string(),
     atMs: TimeMs,
     hasControls: z.boolean().describe('Whether this gateway can kill, freeze and add nodes.'),
+    unavailableControls: z
+      .array(z.enum(['freeze', 'isolate']))
+      .optional()
+      .describe('What it cannot do to the nodes of its agent.'),
     hasLessons: z.boolean().describe('Whether this gateway can run lessons.'),
     troubles: z.array(Trouble).optional().describe('What needs attention, the most urgent first.'),
     nodes: z.array(Node),

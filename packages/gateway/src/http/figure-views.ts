@@ -107,6 +107,7 @@ const clusterView: View = only<ClusterView>(
     'cluster',
     'atMs',
     'hasControls',
+    'unavailableControls',
     'hasLessons',
     'mixedCode',
     'terms',

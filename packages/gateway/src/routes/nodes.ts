@@ -15,6 +15,13 @@ export interface NodeControls {
   restart(nodeId: string): boolean
   /** Starts one more node. */
   add(): void
+  /** The dashboard has no buttons for these, and their routes answer 400. */
+  readonly unavailable?: readonly ('freeze' | 'isolate')[] | undefined
+}
+
+const NEEDS = {
+  freeze: 'Windows has no signal for that',
+  isolate: 'only nodes that run --tasks can be isolated, and not with a hub or on Windows',
 }
 
 const NodeId = z.object({ id: z.string().describe('The id of the node.') })
@@ -23,6 +30,11 @@ const NodeId = z.object({ id: z.string().describe('The id of the node.') })
 export function nodeRoutes(controls: NodeControls, monitor: ClusterMonitor): readonly Route[] {
   const apply = (act: (nodeId: string) => boolean, nodeId: string): void => {
     if (!act(nodeId)) throw new HttpError(404, `this machine's agent has no node ${nodeId}`)
+  }
+  const disturb = (action: 'freeze' | 'isolate', nodeId: string): void => {
+    if (controls.unavailable?.includes(action) === true)
+      throw new HttpError(400, `this agent cannot ${action} nodes: ${NEEDS[action]}`)
+    apply(id => controls[action](id), nodeId)
   }
   return [
     route({
@@ -44,7 +56,7 @@ export function nodeRoutes(controls: NodeControls, monitor: ClusterMonitor): rea
       path: '/nodes/{id}/freeze',
       summary: 'Freeze a node on this machine for 15 seconds',
       request: { params: NodeId },
-      handle: ({ params }) => apply(id => controls.freeze(id), params.id),
+      handle: ({ params }) => disturb('freeze', params.id),
     }),
     route({
       method: 'POST',
@@ -52,7 +64,7 @@ export function nodeRoutes(controls: NodeControls, monitor: ClusterMonitor): rea
       summary: 'Cut the network of a node on this machine for 15 seconds',
       request: { params: NodeId },
       handle({ params }) {
-        apply(id => controls.isolate(id), params.id)
+        disturb('isolate', params.id)
         monitor.onIsolated(params.id)
       },
     }),
