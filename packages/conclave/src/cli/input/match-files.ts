@@ -8,7 +8,8 @@ import { UsageError } from '@conclave/core'
 export async function matchFiles(patterns: readonly string[]): Promise<string[]> {
   const paths = new Set<string>()
   for (const pattern of patterns) {
-    const found = await match(pattern)
+    // Windows separates folders with backslashes, which the library would read as escapes.
+    const found = await match(process.platform === 'win32' ? pattern.replaceAll('\\', '/') : pattern)
     if (found.length === 0) {
       throw new UsageError(
         `no file matches '${pattern}': check --input, and quote it so that the shell leaves it alone`,

@@ -123,7 +123,9 @@ async function examineTree(
   { maxZnodes, signal }: ExamineOptions,
 ): Promise<Partial<Examination>> {
   // Only one user can connect to a socket, and a hub asks for a secret, so open znodes are no problem there.
-  const withAcl = !asked.every(isUnixSocket) && !isHubUrl(target)
+  // On Windows, `embedded:` has a port on loopback in place of its socket.
+  const isLikeSocket = process.platform === 'win32' && target instanceof EmbeddedEngine
+  const withAcl = !asked.every(isUnixSocket) && !isLikeSocket && !isHubUrl(target)
   const { znodes, isComplete } = await observeTree(zk, { maxZnodes, withAcl, signal })
   const watches = mayHaveHerd(znodes) ? await observeWatchers(asked, chrootOf(target)) : undefined
   return {

@@ -3,7 +3,15 @@ import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
-import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
+import {
+  codeOf,
+  ConclaveError,
+  formatEndpoint,
+  forShell,
+  isRecord,
+  nodeDisk,
+  UsageError,
+} from '@conclave/core'
 import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
 import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
 import { cron } from '../../../library/cron.ts'
@@ -36,12 +44,26 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
   await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
     if (signal.aborted) return undefined
     const full = [error, error.cause].find(each => codeOf(each) === 'ENOSPC' || codeOf(each) === 'EDQUOT')
-    throw full === undefined ? error : unusableFolder(options.dataDir, full)
+    throw full === undefined ? explainPort(error, options.port) : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
   collectLessOften()
   await introduce(hub, options)
   await Promise.race([aborted(signal), hub.failure])
+}
+
+/** Names the flag, and the usual owner of the default port on a Mac. */
+function explainPort(error: Error, port: number = DEFAULT_HUB_PORT): Error {
+  const isOwnPort = codeOf(error) === 'LISTEN' && isRecord(error.cause) && error.cause['port'] === port
+  if (!isOwnPort || codeOf(error.cause) !== 'EADDRINUSE') return error
+  const owner =
+    process.platform === 'darwin' && port === DEFAULT_HUB_PORT
+      ? ", on a Mac usually by the system's AirPlay Receiver"
+      : ''
+  return new ConclaveError(
+    `cannot listen on port ${port}: the port is in use${owner}; choose another with --port`,
+    { code: 'LISTEN', cause: error.cause },
+  )
 }
 
 /**
