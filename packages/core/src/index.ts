@@ -38,6 +38,7 @@ export {
 } from './platform/access/token-file.ts'
 export * from './platform/agent/agent-link.ts'
 export * from './platform/agent/process-family.ts'
+export * from './platform/agent/process-groups.ts'
 export * from './platform/agent/working-folder.ts'
 export { mapPacked } from './map-packed.ts'
 export { BufferPool } from './buffer-pool.ts'

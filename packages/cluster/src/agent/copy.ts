@@ -114,6 +114,7 @@ export class Copy {
         clock: platform.clock,
         folder,
         variables: { ...this.#variables(), [AGENT_LINK_VARIABLE]: links.address },
+        askByLink: () => links!.askToEnd(),
         onMessage: message => this.#onMessage(message, this),
       })
       this.#spawned.resolve()
@@ -134,7 +135,12 @@ export class Copy {
     if (this.isStopping || this.state === 'down') return
     this.isStopping = true
     this.#endWatch()
-    this.#process?.stop(this.#context.options.graceMs ?? this.#times.graceMs)
+    const { options, logger } = this.#context
+    if (this.#process?.stop(options.graceMs ?? this.#times.graceMs) === false && this.wasUp)
+      logger.log(
+        'warn',
+        'a copy was killed, because Windows lets the agent ask only programs that use Conclave to stop',
+      )
     this.#context.onChange(this)
   }
 

@@ -1,5 +1,12 @@
-import { fork, spawn } from 'node:child_process'
-import { ProcessFamily, sleep, type Clock, type Timer, type WorkingFolder } from '@conclave/core'
+import { fork } from 'node:child_process'
+import {
+  ProcessFamily,
+  processGroups,
+  sleep,
+  type Clock,
+  type Timer,
+  type WorkingFolder,
+} from '@conclave/core'
 import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from './agent-messages.ts'
 
 /** How to start the process of a node. */
@@ -32,6 +39,8 @@ export interface NodeProcessOptions {
   readonly clock: Clock
   readonly folder: WorkingFolder
   readonly variables: NodeJS.ProcessEnv
+  /** See `AgentLinks.askToEnd`. */
+  readonly askByLink: () => boolean
   /** Receives the messages of a module's IPC channel. */
   readonly onMessage: (message: AgentMessage) => void
 }
@@ -49,12 +58,14 @@ export class NodeProcess {
   /** Resolves when all processes have ended, with the exit of the first process. */
   readonly ended: Promise<{ readonly exit: NodeExit; readonly hasSurvivors: boolean }>
   readonly #clock: Clock
+  readonly #askByLink: () => boolean
   /** Set from `stop` until the kill. */
   #grace: Timer | undefined
   #isKilled = false
 
   constructor(program: NodeProgram | NodeCommand, options: NodeProcessOptions) {
     this.#clock = options.clock
+    this.#askByLink = options.askByLink
     this.family = startFamily(program, options)
     const { child } = this.family
     child.on('message', message => {
@@ -67,7 +78,7 @@ export class NodeProcess {
       child.on('error', error => child.pid === undefined && resolve({ code: null, signal: null, error }))
     }).then(async exit => {
       // The first process of a command may be a wrapper.
-      while (isCommand(program) && this.#grace !== undefined && this.family.askToEnd())
+      while (isCommand(program) && this.#grace !== undefined && this.#askToEnd())
         await sleep(this.#clock, POLL_MS)
       this.#endGrace()
       return { exit, hasSurvivors: !(await this.family.close()) }
@@ -79,11 +90,18 @@ export class NodeProcess {
     this.#endGrace()
   }
 
-  /** Asks the processes to end, and kills those that still run after `graceMs`. */
-  stop(graceMs: number): void {
-    if (this.#isKilled || this.#grace !== undefined) return
+  /** Asks the processes to end, and kills those that still run after `graceMs`. Returns `false` if it had to kill them at once. */
+  stop(graceMs: number): boolean {
+    if (this.#isKilled || this.#grace !== undefined) return true
     this.#grace = this.#clock.setTimer(graceMs, () => this.kill())
-    this.family.askToEnd()
+    if (this.#askToEnd() || processGroups().hasSignals) return true
+    this.kill()
+    return false
+  }
+
+  /** Returns whether there was a process to ask. */
+  #askToEnd(): boolean {
+    return processGroups().hasSignals ? this.family.askToEnd() : this.#askByLink()
   }
 
   #endGrace(): void {
@@ -103,7 +121,12 @@ function startFamily(
     const [file, ...args] = program.command
     return new ProcessFamily(
       ({ detached, env }) =>
-        spawn(file!, args, { detached, cwd, env: { ...inherited, ...env }, stdio: ['ignore', 1, 2] }),
+        processGroups().spawn(file!, args, {
+          detached,
+          cwd,
+          env: { ...inherited, ...env },
+          stdio: ['ignore', 1, 2],
+        }),
       0,
     )
   }

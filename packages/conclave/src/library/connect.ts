@@ -10,6 +10,9 @@ import { EmbeddedEngine } from '../servers/embedded-engine.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 import { openS3 } from './s3/open-s3.ts'
 import { checkedConnect, connectionOfEnvironment } from './settings.ts'
+import { prepareWindows } from './windows/windows-groups.ts'
+
+prepareWindows()
 
 const SCHEME = 'embedded:'
 const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtModule('library/cron') })

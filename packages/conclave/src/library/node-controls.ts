@@ -1,5 +1,5 @@
 import type { Agent } from '@conclave/cluster'
-import { nodeClock } from '@conclave/core'
+import { nodeClock, processGroups } from '@conclave/core'
 import type { NodeControls } from '@conclave/gateway'
 
 /** Longer than the default session timeout, so that a frozen node loses its session. */
@@ -22,5 +22,6 @@ export function nodeControls(agent: Agent): NodeControls {
     },
     restart: nodeId => signal(nodeId, 'SIGTERM'),
     add: () => agent.scale(agent.size + 1),
+    ...(!processGroups().hasSignals && { unavailable: ['freeze', 'isolate'] }),
   }
 }

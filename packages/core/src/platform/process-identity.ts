@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { hostname, uptime } from 'node:os'
-import { codeOf } from '../errors.ts'
+import { signalProcess } from './agent/process-groups.ts'
 import { nodeClock } from './node-clock.ts'
 
 /**
@@ -46,7 +46,7 @@ export function identityOf(pid: number): ProcessIdentity & { readonly startedAt:
  * @internal
  */
 export function isStillRunning({ pid, startedAt, incarnation }: ProcessIdentity): boolean {
-  if (!isIdInUse(pid)) return false
+  if (!signalProcess(pid, 0)) return false
   const found = readProcess(pid)
   if (found?.isDead === true) return false
   if (incarnation !== undefined && found?.incarnation !== undefined) return found.incarnation === incarnation
@@ -61,15 +61,6 @@ export function isStillRunning({ pid, startedAt, incarnation }: ProcessIdentity)
 export function isExiting({ pid, incarnation }: ProcessIdentity): boolean {
   const found = readProcess(pid)
   return found?.isDead === true && found.threads > 1 && found.incarnation === incarnation
-}
-
-function isIdInUse(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    // The process exists but belongs to another user.
-    return codeOf(error) === 'EPERM'
-  }
 }
 
 interface ProcessState {

@@ -23,7 +23,9 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void): () => void
   const listener = (signal: NodeJS.Signals): void => {
     const nowMs = nodeClock.nowMs()
     if (stoppedAtMs !== undefined) {
-      if (nowMs - stoppedAtMs > ECHO_MS) process.exit(exitCodeOf(signal))
+      // On Windows, Ctrl-C reaches the copies of an agent too, and then the agent asks them with SIGTERM.
+      const isEcho = nowMs - stoppedAtMs <= ECHO_MS || (signal === 'SIGTERM' && process.platform === 'win32')
+      if (!isEcho) process.exit(exitCodeOf(signal))
       return
     }
     stoppedAtMs = nowMs

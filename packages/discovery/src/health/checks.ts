@@ -1,5 +1,4 @@
-import { spawn, type ChildProcess } from 'node:child_process'
-import { deferred, orAborted, sleep } from '@conclave/core'
+import { deferred, orAborted, processGroups, sleep } from '@conclave/core'
 import { reasonOf } from '../fetch-failure.ts'
 import type { HealthCheck } from './health-check.ts'
 
@@ -37,8 +36,11 @@ export function commandCheck(command: string, args: readonly string[] = []): Hea
   return async signal => {
     const ended = deferred()
     // The command leads a process group, so that its children can be killed, too.
-    const child = spawn(command, args, { stdio: 'ignore', detached: true, windowsHide: true })
-    const onAbort = (): void => killGroup(child)
+    const groups = processGroups()
+    const child = groups.open(({ detached }) =>
+      groups.spawn(command, args, { stdio: 'ignore', detached, windowsHide: true }),
+    )
+    const onAbort = (): unknown => child.pid !== undefined && groups.signal(child.pid, 'SIGKILL')
     child.once('error', ended.reject)
     child.once('exit', (code, killedBy) => {
       if (code === 0) ended.resolve()
@@ -50,15 +52,6 @@ export function commandCheck(command: string, args: readonly string[] = []): Hea
     } finally {
       signal.removeEventListener('abort', onAbort)
     }
-  }
-}
-
-function killGroup(child: ChildProcess): void {
-  try {
-    process.kill(-child.pid!, 'SIGKILL')
-  } catch {
-    // Windows has no process groups.
-    child.kill('SIGKILL')
   }
 }
 

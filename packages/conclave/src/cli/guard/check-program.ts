@@ -1,24 +1,16 @@
-import { accessSync, constants, statSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
-import { codeOf } from '@conclave/core'
+import { processGroups, UsageError } from '@conclave/core'
 import { cannotStart } from './run-program.ts'
-
-/** Without `PATH`, the system searches these folders. */
-const DEFAULT_PATH = '/usr/bin:/bin'
 
 /** Reports a program that cannot start, long before it is needed. Throws an error with the exit code that shells use. */
 export function checkProgram(command: string): void {
-  const folders = command.includes('/') ? [''] : (process.env['PATH'] ?? DEFAULT_PATH).split(delimiter)
-  const problems = folders.map(folder => problemOf(join(folder, command)))
-  if (problems.includes(undefined)) return
-  throw cannotStart(command, problems.includes('EACCES') ? 'EACCES' : 'ENOENT')
+  const problem = processGroups().problemOf(command)
+  if (problem !== undefined) throw cannotStart(command, problem)
 }
 
-function problemOf(path: string): string | undefined {
-  try {
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile() ? undefined : 'EACCES'
-  } catch (error) {
-    return codeOf(error)
-  }
+/** Like `checkProgram`. Also throws `UsageError` if this system could not end all processes of the program with its lease. */
+export function checkGuardedProgram(command: string): void {
+  checkProgram(command)
+  const reason = processGroups().whyIncomplete()
+  if (reason !== undefined)
+    throw new UsageError(`the processes that '${command}' starts could outlive its lease, because ${reason}`)
 }

@@ -2,14 +2,16 @@
 // the lease may be killed or stopped while the program runs.
 
 import { spawn, type ChildProcess } from 'node:child_process'
-import { codeOf, MachineRunner, messageOf, nodeClock } from '@conclave/core'
+import { MachineRunner, nodeClock, processGroups } from '@conclave/core'
+import { prepareWindows } from '../../library/windows/windows-groups.ts'
 import { GuardMachine, type GuardEffect, type GuardEvent } from './guard-machine.ts'
 import { systemMs, type GuardSettings, type GuardMessage, type LeaseMessage } from './messages.ts'
-import { startProgram } from './start-program.ts'
+import { startProblemOf, startProgram } from './start-program.ts'
 
 /** Timers do not count the time of a suspended machine. The guard notices a suspension this soon after its end. */
 const WALL_CLOCK_LOOK_MS = 100
 
+prepareWindows()
 const [settings = '', command = '', ...args] = process.argv.slice(2)
 const { isForeground, graceMs, untilMs, ...initial } = JSON.parse(settings) as GuardSettings
 let { untilWallMs } = initial
@@ -41,11 +43,12 @@ program.groupId.then(
     runner.step({ type: 'leased', untilMs })
     void program.exitCode.then(code => {
       exitCode = code
+      tell({ type: 'programEnded' })
       runner.step({ type: 'programEnded' })
     })
   },
   (error: unknown) => {
-    tell({ type: 'notStarted', code: codeOf(error) ?? messageOf(error) })
+    tell({ type: 'notStarted', code: startProblemOf(error) })
     leave()
   },
 )
@@ -58,6 +61,8 @@ function lookAtWallClock(): void {
 
 /** `killall -9 node` kills both this process and the holder. The deputy then reads EOF, and kills the program's group. */
 function startDeputy(id: number): void {
+  // Windows ends a group with its owner.
+  if (!processGroups().hasSignals) return
   deputy = spawn('sh', ['-c', 'read line || kill -s KILL -- "-$0"', String(id)], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -77,14 +82,8 @@ function run(effect: GuardEffect): void {
   leave()
 }
 
-/** Returns whether the group has a process. */
 function signalGroup(signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(-groupId, signal)
-  } catch (error) {
-    // A process of another user, for example after `sudo`, exists but cannot be signalled.
-    return codeOf(error) === 'EPERM'
-  }
+  return processGroups().signal(groupId, signal)
 }
 
 function tell(message: GuardMessage): void {

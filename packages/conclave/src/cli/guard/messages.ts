@@ -19,6 +19,8 @@ export type GuardMessage =
   | { readonly type: 'started'; readonly groupId: number }
   /** The program could not start. `code` is the Node.js error code, such as `ENOENT`. */
   | { readonly type: 'notStarted'; readonly code: string }
+  /** Processes that the program has started may still run. */
+  | { readonly type: 'programEnded' }
   /** All processes of the program have exited. `isCutShort`: the program had to end because of its lease. */
   | { readonly type: 'ended'; readonly exitCode: number; readonly isCutShort: boolean }
 

@@ -1,13 +1,13 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { ZooKeeper } from '@conclave/client'
-import { deferred, messageOf } from '@conclave/core'
+import { deferred, messageOf, processGroups } from '@conclave/core'
 import type { Lease } from '@conclave/recipes'
 import { builtModule } from '../../library/built-module.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { sayAt } from '../terminal/output.ts'
 import { systemMs, type GuardSettings, type GuardMessage, type LeaseMessage } from './messages.ts'
-import { sendSignal, type SignalRelay } from './signals.ts'
+import type { SignalRelay } from './signals.ts'
 import { isForegroundJob } from './start-program.ts'
 
 /**
@@ -52,9 +52,11 @@ export async function runProgram(zk: ZooKeeper, lease: Lease, options: ProgramOp
   const isForeground = process.stdout.isTTY && isForegroundJob()
   const guard = startGuard(lease, options, { isForeground, graceMs, ...leaseNow() })
   const ended = deferred<ProgramEnd>()
+  const groups = processGroups()
   let groupId: number | undefined
   const kill = (): void => {
-    if (groupId !== undefined) sendSignal(-groupId, 'SIGKILL')
+    // On Windows, only the owner of a group reaches it. The program is in the guard's group, too.
+    if (groupId !== undefined) groups.signal(groups.hasSignals ? groupId : guard.pid!, 'SIGKILL')
   }
   const end = (exitCode: number, isCutShort: boolean): void => {
     const reason = lease.signal.aborted ? messageOf(lease.signal.reason) : 'no server has answered in time'
@@ -67,6 +69,8 @@ export async function runProgram(zk: ZooKeeper, lease: Lease, options: ProgramOp
         signals.attach(groupId)
         if (lease.signal.aborted) kill()
         return
+      case 'programEnded':
+        return signals.onProgramEnded()
       case 'notStarted':
         return ended.reject(cannotStart(program[0]!, message.code))
       case 'ended':
@@ -98,17 +102,19 @@ export async function runProgram(zk: ZooKeeper, lease: Lease, options: ProgramOp
 
 function startGuard(lease: Lease, { program, env }: ProgramOptions, settings: GuardSettings): ChildProcess {
   const path = fileURLToPath(builtModule('program/guard'))
-  return spawn(process.execPath, [path, JSON.stringify(settings), ...program], {
-    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-    // A signal to the group of this process must not end the guard. But a new session would have no terminal.
-    detached: !settings.isForeground,
-    env: {
-      ...process.env,
-      CONCLAVE_FENCING_TOKEN: String(lease.fencingToken),
-      CONCLAVE_LEASE_PATH: lease.path,
-      ...env,
-    },
-  })
+  return processGroups().open(({ detached }) =>
+    spawn(process.execPath, [path, JSON.stringify(settings), ...program], {
+      stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+      // A signal to the group of this process must not end the guard. But a new session would have no terminal.
+      detached: detached && !settings.isForeground,
+      env: {
+        ...process.env,
+        CONCLAVE_FENCING_TOKEN: String(lease.fencingToken),
+        CONCLAVE_LEASE_PATH: lease.path,
+        ...env,
+      },
+    }),
+  )
 }
 
 const START_PROBLEMS: Readonly<Record<string, string>> = {

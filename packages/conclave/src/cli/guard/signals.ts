@@ -1,4 +1,5 @@
-import { exitCodeOf } from '@conclave/core'
+import { exitCodeOf, signalProcess } from '@conclave/core'
+import { OrderlyStop } from './orderly-stop.ts'
 
 /** These ask a process to end. A terminal or a supervisor sends them to all processes of a job. */
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
@@ -11,17 +12,18 @@ export class SignalRelay {
   #stoppedBy: NodeJS.Signals | undefined
   /** The running program. It leads its process group. */
   #pid: number | undefined
+  #stop: OrderlyStop | undefined
 
   constructor() {
     for (const name of STOP_SIGNALS) {
       process.on(name, () => {
         this.#stoppedBy ??= name
         this.#stopping.abort()
-        if (this.#pid !== undefined) sendSignal(-this.#pid, name)
+        this.#stop?.send(name)
       })
     }
     for (const name of OTHER_SIGNALS) {
-      process.on(name, () => this.#pid !== undefined && sendSignal(this.#pid, name))
+      process.on(name, () => this.#pid !== undefined && signalProcess(this.#pid, name))
     }
     // Ctrl-Z would stop the lease but not the program.
     process.on('SIGTSTP', () => {})
@@ -40,19 +42,16 @@ export class SignalRelay {
   /** Forwards later signals to this program. Also forwards a stop signal that has already arrived. */
   attach(pid: number): void {
     this.#pid = pid
-    if (this.#stoppedBy !== undefined) sendSignal(-pid, this.#stoppedBy)
+    this.#stop = new OrderlyStop(pid)
+    if (this.#stoppedBy !== undefined) this.#stop.send(this.#stoppedBy)
+  }
+
+  onProgramEnded(): void {
+    this.#stop?.onProgramEnded()
   }
 
   detach(): void {
     this.#pid = undefined
-  }
-}
-
-/** A negative id means a process group. Does nothing if there is no such process. */
-export function sendSignal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name)
-  } catch {
-    // It has ended, or it belongs to another user.
+    this.#stop = undefined
   }
 }

@@ -1,7 +1,7 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import type { Duplex } from 'node:stream'
-import { exitCodeOf } from '@conclave/core'
+import { codeOf, exitCodeOf, messageOf, processGroups, UsageError } from '@conclave/core'
 
 const SHELL = '/bin/sh'
 
@@ -35,7 +35,12 @@ export function startProgram(
   options: StartOptions,
 ): StartedProgram {
   const { isForeground, beforeRun } = options
-  const child = spawnGroup(command, args, options)
+  let child: ChildProcess
+  try {
+    child = spawnGroup(command, args, options)
+  } catch (error) {
+    return { groupId: Promise.reject(error as Error), exitCode: new Promise(() => {}) }
+  }
   const gate = child.stdio[3] as Duplex | undefined
   // A signal can end the shell at the gate. The exit code reports that.
   gate?.on('error', () => {})
@@ -54,13 +59,20 @@ export function startProgram(
   return { groupId, exitCode }
 }
 
+/** Returns the code of the system, or else a sentence. */
+export function startProblemOf(error: unknown): string {
+  return (error instanceof UsageError ? undefined : codeOf(error)) ?? messageOf(error)
+}
+
 function spawnGroup(
   command: string,
   args: readonly string[],
   { isForeground, beforeRun }: StartOptions,
 ): ChildProcess {
   const hasGate = isForeground || (beforeRun !== undefined && canUseShell())
-  if (!hasGate) return spawn(command, args, { stdio: 'inherit', detached: true })
+  const groups = processGroups()
+  if (!hasGate)
+    return groups.open(({ detached }) => groups.spawn(command, args, { stdio: 'inherit', detached }))
   const script = isForeground ? ['-mc', FOREGROUND_JOB] : ['-c', GATE]
   return spawn(SHELL, [...script, 'sh', command, ...args], {
     stdio: [0, 1, 2, 'pipe'],
@@ -70,12 +82,16 @@ function spawnGroup(
 
 /** Some containers have no shell, and some shells drop variables with names such as `node.name`. */
 function canUseShell(): boolean {
-  return existsSync(SHELL) && Object.keys(process.env).every(name => /^[a-z_]\w*$/i.test(name))
+  return (
+    processGroups().hasSignals &&
+    existsSync(SHELL) &&
+    Object.keys(process.env).every(name => /^[a-z_]\w*$/i.test(name))
+  )
 }
 
 /** Whether this process belongs to the foreground job of a terminal. */
 export function isForegroundJob(): boolean {
-  const [groupId, foregroundId] = readGroups()
+  const [groupId, foregroundId] = processGroups().hasSignals ? readGroups() : []
   return groupId !== undefined && groupId === foregroundId
 }
 

@@ -9,8 +9,7 @@ import {
   statSync,
   writeSync,
 } from 'node:fs'
-import { codeOf, nodeClock, sleep } from '@conclave/core'
-import { isProcessAlive } from '../process-alive.ts'
+import { codeOf, nodeClock, signalProcess, sleep } from '@conclave/core'
 import { makeServerFolder, serverFile, unusableFolder } from './folder.ts'
 
 const RENEWAL_MS = 500
@@ -87,7 +86,7 @@ function isAbandoned(path: string): boolean {
     const ageMs = Math.abs(nodeClock.wallMs() - statSync(path).mtimeMs)
     // The pid may be of another container, so it counts only where there are no renewals.
     if (!/^[1-9]\d*$/.test(text)) return ageMs > MAX_CLAIM_MS
-    return ageMs > MAX_OLD_CLAIM_MS || !isProcessAlive(Number(text))
+    return ageMs > MAX_OLD_CLAIM_MS || !signalProcess(Number(text), 0)
   } catch {
     // The claim was released meanwhile.
     return false

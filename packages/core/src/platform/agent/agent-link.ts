@@ -4,10 +4,12 @@
 
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { connect, createServer, type Socket } from 'node:net'
+import { createInterface } from 'node:readline'
 import { isMainThread } from 'node:worker_threads'
 import { isRecord } from '../../json.ts'
 import { nodeClock } from '../node-clock.ts'
 import { startListening } from '../node-listener.ts'
+import { exitCodeOf } from '../stop-signal.ts'
 
 /** Contains the port and the key of the link. @internal */
 export const AGENT_LINK_VARIABLE = 'CONCLAVE_AGENT_LINK'
@@ -51,14 +53,32 @@ function openLink(): typeof send {
     write({ type: 'alive' })
     if (socket.writable) nodeClock.setTimer(ALIVE_MS, showLife, { unref: true })
   }
-  if (isMainThread) showLife()
+  if (!isMainThread) return write
+  showLife()
+  createInterface({ input: socket })
+    .on('error', () => {})
+    .on('line', line => typeOf(decrypt(line, Buffer.from(key, 'hex'))) === 'stop' && actOnSigterm())
   return write
+}
+
+/** Does what SIGTERM does on a system with signals. */
+function actOnSigterm(): void {
+  if (!process.emit('SIGTERM', 'SIGTERM')) process.exit(exitCodeOf('SIGTERM'))
+}
+
+function typeOf(message: unknown): unknown {
+  return isRecord(message) ? message['type'] : undefined
 }
 
 /** The agent's end of the links of one copy. @internal */
 export interface AgentLinks {
   /** The value for `AGENT_LINK_VARIABLE`. */
   readonly address: string
+  /**
+   * Stands in for SIGTERM on Windows. Asks the process with the oldest link once, which is the program rather than one of its helpers.
+   * Returns `false` if no process has a link.
+   */
+  askToEnd(): boolean
   /** Waits up to `patienceMs` for the last messages of processes that have ended. */
   close(patienceMs: number): Promise<void>
 }
@@ -74,6 +94,9 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
   const key = randomBytes(32)
   const sockets = new Set<Socket>()
   const strangers = new Set<Socket>()
+  /** The links of main threads, which alone send heartbeats. */
+  const processes = new Set<Socket>()
+  let asked: Socket | undefined
   const server = createServer(socket => {
     sockets.add(socket)
     if (strangers.add(socket).size > MAX_STRANGERS) {
@@ -86,6 +109,7 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
       .on('close', () => {
         sockets.delete(socket)
         strangers.delete(socket)
+        processes.delete(socket)
         handler.onClose(socket)
       })
     socket.setEncoding('latin1').on('data', (text: string) => {
@@ -95,6 +119,7 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
         const message = decrypt(line, key)
         if (message === undefined) return void socket.destroy()
         strangers.delete(socket)
+        if (typeOf(message) === 'alive') processes.add(socket)
         handler.onMessage(message, socket)
       }
       if (rest.length > (strangers.has(socket) ? MAX_FIRST_LINE_CHARS : MAX_LINE_CHARS)) socket.destroy()
@@ -103,6 +128,12 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
   const listener = await startListening(server, { host: HOST, port: 0 })
   return {
     address: `${listener.endpoint.port}:${key.toString('hex')}`,
+    askToEnd() {
+      const [oldest] = processes
+      if (oldest !== asked) oldest?.write(`${encrypt({ type: 'stop' }, key)}\n`)
+      asked = oldest
+      return oldest !== undefined
+    },
     async close(patienceMs) {
       const timer = nodeClock.setTimer(patienceMs, () => sockets.forEach(socket => socket.destroy()))
       await listener.close()

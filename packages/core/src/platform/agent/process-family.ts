@@ -2,10 +2,10 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { sleep } from '../../clock.ts'
-import { codeOf } from '../../errors.ts'
 import { nodeClock } from '../node-clock.ts'
 import { pidScope } from '../pid-scope.ts'
 import { AGENT_LINK_VARIABLE } from './agent-link.ts'
+import { processGroups, signalProcess } from './process-groups.ts'
 
 /** Lists the families of a process. There are several if an agent runs an agent. An empty value leaves them all. */
 const FAMILY_VARIABLE = 'CONCLAVE_FAMILY'
@@ -33,8 +33,7 @@ export function environmentWithoutOwner(): NodeJS.ProcessEnv {
 
 /**
  * A child process and all that it starts. The family ends if this process dies, even by SIGKILL. On Linux, a mark in the
- * environment also finds the processes that have left the child's group. Elsewhere the family is the group, and on Windows only
- * the child.
+ * environment also finds the processes that have left the child's group. Elsewhere the family is the group.
  *
  * @internal
  */
@@ -43,7 +42,9 @@ export class ProcessFamily {
   readonly child: ChildProcess
   readonly #mark = randomUUID()
   readonly #canSearch = process.platform === 'linux' && pidScope() !== undefined
-  readonly #deputy: ChildProcess
+  readonly #groups = processGroups()
+  /** Absent on Windows, whose kernel ends a group with its owner. */
+  readonly #deputy: ChildProcess | undefined
   readonly #startTicks: number
   /** These processes have got SIGTERM. Many programs end at once at the second one. */
   readonly #asked = new Set<number>()
@@ -54,24 +55,25 @@ export class ProcessFamily {
     noticeSeconds: number,
   ) {
     const args = ['-c', DEPUTY, 'deputy', String(noticeSeconds), this.#canSearch ? this.#mark : '']
-    this.#deputy = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true, cwd: '/' })
+    if (this.#groups.hasSignals)
+      this.#deputy = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true, cwd: '/' })
     // Some containers have no shell. They end with their first process.
-    this.#deputy.on('error', () => {}).stdin?.on('error', () => {})
+    this.#deputy?.on('error', () => {}).stdin?.on('error', () => {})
     const env = { [FAMILY_VARIABLE]: `${process.env[FAMILY_VARIABLE] ?? ''}/${this.#mark}` }
     try {
-      this.child = start({ detached: process.platform !== 'win32', env })
+      this.child = this.#groups.open(({ detached }) => start({ detached, env }))
     } catch (error) {
-      this.#deputy.kill('SIGKILL')
+      this.#deputy?.kill('SIGKILL')
       throw error
     }
-    this.#deputy.stdin?.write(`${this.child.pid ?? ''}\n`)
+    this.#deputy?.stdin?.write(`${this.child.pid ?? ''}\n`)
     this.#startTicks = readStat(String(this.child.pid))?.startTicks ?? 0
   }
 
   /** Returns whether there was a process. */
   signal(name: NodeJS.Signals): boolean {
     const members = this.#members()
-    for (const { pid } of members) send(pid, name)
+    for (const { pid } of members) this.#send(pid, name)
     return members.length > 0
   }
 
@@ -84,9 +86,9 @@ export class ProcessFamily {
     for (const { pid, parent } of members) {
       if (this.#asked.has(pid) || members.some(each => each.pid === parent)) continue
       this.#asked.add(pid)
-      send(pid, 'SIGTERM')
+      this.#send(pid, 'SIGTERM')
       // A stopped process handles SIGTERM only after it continues.
-      send(pid, 'SIGCONT')
+      this.#send(pid, 'SIGCONT')
     }
     return members.length > 0
   }
@@ -105,7 +107,7 @@ export class ProcessFamily {
       await sleep(nodeClock, pauseMs)
       waitedMs += pauseMs
     }
-    this.#deputy.stdin?.end('\n')
+    this.#deputy?.stdin?.end('\n')
     return waitedMs < MAX_KILL_MS
   }
 
@@ -115,13 +117,16 @@ export class ProcessFamily {
     return pid !== undefined && exitCode === null && signalCode === null
   }
 
+  #send(id: number, signal: NodeJS.Signals | 0): boolean {
+    return id < 0 ? this.#groups.signal(-id, signal) : signalProcess(id, signal)
+  }
+
   /** A negative id stands for the whole group. */
   #members(): readonly Pick<Stat, 'pid' | 'parent'>[] {
     const { pid } = this.child
     if (pid === undefined) return []
-    if (process.platform === 'win32') return this.#isChildRunning ? [{ pid, parent: 0 }] : []
     const all = this.#canSearch ? listProcesses() : undefined
-    if (all === undefined) return send(-pid, 0) ? [{ pid: -pid, parent: 0 }] : []
+    if (all === undefined) return this.#send(-pid, 0) ? [{ pid: -pid, parent: 0 }] : []
     const younger = all
       .filter(({ state, startTicks }) => !'ZX'.includes(state) && startTicks >= this.#startTicks)
       .map(stat => ({ ...stat, marks: readMarks(stat.pid) }))
@@ -170,14 +175,5 @@ function readOrEmpty(path: string): string {
   } catch {
     // The process has ended, or belongs to another user.
     return ''
-  }
-}
-
-/** Returns whether the process exists. */
-function send(pid: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(pid, signal)
-  } catch (error) {
-    return codeOf(error) === 'EPERM'
   }
 }

@@ -1,5 +1,4 @@
-import { spawn } from 'node:child_process'
-import { messageOf } from '@conclave/core'
+import { messageOf, processGroups } from '@conclave/core'
 import { say } from '../../terminal/output.ts'
 
 /** Runs a program for each value, one at a time. Skips values that a newer one has replaced meanwhile. */
@@ -36,14 +35,14 @@ export class ProgramPerChange {
   #runOnce(value: string): Promise<string | undefined> {
     const [command = '', ...args] = this.#program
     return new Promise(resolve => {
-      const child = spawn(command, args, { stdio: ['pipe', 'inherit', 'inherit'] })
+      const child = processGroups().spawn(command, args, { stdio: ['pipe', 'inherit', 'inherit'] })
       child.once('error', error => resolve(`it cannot start: ${messageOf(error)}`))
       child.once('close', (code, signal) => {
         resolve(code === 0 ? undefined : `it has ended with ${signal ?? `exit code ${code}`}`)
       })
       // A program need not read its input.
-      child.stdin.on('error', () => {})
-      child.stdin.end(`${value}\n`)
+      child.stdin!.on('error', () => {})
+      child.stdin!.end(`${value}\n`)
     })
   }
 }

@@ -31,8 +31,8 @@ async function elect(
 ): Promise<void> {
   const { LeaderElection } = await import('@conclave/recipes')
   const { runProgram } = await import('../../guard/run-program.ts')
-  const { checkProgram } = await import('../../guard/check-program.ts')
-  checkProgram(program[0]!)
+  const { checkGuardedProgram } = await import('../../guard/check-program.ts')
+  checkGuardedProgram(program[0]!)
   await withSession(options, command, async (zk, signals) => {
     const election = new LeaderElection(zk, path, { data: `${processName()} ${program[0]}` })
     for (;;) {

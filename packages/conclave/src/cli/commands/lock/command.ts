@@ -57,8 +57,8 @@ async function lock(
 ): Promise<void> {
   const { timeout } = options
   const { runProgram } = await import('../../guard/run-program.ts')
-  const { checkProgram } = await import('../../guard/check-program.ts')
-  checkProgram(program[0]!)
+  const { checkGuardedProgram } = await import('../../guard/check-program.ts')
+  checkGuardedProgram(program[0]!)
   const late = new AbortController()
   // 0 means to wait only for the replies of the servers.
   const timer = timeout ? setTimeout(() => late.abort(), timeout) : undefined

@@ -3,11 +3,10 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ZooKeeper } from '@conclave/client'
 import { clusterNames, hasMembers, removeCluster } from '@conclave/cluster'
-import { FolderLock, nodePlatform } from '@conclave/core'
+import { FolderLock, nodePlatform, signalProcess } from '@conclave/core'
 import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
 import { defaultStoreOf } from '../../../servers/default-store.ts'
 import { makeServerFolder, unusableFolder } from '../../../servers/embedded/folder.ts'
-import { isProcessAlive } from '../../../servers/process-alive.ts'
 
 // The clusters that `conclave run` starts, one for each job, on the project's own embedded server.
 
@@ -40,7 +39,7 @@ export async function removeOwnCluster(zk: ZooKeeper, name: string): Promise<voi
 export async function removeAbandonedClusters(zk: ZooKeeper): Promise<void> {
   for (const name of await clusterNames(zk)) {
     const [, pid] = /^run-(\d+)-[0-9a-f]+$/.exec(name) ?? []
-    if (pid === undefined || isProcessAlive(Number(pid))) continue
+    if (pid === undefined || signalProcess(Number(pid), 0)) continue
     // A process in another container looks dead by its pid. Releases up to 0.4.0 take no lock, but have members.
     await using lock = await lockOwnCluster(name)
     if (lock !== undefined && !(await hasMembers(zk, name))) await removeOwnCluster(zk, name)

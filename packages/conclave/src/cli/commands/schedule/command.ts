@@ -57,8 +57,8 @@ async function schedule(
   const times = cron(expression, { timeZone })
   const { Schedule, readSchedule } = await import('@conclave/recipes')
   const { runProgram } = await import('../../guard/run-program.ts')
-  const { checkProgram } = await import('../../guard/check-program.ts')
-  checkProgram(program[0]!)
+  const { checkGuardedProgram } = await import('../../guard/check-program.ts')
+  checkGuardedProgram(program[0]!)
   await withSession(options, command, async (zk, signals) => {
     const last = await readSchedule(zk, path)
     if (last !== null) say(describe(last))

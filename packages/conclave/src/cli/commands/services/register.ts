@@ -1,10 +1,10 @@
-import { codeOf, formatEndpoint, messageOf, nodeClock, sleep } from '@conclave/core'
+import { formatEndpoint, nodeClock, sleep } from '@conclave/core'
 import type { InstanceFormat } from '@conclave/discovery'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { Exit } from '../../exit.ts'
 import { cannotStart } from '../../guard/run-program.ts'
-import { sendSignal } from '../../guard/signals.ts'
-import { isForegroundJob, startProgram } from '../../guard/start-program.ts'
+import { OrderlyStop } from '../../guard/orderly-stop.ts'
+import { isForegroundJob, startProblemOf, startProgram } from '../../guard/start-program.ts'
 import { withSession } from '../../guard/with-session.ts'
 import { say } from '../../terminal/output.ts'
 import { checkName } from '../../input/znode-path.ts'
@@ -100,16 +100,20 @@ async function register(
     const health = { check: await Promise.all(checks.map(parseCheck)), intervalMs: options.interval }
     const started = startProgram(program, args, { isForeground: isForegroundJob() })
     const groupId = await started.groupId.catch((error: unknown) => {
-      throw cannotStart(program, codeOf(error) ?? messageOf(error))
+      throw cannotStart(program, startProblemOf(error))
     })
     const over = new AbortController()
-    const exitCode = started.exitCode.finally(() => over.abort())
+    const stop = new OrderlyStop(groupId)
+    const exitCode = started.exitCode.finally(() => {
+      stop.onProgramEnded()
+      over.abort()
+    })
     const registering = new ServiceRegistry(zk, options.path, { format: options.format }).register(
       { serviceName, id, address, port, tags, zone, weight, health },
       { signal: over.signal },
     )
-    relaySignals(groupId, async () => (await registering).unregister())
-    if (signals.stopping.aborted) sendSignal(-groupId, 'SIGTERM')
+    relaySignals(stop, async () => (await registering).unregister())
+    if (signals.stopping.aborted) stop.send('SIGTERM')
     try {
       const registration = await registering
       const tell = (): void => {
@@ -126,7 +130,7 @@ async function register(
       else nodeClock.setTimer(MAX_START_MS, () => registration.health.isHealthy || tell(), { unref: true })
     } catch (error) {
       if (!over.signal.aborted) {
-        sendSignal(-groupId, 'SIGTERM')
+        stop.send('SIGTERM')
         await exitCode
         throw error
       }
@@ -137,14 +141,14 @@ async function register(
 }
 
 /** Passes signals on to the program. Before a request to stop, `leave` removes the instance, so that clients go elsewhere. */
-function relaySignals(groupId: number, leave: () => Promise<void>): void {
+function relaySignals(stop: OrderlyStop, leave: () => Promise<void>): void {
   for (const name of ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const) {
     process.on(name, () => {
       const left = leave().catch(() => {})
-      void Promise.race([left, sleep(nodeClock, MAX_REMOVAL_MS)]).then(() => sendSignal(-groupId, name))
+      void Promise.race([left, sleep(nodeClock, MAX_REMOVAL_MS)]).then(() => stop.send(name))
     })
   }
   for (const name of ['SIGHUP', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const) {
-    process.on(name, () => sendSignal(-groupId, name))
+    process.on(name, () => stop.send(name))
   }
 }

@@ -141,12 +141,11 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   const { historyOf } = await import('../../connecting/folder-history.ts')
   const { nodeControls } = await import('../../../library/node-controls.ts')
   const { lessons } = await import('../../../library/lessons/lessons.ts')
+  const controls = nodeControls(local.agent)
+  const canIsolate = !hasProgram && !isHubUrl(local.connect)
   await using experiments = lessons()
   await using gateway = await startGateway(cluster, {
-    controls: {
-      ...nodeControls(local.agent),
-      ...((hasProgram || isHubUrl(local.connect)) && { isolate: refuseToIsolate }),
-    },
+    controls: canIsolate ? controls : { ...controls, unavailable: controls.unavailable ?? ['isolate'] },
     history: historyOf(local.connect, signal),
     lessons: experiments,
     tokens: tokensOfEnvironment(),
@@ -171,11 +170,7 @@ function checkProgramUse([file = '']: readonly string[], command: Command): void
     throw new UsageError(
       `${misplaced.long} is for nodes that run task modules: leave out either it or the program`,
     )
-  if (process.platform !== 'win32') checkProgram(file)
-}
-
-function refuseToIsolate(): never {
-  throw new UsageError('only nodes that run --tasks can be isolated, and not with a hub')
+  checkProgram(file)
 }
 
 /** Returns `--connect` if it applies. Throws `UsageError` if the user gave `--data-dir` as well. */
