@@ -1,5 +1,7 @@
 // What a new user does with the README and with Getting started.
 
+import { appendFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { expect } from 'vitest'
 import { Page } from './page.ts'
@@ -48,17 +50,37 @@ export async function followGettingStarted(
   await eventually(() => workers.some(({ stdout }) => stdout.includes('packs')))
   const packer = workers.find(({ stdout }) => stdout.includes('packs'))!
   const other = workers.find(worker => worker !== packer)!
-  expect(packer.stdout).toContain(`printing the label of order-8\nworker ${packer.pid} packs order-8\n`)
+  expect(packer.stdout).toMatch(
+    new RegExp(`printing the label of order.8\nworker ${packer.pid} packs order.8\n`),
+  )
   page.write('killed', '')
   await packer.kill()
   await shipped
 
   other.signal('SIGINT')
   expect(await other.ended).toEqual({ code: 0, signal: null })
-  expect(other.stdout).toContain(`worker ${other.pid} packs order-8\n`)
+  expect(other.stdout).toMatch(new RegExp(`worker ${other.pid} packs order.8\n`))
   expect(other.stdout).not.toContain('label')
 
   const tests = page.start('npx tsx --test shop.test.ts')
   expect(await tests.ended, tests.stdout).toEqual({ code: 0, signal: null })
   expect(tests.stdout).toMatch(/ pass 1$/m)
+}
+
+/** Saves a file three times while a task runs under `tsx watch`. */
+export async function followWatchLoop(): Promise<void> {
+  const rewrite = (code: string) => code.replace('setTimeout(20_000)', 'setTimeout(3_600_000)')
+  await using page = new Page('docs/guides/getting-started.md', { rewrite })
+  const watcher = page.start(`'${process.execPath}' node_modules/tsx/dist/cli.mjs watch worker.ts`)
+  try {
+    await eventually(() => watcher.stdout.includes('is ready'), { timeoutMs: 120_000 })
+    await page.follow('--max-losses')
+    for (let saves = 0; ; saves++) {
+      await eventually(() => watcher.stdout.split('packs order 9').length > saves + 1, { timeoutMs: 120_000 })
+      if (saves === 3) break
+      appendFileSync(join(page.folder, 'handlers.ts'), '// saved\n')
+    }
+  } finally {
+    await watcher.terminate()
+  }
 }
