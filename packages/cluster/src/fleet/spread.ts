@@ -14,7 +14,7 @@ export interface FleetAgent {
 
 /**
  * Spreads nodes over agents in proportion to their capacity. Each node goes where there is most room. Nothing proves what an agent
- * says about itself, so no agent loses its last node to a later agent.
+ * says about itself, so no agent gets a second node while another has none, and no agent loses its last node to a later agent.
  */
 export function spread(count: number, agents: readonly FleetAgent[]): Readonly<Record<string, number>> {
   const shares = agents
@@ -35,9 +35,10 @@ export function spread(count: number, agents: readonly FleetAgent[]): Readonly<R
   }
   const byAge = shares.toSorted((a, b) => Number(a.since - b.since))
   for (const bare of byAge) {
-    if (bare.nodes > 0 || !bare.isInUse) continue
-    const donors = byAge.filter(({ since, nodes }) => since > bare.since && nodes > 0)
-    const donor = donors.findLast(({ nodes }) => nodes > 1) ?? donors.at(-1)
+    if (bare.nodes > 0) continue
+    const donor =
+      byAge.findLast(({ nodes }) => nodes > 1) ??
+      byAge.findLast(({ since, nodes }) => bare.isInUse && since > bare.since && nodes > 0)
     if (donor === undefined) continue
     donor.nodes--
     bare.nodes++

@@ -63,7 +63,8 @@ describe('spread', () => {
   it.for([
     [1, 1, { z: 1, a: 0, b: 0 }],
     [4, 1, { z: 1, a: 2, b: 1 }],
-    [4, 0, { z: 0, a: 2, b: 2 }],
+    [4, 0, { z: 1, a: 2, b: 1 }],
+    [2, 0, { z: 0, a: 1, b: 1 }],
     [0, 1, { z: 0, a: 0, b: 0 }],
   ] as const)('%i nodes - the earliest agent has %i, and loses no last node', ([count, nodes, expected]) => {
     const agents = [agent('z', nodes, 2), agent('a', 9, 1e6), agent('b', 9, 1e6)]
