@@ -182,6 +182,35 @@ test(
   },
 )
 
+test(
+  'three hubs - a write to a full disk ends the server, which comes back with the room',
+  { tags: ['root', 'apache-zookeeper'] },
+  async () => {
+    await using disk = smallDisk(160)
+    await using hubs = new ThreeHubs()
+    Object.assign(hubs.env, QUICK_JAVA)
+    onTestFailed(() => void process.stderr.write(hubs.logs))
+    mkdirSync(hubs.pathOf(0))
+    symlinkSync(disk.path, join(hubs.pathOf(0), 'hub-server'))
+    await hubs.serve(HUBS)
+    await using cluster = await connectCluster({ connect: hubs.urlOf(1), outageMs: 120_000 })
+    // The frozen hub can neither free its reserve nor end its server.
+    const pid = hubs.serverPid(0)
+    hubs.processes[0]!.signal('SIGSTOP')
+    disk.fill()
+    // The connection breaks if that server leads.
+    await cluster.zk
+      .create('/large', Buffer.alloc(100_000, 1))
+      .catch(error => expect(error.code).toBe('CONNECTION_LOSS'))
+    await eventually(() => hubs.serverPid(0) === undefined, { timeoutMs: 120_000 })
+    hubs.processes[0]!.signal('SIGCONT')
+    await hubs.untilSaid(0, 'takes no writes (ENOSPC)')
+    disk.makeRoom()
+    await hubs.quorumLeader()
+    expect(hubs.serverPid(0)).not.toBe(pid)
+  },
+)
+
 // This scene runs in `npm run test:limits`.
 if (IS_FULL_SIZE)
   test(

@@ -71,6 +71,11 @@ if [ -r /proc/net/tcp ] && (($(servers | wc -l) > 1)); then (set +e && keep_in_t
 # Java looks names up in the midst of an election, and would wait ten seconds for each silent name server.
 export RES_OPTIONS=${RES_OPTIONS:-timeout:1 attempts:1}
 
+# After a failed write, Apache would append behind the torn record, and lose that part of its log at the next start. So Java must abort.
+export LANGUAGE=en JDK_JAVA_OPTIONS="${JDK_JAVA_OPTIONS:-} -XX:+IgnoreUnrecognizedVMOptions -XX:+UnlockDiagnosticVMOptions \
+-XX:AbortVMOnException=java.io.IOException '-XX:AbortVMOnExceptionMessage=No space left on device' \
+-XX:+SuppressFatalErrorMessage -XX:-CreateCoredumpOnCrash"
+
 # Apache does not sync snapshot.0, its first snapshot, so a power failure can tear it. A whole snapshot ends with a slash.
 first=$data/version-2/snapshot.0
 if [ -e "$first" ] && [ "$(tail -c 1 "$first" | tr -d '\0')" != / ]; then

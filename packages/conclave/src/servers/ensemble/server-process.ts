@@ -27,6 +27,7 @@ import { serverFile } from '../embedded/folder.ts'
 import { lockData } from '../embedded/lock.ts'
 import { sendSignal } from '../embedded/stop.ts'
 import { dataFilesIn, needsNoSnapshot } from './data-files.ts'
+import { ABORT_ON_FULL_DISK, UNTRANSLATED } from './failed-writes.ts'
 import { HEAP_GIB } from './heap.ts'
 import { localZooCfg, type EnsembleServer } from './zoo-cfg.ts'
 
@@ -34,6 +35,7 @@ import { localZooCfg, type EnsembleServer } from './zoo-cfg.ts'
 const LOCAL_OPTIONS = ['-Xms128m', `-Xmx${HEAP_GIB}g`, '-XX:TieredStopAtLevel=1']
 const JAVA_OPTIONS = [
   '-XX:+UseSerialGC',
+  ...ABORT_ON_FULL_DISK,
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
   '-Dorg.slf4j.simpleLogger.showDateTime=true',
   '-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd HH:mm:ss',
@@ -94,7 +96,7 @@ async function spawnJava(
   const child = spawn(java, [...JAVA_OPTIONS, ...javaOptions, trust, ...main], {
     cwd: folder,
     detached: true,
-    env: environmentWithoutOwner(),
+    env: { ...environmentWithoutOwner(), ...UNTRANSLATED },
     stdio: ['ignore', log, log, lock.descriptor ?? 'ignore'],
     windowsHide: true,
   })

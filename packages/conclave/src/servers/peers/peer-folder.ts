@@ -1,6 +1,8 @@
+import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { acceptFormat, nodeDisk, parseJson, UsageError } from '@conclave/core'
+import { acceptFormat, codeOf, messageOf, nodeDisk, parseJson, UsageError } from '@conclave/core'
 import { PEER_FOLDER } from '../embedded/folder.ts'
 import { dataFilesIn, hasWrites, removeEmptyFiles } from '../ensemble/data-files.ts'
 import type { PeerState } from './founding.ts'
@@ -9,6 +11,8 @@ import { purgeLogs } from './log-purge.ts'
 const VERSION = 'version-2'
 /** docs/reference/rules/formats.md lists the versions. A folder without the file has version 1. */
 const FOLDER_FORMAT = 1
+/** Less than the reserve of the disk frees. */
+const PROBE_BYTES = 1024 * 1024
 const FORMAT_FILE = 'format.json'
 
 /** The files of a hub's Apache ZooKeeper, in the hub's data folder. */
@@ -65,6 +69,19 @@ export class PeerFolder {
   write(name: string, text: string): void {
     writeFileSync(join(this.path, `${name}.new`), text, { mode: 0o600, flush: true })
     renameSync(join(this.path, `${name}.new`), join(this.path, name))
+  }
+
+  /** Returns why the disk takes no writes, if it does not. */
+  async whyUnwritable(): Promise<string | undefined> {
+    const probe = join(existsSync(this.path) ? this.path : this.#dataDir, 'conclave-server.probe')
+    try {
+      await writeFile(probe, randomBytes(PROBE_BYTES), { flush: true })
+      return undefined
+    } catch (error) {
+      return codeOf(error) ?? messageOf(error)
+    } finally {
+      await rm(probe, { force: true }).catch(() => {})
+    }
   }
 
   purgeLogs(): Promise<void> {

@@ -6,6 +6,7 @@ import { nodeClock, nodePlatform, sleep, tlsNetwork, type TlsOptions } from '@co
 import { superDigestOf } from '@conclave/hub'
 import type { ZooKeeperInstallation } from '@conclave/server'
 import { serverFile } from '../embedded/folder.ts'
+import { reportsFailedWrite } from '../ensemble/failed-writes.ts'
 import { findProcess, killProcess, launch } from '../ensemble/server-process.ts'
 import { DAY_MS } from '../ensemble/tls/certificates.ts'
 import { hubZooCfg } from '../ensemble/zoo-cfg.ts'
@@ -38,6 +39,8 @@ export class PeerServer {
   #certifiedAtMs = 0
   #tls: TlsOptions = {}
   #renewal = new RenewalTimer()
+  /** The size of the log at the last look. */
+  #seenLogBytes = 0
 
   constructor(folder: PeerFolder, options: PeerServerOptions) {
     this.#folder = folder
@@ -58,6 +61,17 @@ export class PeerServer {
       ?.slice(0, 300)
   }
 
+  /** Whether the log has reported a failed write since the last call. Such a server must end at once. */
+  hasFailedToWrite(): boolean {
+    const [before, size] = [this.#seenLogBytes, this.#logBytes]
+    this.#seenLogBytes = size
+    return size > before && reportsFailedWrite(readFileSync(this.log).toString('latin1', before))
+  }
+
+  get #logBytes(): number {
+    return statSync(this.log, { throwIfNoEntry: false })?.size ?? 0
+  }
+
   async start(heapMib: number): Promise<void> {
     const { peers, self, installation } = this.#options
     // Java finds a late address in the file at its next attempt.
@@ -68,6 +82,7 @@ export class PeerServer {
     const { username, password } = this.login
     this.#folder.write('jaas.conf', `Server { ${LOGIN_MODULE} required user_${username}="${password}"; };\n`)
     const { blocks, bsize } = statfsSync(this.#folder.path)
+    this.#seenLogBytes = this.#logBytes
     await launch(this.#folder.path, serverOf(self), {
       installation,
       zooCfg: hubZooCfg(
@@ -92,7 +107,7 @@ export class PeerServer {
   /** Renews the certificate each day, and bounds the log. The server reloads the files by itself. */
   maintain(wallMs: number): void {
     if (Math.abs(wallMs - this.#certifiedAtMs) >= DAY_MS) this.#certify(wallMs)
-    if ((statSync(this.log, { throwIfNoEntry: false })?.size ?? 0) <= MAX_LOG_BYTES) return
+    if (this.#logBytes <= MAX_LOG_BYTES) return
     copyFileSync(this.log, `${this.log}.old`)
     truncateSync(this.log)
   }

@@ -3,6 +3,7 @@
 
 import type { OpenS3 } from '@conclave/cluster'
 import {
+  codeOf,
   ConclaveError,
   messageOf,
   nodeClock,
@@ -29,6 +30,7 @@ const TOUCH_EVERY_MS = 1_000
 const RESTART_MS = 600
 /** A server that ends so often without having served will not start. */
 const MAX_FAILED_STARTS = 3
+const FULL_DISK: ReadonlySet<string | undefined> = new Set(['ENOSPC', 'EDQUOT'])
 
 export interface SupervisorOptions extends PeerServerOptions {
   /** The caller has the lock of this folder. */
@@ -135,32 +137,54 @@ class Supervisor implements ServerSupervisor {
   }
 
   async #run(): Promise<never> {
-    const { logger, memoryBytes } = this.#options
     const { server } = this
     for (;;) {
       await server.kill()
-      this.#folder.removeEmptyFiles()
-      const step = await this.#awaitStep()
-      this.#folder.create(this.#member)
-      if (step === 'found' || step === 'adopt') await this.#folder.setSeed(true)
-      if (step === 'adopt') await this.#folder.adopt()
-      else if (step !== 'start') this.#folder.prepareEmpty(step !== 'join')
-      await server.start(planMemory(memoryBytes).heapMib)
+      await this.#awaitDisk()
+      const step = await this.#startServer().catch((error: unknown) => {
+        if (!FULL_DISK.has(codeOf(error))) throw error
+      })
+      if (step === undefined) continue
       this.isDown = false
-      await this.#watch(step === 'join')
+      const end = await this.#watch(step === 'join')
       this.isDown = true
-      if (server.isRunning) continue
-      const reason = server.lastError ?? 'its log names no error'
-      if (++this.#failedStarts > MAX_FAILED_STARTS)
-        throw new ConclaveError(`the hub's ZooKeeper does not start: ${reason}; see ${server.log}`, {
-          code: 'ENSEMBLE_START',
-        })
-      logger.log('error', "the hub's ZooKeeper has ended, and starts again", {
+      await server.kill()
+      if (end === 'stuck') continue
+      // Java ends without a word if the disk is full, and the room may be back already.
+      const reason = server.lastError ?? 'its log names no error; the disk may have been full'
+      const isDiskAtFault = end === 'failedWrite' || (await this.#folder.whyUnwritable()) !== undefined
+      if (!isDiskAtFault && ++this.#failedStarts > MAX_FAILED_STARTS)
+        throw new ConclaveError(
+          `the hub's ZooKeeper does not start: ${reason}; see ${server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder`,
+          { code: 'ENSEMBLE_START' },
+        )
+      this.#options.logger.log('error', "the hub's ZooKeeper has ended, and starts again", {
         lastError: reason,
         log: server.log,
       })
       await sleep(nodeClock, RESTART_MS, this.#closing.signal)
     }
+  }
+
+  async #awaitDisk(): Promise<void> {
+    for (let cause; (cause = await this.#folder.whyUnwritable()) !== undefined;) {
+      this.#say(
+        `this hub waits, because the disk of ${this.#options.dataDir} takes no writes (${cause}): free some space`,
+      )
+      await this.#folder.purgeLogs().catch(() => {})
+      await sleep(nodeClock, RESTART_MS, this.#closing.signal)
+    }
+  }
+
+  async #startServer(): Promise<Step['type']> {
+    this.#folder.removeEmptyFiles()
+    const step = await this.#awaitStep()
+    this.#folder.create(this.#member)
+    if (step === 'found' || step === 'adopt') await this.#folder.setSeed(true)
+    if (step === 'adopt') await this.#folder.adopt()
+    else if (step !== 'start') this.#folder.prepareEmpty(step !== 'join')
+    await this.server.start(planMemory(this.#options.memoryBytes).heapMib)
+    return step
   }
 
   async #awaitStep(): Promise<Step['type']> {
@@ -181,8 +205,8 @@ class Supervisor implements ServerSupervisor {
     }
   }
 
-  /** Resolves when the server has ended, or when an empty server can no longer join. */
-  async #watch(isJoining: boolean): Promise<void> {
+  /** Resolves when the server has ended or must end. An empty server is stuck if it can no longer join. */
+  async #watch(isJoining: boolean): Promise<'ended' | 'stuck' | 'failedWrite'> {
     let [isStuck, askedAtMs, touchedAtMs] = [false, nodeClock.nowMs(), nodeClock.nowMs()]
     const onFailure = (error: unknown): void =>
       this.#say(`the files of the hub's ZooKeeper cannot be renewed: ${messageOf(error)}`)
@@ -197,6 +221,7 @@ class Supervisor implements ServerSupervisor {
     while (this.server.isRunning && !isStuck) {
       await sleep(nodeClock, TICK_MS, this.#closing.signal)
       if (this.#refusal !== undefined) throw this.#refusal
+      if (this.server.hasFailedToWrite()) return 'failedWrite'
       if (nodeClock.nowMs() >= touchedAtMs + TOUCH_EVERY_MS) {
         touchedAtMs = nodeClock.nowMs()
         this.server.keepInTouch().catch(onFailure)
@@ -205,6 +230,7 @@ class Supervisor implements ServerSupervisor {
       askedAtMs = nodeClock.nowMs()
       look().catch(onFailure)
     }
+    return this.server.isRunning ? 'stuck' : 'ended'
   }
 
   /** Each server holds all znodes, so the smallest hub sets the limits. */

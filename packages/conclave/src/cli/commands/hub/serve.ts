@@ -78,7 +78,9 @@ function collectLessOften(): void {
 /** A single hub leaves this to its embedded server. */
 async function lockFolder(dataDir: string): Promise<AsyncDisposable> {
   await nodeDisk.makeFolder(dataDir).catch((error: unknown) => Promise.reject(unusableFolder(dataDir, error)))
-  return lockData(dataDir)
+  return lockData(dataDir).catch((error: unknown) => {
+    throw codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT' ? unusableFolder(dataDir, error) : error
+  })
 }
 
 async function optionsOf(values: HubValues, command: Command): Promise<HubOptions> {
