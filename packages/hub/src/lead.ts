@@ -3,8 +3,9 @@ import { checkBackup, clusterNames, connectCluster, serveCluster, type HubServic
 import { availableMemory, UsageError } from '@conclave/core'
 import { readAccess } from './access/stored-access.ts'
 import { fetchBackup } from './backups/backup-place.ts'
+import { logRestore } from './backups/log-restore.ts'
 import { bucketAccessOf, fileOf, type HubSettings } from './hub-options.ts'
-import { connectTo, type HubServer } from './server/hub-server.ts'
+import { connectSuperuser, connectTo, type HubServer } from './server/hub-server.ts'
 
 /** Chooses the cluster, restores it at a first start, and starts the hub's node. `isNew`: the servers had no key of a hub. */
 export async function lead(
@@ -30,7 +31,8 @@ export async function lead(
   if (backup !== undefined) {
     await using restored = await connectCluster(connection)
     if (store !== undefined) await restored.store.set(store)
-    await restored.restore(backup.file, { valuesFolder })
+    await using superuser = await connectSuperuser(server, settings)
+    logRestore(logger, await restored.restore(backup.file, { valuesFolder, superuser }))
   }
   const isNew = await lacksKey()
   await server.prepare(zk, cluster)
@@ -38,6 +40,7 @@ export async function lead(
     { ...connection, ...server.node, valuesFolder },
     {
       spoolFolder: fileOf(settings, 'spool'),
+      connectSuperuser: () => connectSuperuser(server, settings),
       seatTimeoutMs: settings.workerTimeoutMs,
       leaseMs: settings.leaseMs,
       hasPeers: settings.ensemble !== undefined,

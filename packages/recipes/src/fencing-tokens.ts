@@ -32,6 +32,11 @@ export async function fencingTokenOf(zk: ZooKeeper, path: string, zxid: bigint):
   return zxid + (zxid > mzxid ? offset : before)
 }
 
+/** Whether the data of these servers have come from other servers, so that the zxids have begun again. @internal */
+export async function hasRaisedTokens(zk: ZooKeeper): Promise<boolean> {
+  return (await offsetFor(zk, '/')).offset > 0n
+}
+
 /** Saves `fencingTokenOf` a round trip. */
 export function prefetchTokenOffset(zk: ZooKeeper, path: string): void {
   void offsetFor(zk, path)

@@ -75,6 +75,19 @@ export class InterimAcls {
   }
 }
 
+/** Whether an import of a znode with the list `final` has left the list `acl`, because it has not ended. @internal */
+export function isInterimAcl(acl: readonly Acl[], final: readonly Acl[]): boolean {
+  const others = acl.slice(final.length)
+  return (
+    others.length > 0 &&
+    others.every(({ perms }) => perms === NEEDED) &&
+    final.every(
+      ({ perms, scheme, id }, at) =>
+        acl[at]!.perms === perms && acl[at]!.scheme === scheme && acl[at]!.id === id,
+    )
+  )
+}
+
 function allowsChildren(acl: readonly Acl[]): boolean {
   return acl.some(({ scheme, perms }) => scheme === 'world' && (perms & FOR_CHILDREN) === FOR_CHILDREN)
 }

@@ -25,7 +25,7 @@ const REFUSALS: ReadonlySet<string | undefined> = new Set([
   'REQUEST_TOO_LARGE',
 ])
 
-/** The number of the next sequential child, which is the number of creations. `cversion` counts deletions, too. */
+/** The number of the next sequential child, which is the number of creations. `cversion` counts deletions, too. @internal */
 export function counterOf({ cversion, numChildren }: Stat): number {
   return (cversion + numChildren) >>> 1
 }

@@ -1,10 +1,11 @@
 /**
  * A backup reads a cluster while it works. An ephemeral znode keeps the nodes from removing large values, objects of the store
  * and the jobs of flows meanwhile. The queues fix the moment of the backup, and schedules and jobs are saved as of that moment. The
- * file contains no access list, nothing about nodes or hosts, and no secret but the key of a hub.
+ * file contains nothing about nodes or hosts, and no secret of the cluster. A hub's backup also has its key, and the znodes of its
+ * applications: see `trees/`.
  */
 import { setMaxListeners } from 'node:events'
-import { OPEN_ACL } from '@conclave/client'
+import { OPEN_ACL, type ZooKeeper } from '@conclave/client'
 import { codeOf, ConclaveError, UsageError, uuid, type Disk, type Platform } from '@conclave/core'
 import { fencingTokenOf } from '@conclave/recipes'
 import { checkInbox } from '../queues/leader/records/missing-frames.ts'
@@ -33,6 +34,7 @@ import { ObjectSaver } from './save-objects.ts'
 import { QueueSaver, type Cut } from './save-queues.ts'
 import { readSchedules, schedulesAt } from './save-schedules.ts'
 import { SavedCluster } from './saved-cluster.ts'
+import { saveTrees } from './trees/save-trees.ts'
 import { ZnodeCopier } from './znode-copier.ts'
 import { commandOptions } from '../tasks/command-options.ts'
 
@@ -49,6 +51,8 @@ export interface BackupOptions {
   readonly allowIncomplete?: boolean | undefined
   /** The file is not in its final place, so the caller must call `recordBackup`. @internal */
   readonly isDraft?: boolean | undefined
+  /** Reads the znodes of a hub's applications, whatever their access lists. Default: the cluster's client. @internal */
+  readonly superuser?: ZooKeeper | undefined
   /** Aborts the backup. An earlier file of this name stays. */
   readonly signal?: AbortSignal | undefined
 }
@@ -81,6 +85,9 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     throw error
   })
   await saveJobs(copier, cut)
+  const hubAccess = (await copier.read(HUB_ACCESS_PATH).catch(ignoring('NO_AUTH')))?.data?.toString()
+  const isOfHub = hubAccess !== undefined || options.superuser !== undefined
+  const trees = isOfHub ? await saveTrees(options.superuser ?? zk, writer, signal) : undefined
   const setting = [await source.store.read(signal), earlierSetting].find(each => each?.place !== undefined)
   const objects =
     setting && new ObjectSaver(new CommandObjects(source.store, setting, signal), options.allowIncomplete)
@@ -123,7 +130,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     // Nodes up to release 0.3.0 use zxids as tokens.
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
     ...oldIds,
-    hubAccess: (await copier.read(HUB_ACCESS_PATH).catch(ignoring('NO_AUTH')))?.data?.toString(),
+    hubAccess,
+    ...trees,
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),
     missingHosts,

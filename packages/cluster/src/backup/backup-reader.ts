@@ -15,6 +15,7 @@ import { pathProblem } from '@conclave/protocol'
 import { ClusterLayout } from '../znodes/layout.ts'
 import {
   BACKUP_FORMAT,
+  BACKUP_PART_BYTES,
   backupInfoOf,
   LENGTHS_BYTES,
   MAGIC,
@@ -28,6 +29,7 @@ import {
 } from './backup-records.ts'
 import { gapsOf } from './gaps.ts'
 import { SavedCluster } from './saved-cluster.ts'
+import { isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
@@ -43,6 +45,8 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   readonly values: Map<string, readonly Extent[]> = new Map()
   /** The pages of the store, by their names. */
   readonly objects: Map<string, Extent> = new Map()
+  /** The znodes of a hub's applications, by path. */
+  readonly trees: Map<string, TreeZnode & Extent> = new Map()
   readonly #path: string
   readonly #file: DiskFile
   #moment!: Moment
@@ -66,7 +70,9 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       await file?.close()
       if (error instanceof ConclaveError || signal?.aborted === true) throw error
       const reasons: Record<string, string> = {
-        ENOENT: 'there is no such file',
+        ENOENT: path.startsWith('s3://')
+          ? "only 'conclave restore' and 'conclave hub --restore' fetch a backup from S3"
+          : 'there is no such file',
         EISDIR: 'it is a folder',
         ESPIPE: 'it is a pipe, and a restore reads its file twice',
       }
@@ -88,8 +94,13 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   async read({ position, bytes }: Extent): Promise<Buffer> {
     const data = Buffer.allocUnsafe(bytes)
     const count = await this.#file.read(data, position)
-    if (count < bytes) throw this.#corrupt(`it is cut off after ${position + count} bytes`)
-    return data
+    if (count === bytes) return data
+    const end = position + count
+    const hint =
+      end % BACKUP_PART_BYTES === 0
+        ? `, where a part ends: give 'conclave restore' all its files .part-N in one folder`
+        : ''
+    throw this.#corrupt(`it is cut off after ${end} bytes${hint}`)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -129,6 +140,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       else if (head.type === 'value') this.values.set(head.name, chunks.splice(0))
       else if (head.type === 'object') this.objects.set(head.name, extent)
       else if (head.type === 'end') this.#moment = head
+      else if (head.znode !== undefined) this.trees.set(head.znode.path, { ...head.znode, ...extent })
       else if (head.isFirst) chunks = [extent]
       else chunks.push(extent)
       if (head['type'] === 'end') break
@@ -190,6 +202,6 @@ function isHead(head: Record<string, unknown>): head is Record<string, unknown> 
         (gaps === undefined || (isRecord(gaps) && Array.isArray(gaps['damage'])))
       )
     default:
-      return type === 'chunk'
+      return type === 'chunk' && (!('znode' in head) || isTreeZnode(head['znode']))
   }
 }

@@ -1,5 +1,6 @@
 import { ConclaveError, messageOf } from '@conclave/core'
 import type { Damage } from '../znodes/damage.ts'
+import type { TreeZnode } from './trees/tree-znode.ts'
 
 /**
  * A backup is `MAGIC` and then records. A record is two lengths of four bytes, its head as JSON, and its data. The writer only
@@ -9,6 +10,8 @@ export const MAGIC: Buffer = Buffer.from('CONCLAVE BACKUP\n')
 export const LENGTHS_BYTES = 8
 /** docs/reference/rules/formats.md lists the versions. Every version keeps the frame above. */
 export const BACKUP_FORMAT = 1
+/** A hub writes a backup to S3 in parts of this size, because it writes each object from memory. @internal */
+export const BACKUP_PART_BYTES: number = 32 * 1024 * 1024
 
 /** A znode. Its path is relative to the root of the cluster. */
 export interface ZnodeHead {
@@ -54,6 +57,10 @@ export interface Moment {
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
   readonly hubAccess?: string | undefined
+  /** These three are present if the file has the znodes of a hub's applications. `birth` tells the saved servers from others. */
+  readonly birth?: string | undefined
+  readonly znodes?: number | undefined
+  readonly hiddenZnodes?: readonly string[] | undefined
   /** Whether `auth` or `sasl` protected the cluster. */
   readonly isProtected: boolean
   /** The hosts whose large values are missing. */
@@ -68,7 +75,9 @@ export type RecordHead =
   | ZnodeHead
   | { readonly type: 'drop'; readonly path: string }
   /** A part of a large value. `value` names the chunks since the last one with `isFirst`. */
-  | { readonly type: 'chunk'; readonly isFirst: boolean }
+  | { readonly type: 'chunk'; readonly isFirst: boolean; readonly znode?: undefined }
+  /** A znode of a hub's applications. Releases up to 0.5.0 refuse unknown types, but skip a chunk that no `value` follows. */
+  | { readonly type: 'chunk'; readonly isFirst: true; readonly znode: TreeZnode }
   | { readonly type: 'value'; readonly name: string }
   /** A page in the cluster's store. */
   | { readonly type: 'object'; readonly name: string }
@@ -102,13 +111,19 @@ export interface BackupInfo {
   readonly damage: readonly Damage[]
   /** How many large values are not in the file, and must be in your `valueStore`. */
   readonly externalValues: number
+  /** How many znodes of applications the file has, as of configurations. Absent unless it is a hub's backup, from release 0.6.0 on. */
+  readonly znodes?: number | undefined
+  /** The znodes whose data or password digests the backup was not allowed to read. A hub may read all znodes of its own servers. */
+  readonly hiddenZnodes?: readonly string[] | undefined
 }
 
 export function backupInfoOf(
-  { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0, gaps }: Moment,
+  moment: Moment,
   file: BackupFile & { readonly values: { readonly size: number } },
   bytes: number,
 ): BackupInfo {
+  const { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0, gaps } = moment
+  const { znodes, hiddenZnodes } = moment
   const paths = [...file.znodes.keys()]
   const count = (pattern: RegExp): number => paths.filter(path => pattern.test(path)).length
   return {
@@ -125,6 +140,7 @@ export function backupInfoOf(
     damagedValues,
     lostObjects,
     ...gaps!,
+    ...(znodes !== undefined && { znodes, hiddenZnodes }),
   }
 }
 

@@ -18,6 +18,7 @@ import {
   type SavedZnode,
   type ZnodeHead,
 } from './backup-records.ts'
+import type { TreeZnode } from './trees/tree-znode.ts'
 
 const FLUSH_BYTES = 1024 * 1024
 const DIGEST_BYTES = 32
@@ -65,6 +66,10 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
     const isNull = data === null || undefined
     const head: ZnodeHead = { type: 'znode', path, czxid: String(czxid), ctime, isNull }
     this.znodes.set(path, { ...head, ...(await this.#add(head, data ?? undefined)) })
+  }
+
+  async addTreeZnode(znode: TreeZnode, data: Uint8Array | null): Promise<void> {
+    await this.#add({ type: 'chunk', isFirst: true, znode }, data ?? undefined)
   }
 
   /** Call `flush` first. Reads may overlap. */

@@ -1,11 +1,11 @@
-import { NoAuthError, OPEN_ACL, type TransactionOp } from '@conclave/client'
+import { NoAuthError, OPEN_ACL, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, isLoopback } from '@conclave/core'
 import { fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
 import { ensureCluster } from '../znodes/access.ts'
 import { numberAt, reserveNumbers } from '../znodes/counter.ts'
 import { settleIdentity } from '../znodes/cluster-id.ts'
 import { ignoring } from '../znodes/ignoring.ts'
-import { HUB_ACCESS_PATH } from '../znodes/layout.ts'
+import { HUB_ACCESS_PATH, type ClusterZnodes } from '../znodes/layout.ts'
 import { listPaths } from '../znodes/requests.ts'
 import { untilAnswered } from '../znodes/until-answered.ts'
 import type { StoreSource } from '../values/store-source.ts'
@@ -18,12 +18,21 @@ import { restoreValues } from './large-values.ts'
 import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
+import { restoreTrees, type RestoredTrees } from './trees/restore-trees.ts'
+import { readBirth } from './trees/save-trees.ts'
 import { commandOptions } from '../tasks/command-options.ts'
 
 /** The options of `cluster.restore`. */
 export interface RestoreOptions {
   /** Whether the restore deletes the queues, jobs and schedules that the cluster has. Default: `false`, so it refuses. */
   readonly force?: boolean | undefined
+  /**
+   * Whether a hub's backup also sets back the znodes of applications that have changed since, such as configurations. Default: `false`,
+   * so the restore only creates the znodes that other servers lack, and leaves each changed tree alone.
+   */
+  readonly replaceZnodes?: boolean | undefined
+  /** Writes the znodes of a hub's applications, whatever their access lists. Default: the cluster's client. @internal */
+  readonly superuser?: ZooKeeper | undefined
   /** Whether all queues stay paused until somebody resumes them. Jobs and schedules go on. Default: `false`. */
   readonly paused?: boolean | undefined
   /** The `valuesFolder` of the nodes on this host. It gets the large values if no node runs. Default: theirs. */
@@ -45,6 +54,8 @@ export interface RestoreInfo extends BackupInfo {
    * elections on them, unless an access list has refused that.
    */
   readonly lockTokens?: 'raised' | 'refused' | undefined
+  /** Present if the file has the znodes of a hub's applications. */
+  readonly restoredZnodes?: RestoredTrees | undefined
 }
 
 export async function restore(
@@ -96,6 +107,16 @@ export async function restore(
   const localFolder = clusterFolderOf(folder, (await ask(() => settleIdentity(source))).id)
   const transfer = { ...source, local: new ValueFiles(disk, localFolder), signal }
   const localValues = objects === undefined ? await restoreValues(transfer, backup) : 0
+  const restoredZnodes =
+    backup.moment.znodes === undefined
+      ? undefined
+      : await restoreTrees(options.superuser ?? zk, backup, {
+          replaceZnodes: options.replaceZnodes,
+          areServersNew: lockTokens !== undefined,
+          rewrite,
+          nowMs: Math.max(serverTimeMs, clock.wallMs()),
+          signal,
+        })
   await rewrite.end()
   const { hubAccess } = backup.moment
   // A hub that has a key keeps it. Other servers must not show it to all who reach them.
@@ -107,20 +128,22 @@ export async function restore(
     keptStore: objects?.replaced,
     hasLostProtection: backup.moment.isProtected && zk.acl === OPEN_ACL,
     ...(lockTokens !== undefined && { lockTokens }),
+    ...(restoredZnodes !== undefined && { restoredZnodes }),
   }
 }
 
 /** On the servers of the backup, the tokens stay plain zxids, which programs with other clients can compute. */
 async function keepLockTokensRising(
   { zk, layout }: StoreSource,
-  { takenAtMs, lockToken = '0' }: Moment,
+  { takenAtMs, birth, lockToken = '0' }: Moment,
   signal: AbortSignal | undefined,
 ): Promise<RestoreInfo['lockTokens']> {
   const above = BigInt(lockToken)
   // The restore has just written the root.
   const { stat } = await zk.getData(layout.root)
-  if ((await fencingTokenOf(zk, '/', stat.mzxid)) >= above && (await hasZnodesFrom(zk, takenAtMs)))
-    return undefined
+  // A spare hub can be older than the backup and ahead of it, and still be behind the lost hub.
+  const areSame = birth === undefined ? await hasZnodesFrom(zk, takenAtMs) : birth === (await readBirth(zk))
+  if (areSame && (await fencingTokenOf(zk, '/', stat.mzxid)) >= above) return undefined
   try {
     await raiseFencingTokens(zk, { above, signal })
     return 'raised'
@@ -130,19 +153,24 @@ async function keepLockTokensRising(
   }
 }
 
-async function refuseData({ zk, layout }: StoreSource): Promise<void> {
+/** Resolves to those of `queues`, `jobs` and `schedules` that the cluster has. */
+export async function findClusterData({ zk, layout }: ClusterZnodes): Promise<string[]> {
   const { head, log, inbox } = layout.queues
   const [, jobs, schedules, ...queues] = await Promise.all([
     zk.sync(layout.root),
     ...[layout.jobs, layout.schedules, head, log, inbox].map(path => zk.exists(path)),
   ])
-  const found = Object.entries({
+  return Object.entries({
     queues: queues.some((stat, at) => ((at === 0 ? stat?.dataLength : stat?.numChildren) ?? 0) > 0),
     jobs: (jobs?.numChildren ?? 0) > 0,
     schedules: (schedules?.numChildren ?? 0) > 0,
   }).flatMap(([what, isThere]) => (isThere ? [what] : []))
+}
+
+async function refuseData(source: StoreSource): Promise<void> {
+  const found = await findClusterData(source)
   if (found.length === 0) return
-  const message = `cluster '${layout.cluster}' has ${new Intl.ListFormat('en').format(found)}, which a restore would delete`
+  const message = `cluster '${source.layout.cluster}' has ${new Intl.ListFormat('en').format(found)}, which a restore would delete`
   throw new ConclaveError(message, { code: 'CLUSTER_HAS_DATA' })
 }
 

@@ -129,6 +129,7 @@ export interface Cluster<Tasks = AnyTaskModule> {
   rotateSecret(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
   /**
    * Saves the queues, jobs, schedules and large values in a file, as they were at one moment. The cluster works meanwhile.
+   * A hub's backup also has the znodes of its applications, such as configurations.
    *
    * @example await cluster.backup('shop.backup')
    */

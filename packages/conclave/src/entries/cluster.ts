@@ -128,6 +128,8 @@ export {
   type Resource,
   type ResourceDefinition,
   type RestartOptions,
+  type RestoredTrees,
+  type TreeDifference,
   type RestoreInfo,
   type RestoreOptions,
   type ResultOptions,

@@ -1,12 +1,16 @@
 import { createReadStream } from 'node:fs'
 import { access, constants, mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { openPlainStore, type BackupInfo, type ObjectStore, type OpenS3 } from '@conclave/cluster'
+import {
+  BACKUP_PART_BYTES,
+  openPlainStore,
+  type BackupInfo,
+  type ObjectStore,
+  type OpenS3,
+} from '@conclave/cluster'
 import { codeOf, UsageError, type Logger } from '@conclave/core'
 import { withRoom } from './room.ts'
 
-/** An object is written from memory, in one request. */
-const PART_BYTES = 32 * 1024 * 1024
 const PART = /\.part-\d+$/
 const FOLDER = 'backups'
 
@@ -73,9 +77,9 @@ function bucketPlace(url: string, { openS3, staging }: BucketAccess): BackupPlac
       const info = await write(staged.file)
       const file = await open(staged.file)
       await using _ = { [Symbol.asyncDispose]: () => file.close() }
-      const buffer = Buffer.allocUnsafe(PART_BYTES)
-      for (let part = Math.ceil((await file.stat()).size / PART_BYTES) - 1; part >= 0; part--) {
-        const { bytesRead } = await file.read(buffer, 0, PART_BYTES, part * PART_BYTES)
+      const buffer = Buffer.allocUnsafe(BACKUP_PART_BYTES)
+      for (let part = Math.ceil((await file.stat()).size / BACKUP_PART_BYTES) - 1; part >= 0; part--) {
+        const { bytesRead } = await file.read(buffer, 0, BACKUP_PART_BYTES, part * BACKUP_PART_BYTES)
         const ending = part === 0 ? '' : `.part-${String(part).padStart(6, '0')}`
         await store.put(`${FOLDER}/${name}${ending}`, buffer.subarray(0, bytesRead), signal)
       }

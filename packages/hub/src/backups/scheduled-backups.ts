@@ -50,5 +50,11 @@ async function backUpIfDue(schedule: BackupSchedule, signal: AbortSignal): Promi
   await onWhole(info)
   for (const name of after) await place.remove(name, signal)
   logger.log('info', 'the scheduled backup is whole', { file, bytes: info.bytes })
+  const [path] = info.hiddenZnodes ?? []
+  if (path !== undefined)
+    logger.log('warn', 'the backup was not allowed to read some znodes', {
+      count: info.hiddenZnodes!.length,
+      path,
+    })
   return 0
 }

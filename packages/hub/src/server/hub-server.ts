@@ -2,6 +2,7 @@ import { ZooKeeper } from '@conclave/client'
 import type { HubServiceOptions, JoinOptions } from '@conclave/cluster'
 import type { Connection } from '@conclave/core'
 import type { HubSettings } from '../hub-options.ts'
+import { superuserOf } from './superuser.ts'
 
 /** Where a hub keeps its znodes: in its embedded server, or in an ensemble. */
 export interface HubServer {
@@ -27,4 +28,14 @@ export interface HubServer {
 export function connectTo({ client }: HubServer, { auth, sasl, signal }: HubSettings): Promise<ZooKeeper> {
   const { connect, ...options } = client
   return ZooKeeper.connect(connect, { ...options, auth, sasl, signal })
+}
+
+/** The hub's node must not be the superuser, because the dashboard uses its session. Servers that others run have none. */
+export async function connectSuperuser(
+  server: HubServer,
+  settings: HubSettings,
+): Promise<ZooKeeper | undefined> {
+  const { superPassword } = server
+  if (superPassword === undefined) return undefined
+  return connectTo(server, { ...settings, auth: [...(settings.auth ?? []), superuserOf(superPassword)] })
 }

@@ -1,7 +1,9 @@
 // Any application may protect its znodes with an access list. The operator must still be able to change them, so the hub's own
-// servers have a superuser, and the hub authenticates each connection of an operator as that user.
+// servers have a superuser, and the hub authenticates each connection of an operator as that user. Backups and restores
+// use that user too.
 
 import { createHash } from 'node:crypto'
+import type { AuthInfo } from '@conclave/client'
 import { JuteWriter, OpCode, SpecialXid } from '@conclave/protocol'
 
 const USER = 'super'
@@ -9,6 +11,10 @@ const USER = 'super'
 /** The server's setting `superDigest` for this password. @internal */
 export function superDigestOf(password: string): string {
   return `${USER}:${createHash('sha1').update(`${USER}:${password}`).digest('base64')}`
+}
+
+export function superuserOf(password: string): AuthInfo {
+  return { scheme: 'digest', auth: `${USER}:${password}` }
 }
 
 export function superuserRequest(password: string): Buffer {

@@ -18,7 +18,30 @@ import { textsOf } from './json-members.ts'
 const MAX_VERSIONS = 100
 const MAX_BYTES = 4 * 1024 * 1024
 
+/** @internal */
 export const HISTORY_ROOT = '/config-history'
+
+/** `append` writes these fields first. */
+const VERSION_START = /^(\{"format":\d+,"version":")0x[\da-f]+/
+
+/** Returns the znode of an old version under another number, or `undefined` for any other znode. @internal */
+export function renumberedVersion(
+  path: string,
+  data: Buffer | null,
+  version: bigint,
+): { readonly path: string; readonly data: string } | undefined {
+  if (!path.startsWith(`${HISTORY_ROOT}/`) || !/\/[\da-f]{16}$/.test(path)) return undefined
+  const text = String(data)
+  if (!VERSION_START.test(text)) return undefined
+  return {
+    path: childPath(parentPath(path), nameOf(version)),
+    data: text.replace(VERSION_START, (_, start: string) => `${start}0x${version.toString(16)}`),
+  }
+}
+
+function nameOf(version: bigint): string {
+  return version.toString(16).padStart(16, '0')
+}
 
 /** Returns the parent of the old versions. It is not below the value, so that other programs find only values there. */
 export function historyPathOf(configPath: string): string {
@@ -64,7 +87,7 @@ export class ConfigHistory {
   /** Stores a version if it is missing, and deletes the oldest ones beyond the limits. */
   async append(stored: StoredVersion, acl: readonly Acl[], options: RequestOptions): Promise<void> {
     const names = await this.#names(options)
-    const name = stored.version.toString(16).padStart(16, '0')
+    const name = nameOf(stored.version)
     if (names.includes(name)) return
     const origin = encodeRecord(versionToJson({ ...stored, value: undefined }))
     // The parsed value may have lost digits that a rollback needs.

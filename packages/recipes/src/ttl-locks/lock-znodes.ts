@@ -36,6 +36,7 @@ export function lockPath(root: string, name: string): string {
   return childPath(root, name.replace(/[^ -~]|[%/]/gu, encodeURIComponent) + LOCK_SUFFIX)
 }
 
+/** @internal */
 export function isTtlLock(path: string): boolean {
   return path.endsWith(LOCK_SUFFIX)
 }

@@ -1,3 +1,4 @@
+import { hasRaisedTokens } from '@conclave/recipes'
 import type { HttpProtocol } from '../http/http-protocol.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { answerAnonymously } from './anonymous-reads.ts'
@@ -34,7 +35,7 @@ export async function consulProtocol(context: ProtocolContext): Promise<HttpProt
   const sessionChecks = new SessionChecks(store, context)
   sessionChecks.start()
   const storeReader = new StoreReader(store, context)
-  const catalogReader = new CatalogReader(catalog)
+  const catalogReader = new CatalogReader(catalog, () => hasRaisedTokens(zk))
   const routes = [
     ...healthRoutes(catalogReader, datacenter),
     ...catalogRoutes(catalogReader, datacenter),

@@ -1,7 +1,7 @@
 // The cluster's side of a hub. The package `hub` admits a tunnel, and hands its streams to `HubService`: `Seats` keep a session for
 // each application, `LeaderLinks` pass workers and producers on to the leader, and the handlers answer all other requests.
 
-import type { TunnelStream } from '@conclave/client'
+import type { TunnelStream, ZooKeeper } from '@conclave/client'
 import { abortAfter, isRecord, messageOf, orAborted, parseJson } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import type { BackupOptions } from '../../backup/back-up.ts'
@@ -39,6 +39,8 @@ const SHARES = { requests: 1 / 64, valueForBucket: 1 / 16 }
 export interface HubServiceOptions {
   /** A folder that only this process uses. */
   readonly spoolFolder: string
+  /** Opens a session for the znodes of applications, which no access list stops. Default: the node's session does that work. */
+  readonly connectSuperuser?: (() => Promise<ZooKeeper | undefined>) | undefined
   /** The timeout of a seat's session. */
   readonly seatTimeoutMs: number
   /** How long a worker keeps its exclusive tasks without an answer from a leader. Default 15 s. */
@@ -185,13 +187,23 @@ export class HubService {
   }
 
   /** Like `Cluster.backup`, with the hub's folder of values. */
-  backup(file: string, options: BackupOptions = {}): Promise<BackupInfo> {
-    return this.cluster.backup(file, { ...options, valuesFolder: this.#options.valuesFolder })
+  async backup(file: string, options: BackupOptions = {}): Promise<BackupInfo> {
+    await using superuser = await this.#options.connectSuperuser?.()
+    return await this.cluster.backup(file, {
+      ...options,
+      superuser,
+      valuesFolder: this.#options.valuesFolder,
+    })
   }
 
   /** Like `Cluster.restore`, with the hub's folder of values. */
-  restore(file: string, options: RestoreOptions = {}): Promise<RestoreInfo> {
-    return this.cluster.restore(file, { ...options, valuesFolder: this.#options.valuesFolder })
+  async restore(file: string, options: RestoreOptions = {}): Promise<RestoreInfo> {
+    await using superuser = await this.#options.connectSuperuser?.()
+    return await this.cluster.restore(file, {
+      ...options,
+      superuser,
+      valuesFolder: this.#options.valuesFolder,
+    })
   }
 
   /** Gives the workers a grace, unless another hub goes on. Call this before the tunnels and the service close. Never rejects. */

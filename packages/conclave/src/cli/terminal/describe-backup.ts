@@ -12,19 +12,29 @@ export function describeBackup({
   schedules,
   largeValues,
   objects,
+  znodes,
 }: BackupInfo): string {
   const parts = [hasQueues ? 'its queues' : 'no queues', count(jobs, 'job'), count(schedules, 'schedule')]
   if (objects > 0) parts.splice(1, 0, `${count(objects, 'object')} of the store`)
+  if (znodes !== undefined) parts.push(count(znodes, 'znode'))
   const time = new Date(takenAtMs).toISOString()
   return `cluster '${cluster}' as of ${time}, with ${parts.join(', ')} and ${count(largeValues, 'large value')}`
 }
 
-export function warnOfGaps({ lacks, damage, missingHosts }: BackupInfo): void {
+export function warnOfGaps({ lacks, damage, missingHosts, hiddenZnodes = [] }: BackupInfo): void {
+  if (hiddenZnodes.length > 0)
+    warn(
+      `the backup was not allowed to read ${count(hiddenZnodes.length, 'znode')}: ${listSome(hiddenZnodes)}`,
+    )
   if (lacks === undefined) return
   warn(`the backup lacks ${lacks}`)
   for (const { path, problem, lost } of damage.slice(0, MAX_SHOWN)) warn(`${path} ${problem}: ${lost}`)
   if (damage.length > MAX_SHOWN) warn("'conclave restore --check --json' names more")
   if (missingHosts.length > 0) warn(`no node on ${missingHosts.join(' or ')} has given its large values`)
+}
+
+export function listSome(paths: readonly string[], total: number = paths.length): string {
+  return paths.slice(0, MAX_SHOWN).join(', ') + (total > MAX_SHOWN ? ', …' : '')
 }
 
 /** Such as: is whole. */

@@ -1,3 +1,4 @@
+import { isTransient } from '@conclave/client'
 import type { CatalogService, CatalogSnapshot, ServiceCatalog } from '@conclave/discovery'
 import type { Answer } from '../../http/http-protocol.ts'
 import { indexed, json, stale } from '../api/answers.ts'
@@ -23,10 +24,13 @@ interface CatalogQuery<S extends Source> {
 /** Answers reads of the catalogue, with blocking queries. It encodes each answer once per change, however many clients ask. */
 export class CatalogReader {
   readonly #catalog: ServiceCatalog
+  readonly #isRestored: () => Promise<boolean>
   readonly #answers = new WeakMap<Source, Map<string, Answer>>()
 
-  constructor(catalog: ServiceCatalog) {
+  /** `isRestored`: whether the data come from other servers, whose zxids may have been higher. */
+  constructor(catalog: ServiceCatalog, isRestored: () => Promise<boolean>) {
     this.#catalog = catalog
+    this.#isRestored = isRestored
   }
 
   /** The call names the service. */
@@ -70,11 +74,25 @@ export class CatalogReader {
     const { consistency, index, waitMs } = options
     const catalog = this.#catalog
     if (consistency === 'consistent') await catalog.sync()
-    if (query.source().index <= index) {
+    if (query.source().index <= index && !(await this.#isFromLostServers(query, index))) {
       await call.request.hold(waitMs, wake => catalog.onIndexAbove(index, query.serviceName, wake))
       if (consistency === 'consistent') await catalog.sync()
     }
     return this.#encoded(query)
+  }
+
+  /** The client then needs the present answer at once. The lower index makes it start again, as Consul's documents demand. */
+  async #isFromLostServers(query: CatalogQuery<Source>, index: number): Promise<boolean> {
+    if (query.source().index >= index || this.#catalog.isStale) return false
+    try {
+      if (!(await this.#isRestored())) return false
+      // The client may come from another process, which is ahead of this one.
+      await this.#catalog.sync()
+    } catch (error) {
+      if (isTransient(error)) return false
+      throw error
+    }
+    return query.source().index < index
   }
 
   #encoded<S extends Source>(query: CatalogQuery<S>): Answer {

@@ -1,10 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isHubUrl } from '@conclave/client'
+import type { RestoreInfo, RestorePreview } from '@conclave/cluster'
+import { codeOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { connectForCommand, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { Exit, ExitCode } from '../../exit.ts'
-import { addConnectionOptions } from '../../input/connection-options.ts'
+import { addConnectionOptions, connectionOf } from '../../input/connection-options.ts'
 import { clusterOption, valuesFolderOption } from '../../input/options.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import {
@@ -15,10 +18,13 @@ import {
   warnOfGaps,
 } from '../../terminal/describe-backup.ts'
 import { say, toJson, warn } from '../../terminal/output.ts'
+import { describePreview, reportZnodes } from './describe-restore.ts'
 
 interface RestoreValues extends Omit<ClusterValues, 'cluster'> {
   readonly cluster?: string
   readonly force?: true
+  readonly replaceZnodes?: true
+  readonly dryRun?: true
   readonly paused?: true
   readonly check?: true
   readonly valuesFolder?: string
@@ -32,6 +38,8 @@ export function restoreCommand(): Command {
     .argument('<file>', "a file of 'conclave backup', or a hub's backup at s3://bucket/prefix/backups/NAME")
     .addOption(clusterOption().default(undefined, 'its name in the backup'))
     .option('--force', 'delete the queues, jobs and schedules that the cluster has')
+    .option('--replace-znodes', "set configurations and other znodes back to a hub's backup, too")
+    .option('--dry-run', 'only say what the restore would replace')
     .option('--paused', 'leave all queues paused')
     .option('--check', 'only check the file, say what it contains, and fail if it is incomplete')
     .addOption(valuesFolderOption())
@@ -41,9 +49,9 @@ export function restoreCommand(): Command {
 }
 
 async function restore(place: string, options: RestoreValues, command: Command): Promise<void> {
-  const { force, paused, valuesFolder, json } = options
+  const { force, replaceZnodes, dryRun, paused, valuesFolder, json } = options
   const signal = interruptSignal()
-  const { checkBackup } = await import('@conclave/cluster')
+  const { checkBackup, previewRestore } = await import('@conclave/cluster')
   const { fetchBackup } = await import('@conclave/hub')
   const { openS3 } = await import('../../../library/s3/open-s3.ts')
   await using fetched = await fetchBackup(
@@ -62,15 +70,47 @@ async function restore(place: string, options: RestoreValues, command: Command):
     return
   }
   if (saved.lacks === undefined && saved.externalValues > 0) warn(`${place} ${verdictOf(saved)}`)
+  if (replaceZnodes === true && saved.znodes === undefined)
+    throw new UsageError(
+      `--replace-znodes needs a hub's backup from release 0.6.0 on, and ${place} has no znodes`,
+    )
   const name = options.cluster ?? saved.cluster
   await using cluster = await connectForCommand({ ...options, cluster: name }, command, signal)
-  const info = await cluster.restore(file, { force, paused, valuesFolder, signal })
+  const preview = (): Promise<RestorePreview> =>
+    previewRestore(cluster.zk, name, file, { replaceZnodes, signal })
+  const isHub = isHubUrl(connectionOf(options).connect)
+  if (dryRun === true) {
+    const found = await preview().catch((error: unknown) => {
+      if (!isHub || codeOf(error) !== 'NO_AUTH') throw error
+      throw new UsageError("--dry-run needs a secret with the scope 'operate'", error)
+    })
+    if (json === true) return void process.stdout.write(`${toJson({ ...saved, preview: found })}\n`)
+    for (const line of describePreview(found, name, force === true)) say(line)
+    return say(`Nothing has changed. ${place} has ${describeBackup(saved)}.`)
+  }
+  if (saved.znodes !== undefined || isHub) {
+    // The restore itself explains a lack of rights.
+    const found = await preview().catch((error: unknown) => {
+      if (codeOf(error) !== 'NO_AUTH') throw error
+    })
+    for (const line of found ? describePreview(found, name, force === true) : []) say(line)
+  }
+  const info = await cluster.restore(file, { force, replaceZnodes, paused, valuesFolder, signal })
+  if (info.restoredZnodes === undefined && (saved.znodes ?? 0) > 0)
+    warn('this hub restores no configuration and no other znodes: upgrade it, and restore again')
+  const isWhole =
+    info.restoredZnodes === undefined ? replaceZnodes !== true : reportZnodes(info.restoredZnodes)
   if (info.hasLostProtection)
     warn(
       'auth or sasl protected the saved cluster, but everybody who reaches these servers can use the restored one',
     )
   if (info.lockTokens === 'refused') warn(TOKENS_REFUSED)
-  if (json === true) return void process.stdout.write(`${toJson(info)}\n`)
+  if (json === true) process.stdout.write(`${toJson(info)}\n`)
+  else sayRestored(info, name, paused === true)
+  if (!isWhole) throw new Exit(ExitCode.failure)
+}
+
+function sayRestored(info: RestoreInfo, name: string, isPaused: boolean): void {
   say(`Restored ${describeBackup(info)}${name === info.cluster ? '' : `, under the name '${name}'`}.`)
   if (info.lockTokens === 'raised') say(TOKENS_RAISED)
   if (info.localFolder !== undefined)
@@ -79,6 +119,5 @@ async function restore(place: string, options: RestoreValues, command: Command):
     say(
       `The earlier objects stay in ${info.keptStore} for snapshots of the servers. The leader deletes them later.`,
     )
-  if (paused === true && info.hasQueues)
-    say("The queues are paused. Start each with 'conclave queues resume'.")
+  if (isPaused && info.hasQueues) say("The queues are paused. Start each with 'conclave queues resume'.")
 }

@@ -19,16 +19,50 @@ const Backup = z.object({
   lacks: z.string().optional().describe('What the file lacks. Absent if the backup is whole.'),
   damage: DamagedRecords.describe('The first 100 records, objects and large values that the file lacks.'),
   externalValues: z.number().describe('How many large values must be in a valueStore.'),
+  znodes: z.number().optional().describe("How many znodes of applications a hub's backup has."),
+  hiddenZnodes: z
+    .array(z.string())
+    .optional()
+    .describe('The znodes that the backup was not allowed to read.'),
 })
+
+const Trees = z
+  .array(
+    z.object({
+      path: z.string(),
+      missing: z.number().describe('How many znodes only the backup has.'),
+      changed: z.number().describe('How many znodes have other data or another access list.'),
+      added: z.number().describe('How many persistent znodes only the servers have.'),
+      examples: z.array(z.string()).describe('The first five paths that are changed or added.'),
+      action: z.enum(['filled', 'replaced', 'kept']),
+      refusal: z.string().optional().describe('Why the tree is only partly restored.'),
+    }),
+  )
+  .describe('The top-level znodes that differ from the backup.')
 
 const Restore = Backup.extend({
   localFolder: z.string().optional().describe('Where the large values are, if no node ran.'),
   keptStore: z.string().optional().describe('Where the earlier objects of the cluster are, if they stay.'),
-  hasLostProtection: z.boolean().optional().describe('Absent with --check.'),
+  hasLostProtection: z.boolean().optional().describe('Absent with --check and --dry-run.'),
   lockTokens: z
     .enum(['raised', 'refused'])
     .optional()
     .describe('Present if the fencing tokens of locks and elections had to rise.'),
+  restoredZnodes: z
+    .object({
+      trees: Trees,
+      blockedLocks: z.array(z.string()).describe('The locks that nobody can take for their time to live.'),
+      lowCounters: z.array(z.string()).describe('The parents whose sequential children will repeat numbers.'),
+    })
+    .optional()
+    .describe("Present after the restore of a hub's backup."),
+  preview: z
+    .object({
+      clusterData: z.array(z.string()).describe('Which of queues, jobs and schedules the cluster has.'),
+      trees: Trees,
+    })
+    .optional()
+    .describe('Present with --dry-run.'),
 })
 
 /** What `conclave backup` and `conclave restore` print. */
