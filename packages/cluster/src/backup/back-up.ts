@@ -15,7 +15,7 @@ import { clusterFolderOf, usableFolder } from '../values/values-folder.ts'
 import { checkAccess } from '../znodes/access.ts'
 import { readCounter } from '../znodes/counter.ts'
 import { readClusterId } from '../znodes/cluster-id.ts'
-import { decodeDamage, isZnodeOf, type Damage } from '../znodes/damage.ts'
+import { decodeLosses, isZnodeOf, type Loss } from '../znodes/damage.ts'
 import { ignoring } from '../znodes/ignoring.ts'
 import { HUB_ACCESS_PATH } from '../znodes/layout.ts'
 import { decodeLastRestore, restoringError } from '../znodes/restoring.ts'
@@ -144,9 +144,9 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
 }
 
 /** Finds the losses that leave no trace in the saved records, and that no repair has accepted. */
-async function findLosses(copier: ZnodeCopier, signal: AbortSignal): Promise<Damage[]> {
+async function findLosses(copier: ZnodeCopier, signal: AbortSignal): Promise<Loss[]> {
   const { zk, layout } = copier
-  const published = decodeDamage((await copier.read(layout.damage))?.data ?? null)
+  const published = decodeLosses((await copier.read(layout.damage))?.data ?? null)
   const inbox = await checkInbox(new RecordReader(zk, layout.queues, signal))
   const losses = [...published.filter(({ path }) => isZnodeOf(layout, path)), ...inbox.damage]
   for (const path of await copier.ask(() => readRoster(copier)))

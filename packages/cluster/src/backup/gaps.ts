@@ -1,22 +1,23 @@
 // Says what a backup lacks.
 
 import { ConclaveError } from '@conclave/core'
-import { MAX_LISTED, MISSING, tasksIn, type Damage } from '../znodes/damage.ts'
+import { MAX_LISTED, MISSING, tasksIn, type Damage, type Loss } from '../znodes/damage.ts'
 import { isQueuedOwner, taskIdOfOwner } from '../values/queued-owner.ts'
 import { splitName } from '../values/value-files.ts'
 import type { Gaps } from './backup-records.ts'
 
 export interface Findings {
   /** Of znodes and objects. A path may come twice. */
-  readonly damage: readonly Damage[]
+  readonly damage: readonly Loss[]
   /** The names of the large values that the records need in vain. */
   readonly lostValues: readonly string[]
   readonly externalValues: number
 }
 
 export function gapsOf({ damage, lostValues, externalValues }: Findings): Gaps {
-  // Other records have the information of a spare or a note.
-  const costly = damage.filter(({ lost }) => !lost.startsWith('nothing'))
+  const costly = damage.flatMap(({ path, problem, lost, isHarmless }) =>
+    isHarmless === true ? [] : { path, problem, lost },
+  )
   const records = [...new Map(costly.map(each => [each.path, each])).values()]
   const znodes = records.filter(({ path }) => path.startsWith('/')).length
   const parts = [

@@ -11,7 +11,7 @@ import { decodeFrame, parseInboxName } from '../queues/model/inbox-frame.ts'
 import { LOST } from '../queues/model/lost.ts'
 import { checkJob } from '../repair/check-job.ts'
 import { scheduleDamage } from '../repair/damaged-records.ts'
-import { CHANGED, MISSING, type Damage } from '../znodes/damage.ts'
+import { CHANGED, MISSING, type Loss } from '../znodes/damage.ts'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import type { BackupFile } from './backup-records.ts'
 import { NeededValues } from './needed-values.ts'
@@ -19,7 +19,7 @@ import { savedZnodes } from './saved-znodes.ts'
 
 /** Reads a backup as the nodes would after a restore. That tells what is damaged in it, and what else it needs. */
 export class SavedCluster {
-  readonly damage: Damage[] = []
+  readonly damage: Loss[] = []
   readonly values: NeededValues
   /** Absent without queues, and if they have a newer format. */
   ledger: Ledger | undefined
@@ -83,7 +83,7 @@ export class SavedCluster {
     const reader = new RecordReader(undefined, queues, this.#signal, this.#znodes)
     const { ledger, damage } = await loadLedger(reader, {})
     this.ledger = ledger
-    this.damage.push(...damage.map(({ path, problem, lost }) => ({ path, problem, lost })))
+    this.damage.push(...damage)
     this.values.addLedger(ledger)
     for (const path of ledger.outcomePages.map(({ number }) => queues.page(number))) {
       const problem = await problemOf(reader.read(path), data =>

@@ -64,9 +64,10 @@ export class StoreCheck implements AsyncDisposable {
       if (problems.size === 0) return []
       const now = await loadAgain()
       const named = await namedObjects(now, name => objects.find(name))
-      return lossesOfObjects(now, named, problems).map(each => ({
-        ...each,
-        path: objects.describe(each.path),
+      return lossesOfObjects(now, named, problems).map(({ path, problem, lost }) => ({
+        path: objects.describe(path),
+        problem,
+        lost,
       }))
     })
   }

@@ -13,6 +13,12 @@ export interface Damage {
   readonly lost: string
 }
 
+/** Damage as a load finds it. */
+export interface Loss extends Damage {
+  /** Whether nothing is lost, as when other records have the same information. */
+  readonly isHarmless?: boolean | undefined
+}
+
 /** Keeps a published list far below the size of a znode. */
 export const MAX_LISTED = 100
 
@@ -53,6 +59,11 @@ export function totalsOf(listed: readonly Damage[], published: Uint8Array | null
 export function decodeDamage(data: Uint8Array | null): Damage[] {
   const list = parseJson(data)
   return Array.isArray(list) ? list.filter(isDamage) : []
+}
+
+/** Reads the published list as losses. Its stored format has only the text, whose start tells a harmless loss in every release. */
+export function decodeLosses(data: Uint8Array | null): Loss[] {
+  return decodeDamage(data).map(each => ({ ...each, isHarmless: each.lost.startsWith('nothing') }))
 }
 
 /** Adds up the tasks that these reports name. It reads `lost`, because the reports of earlier releases have no other field. */

@@ -82,7 +82,10 @@ interface Sides extends PlanRules {
   readonly now: readonly TreeZnode[]
 }
 
-function planTree(path: string, { saved, then, now, mayReplace, areSameServers }: Sides): TreePlan | undefined {
+function planTree(
+  path: string,
+  { saved, then, now, mayReplace, areSameServers }: Sides,
+): TreePlan | undefined {
   const storeOf = (znode: TreeZnode): string | undefined => consulStoreOf(znode.path, saved)
   const isPlain = (znode: TreeZnode): boolean => znode.isVersion !== true && storeOf(znode) === undefined
   // The markers and the sessions of a store follow from its records.

@@ -176,7 +176,14 @@ class LedgerLoader {
     if (newest !== undefined) await problemOf(reader.read(path), data => restore(data, path))
     // The leader could not replace a head that it may not read.
     if (problem !== FORBIDDEN && (manifest !== undefined || (newest === undefined && isNeedless)))
-      this.#damage.push({ path: layout.head, problem, lost: LOST.nothing, stops: [], needsFold: true })
+      this.#damage.push({
+        path: layout.head,
+        problem,
+        lost: LOST.nothing,
+        isHarmless: true,
+        stops: [],
+        needsFold: true,
+      })
     else this.#lose({ path: layout.head, problem, lost: LOST.head, stops: 'all' }).skip()
     return manifest
   }
@@ -184,7 +191,7 @@ class LedgerLoader {
   async #checkSpare(path: string): Promise<void> {
     const problem = await problemOf(this.#reader.read(path), data => joinManifest(this.#reader, data, path))
     if (problem !== undefined)
-      this.#damage.push({ path, problem, lost: LOST.nothing, stops: [], needsFold: true })
+      this.#damage.push({ path, problem, lost: LOST.nothing, isHarmless: true, stops: [], needsFold: true })
   }
 
   async #restorePages({ pages, taskCount }: Manifest): Promise<void> {
@@ -263,7 +270,14 @@ class LedgerLoader {
         ? undefined
         : await queuesChangedBy(this.#reader, this.#pageNames, { generation, index })
     const lost = stops === undefined ? LOST.log : describeLostCommits(stops)
-    this.#lose({ path, problem, lost, stops: stops ?? 'all', needsFold: true }).skip()
+    this.#lose({
+      path,
+      problem,
+      lost,
+      isHarmless: stops?.length === 0,
+      stops: stops ?? 'all',
+      needsFold: true,
+    }).skip()
   }
 
   #lose(damage: QueueDamage): Salvage {

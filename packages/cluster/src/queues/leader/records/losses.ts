@@ -1,7 +1,7 @@
 // Describes the losses from damaged records, and loads the rest of the queues without those records.
 
 import { isRecord, parseJson } from '@conclave/core'
-import type { Damage } from '../../../znodes/damage.ts'
+import type { Loss } from '../../../znodes/damage.ts'
 import { formatTaskId, type TaskId, type Ticket } from '../../../tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
@@ -17,7 +17,7 @@ const MAX_NAMED_IDS = 50
 const MAX_NAMED_QUEUES = 10
 const TAKE_TICKETS: readonly LogRecord[0][] = ['add', 'shelve', 'retry', 'bury', 'revive', 'park', 'change']
 
-export interface QueueDamage extends Damage {
+export interface QueueDamage extends Loss {
   /**
    * The queues that must wait for an operator, because going on would undo changes that callers have relied
    * on, such as a pause or a cancellation. A page only takes its tasks away.

@@ -1,5 +1,5 @@
 import type { Found } from '../../../store/term-objects.ts'
-import type { Damage } from '../../../znodes/damage.ts'
+import type { Loss } from '../../../znodes/damage.ts'
 import { decodeContents, objectsOf, type Contents } from '../../archive/contents.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { LOST } from '../../model/lost.ts'
@@ -38,7 +38,7 @@ export function lossesOfObjects(
   ledger: Ledger,
   named: Pick<NamedObjects, 'names' | 'isComplete'>,
   problems: ReadonlyMap<string, string>,
-): Damage[] {
+): Loss[] {
   const shelves = new Map(Array.from(ledger.shelves.values(), shelf => [shelf.summary.object, shelf]))
   const hasCopy = (name: string): boolean =>
     named.isComplete && ledger.archive.volumes.some(({ contents }) => contents.includes(name))
@@ -47,6 +47,7 @@ export function lossesOfObjects(
     if (problem === undefined) return []
     const loan = ledger.tasks.loans.named(name)
     const tasks = shelf ? describeShelf(shelf) : loan && describeLoan(ledger.tasks, loan)
-    return { path: name, problem, lost: tasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes) }
+    const lost = tasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes)
+    return { path: name, problem, lost, isHarmless: lost === LOST.nothing }
   })
 }
