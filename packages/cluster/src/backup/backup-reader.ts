@@ -33,6 +33,8 @@ import { isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
+/** Most records are small, and mostly read in the order of the file. */
+const READ_AHEAD_BYTES = 64 * 1024
 const ZNODE_PATH = /^(?:queues|jobs|schedules)\//
 const OBJECT_NAME = /^pages\/\w[\w.-]*$/
 const VALUE_NAME = /^(?:queues\/)?[^/]+\.[0-9a-f]{64}$/
@@ -51,6 +53,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   readonly #file: DiskFile
   #moment!: Moment
   #bytes = 0
+  #ahead: { readonly position: number; readonly data: Buffer } = { position: 0, data: Buffer.alloc(0) }
 
   private constructor(path: string, file: DiskFile) {
     this.#path = path
@@ -92,9 +95,15 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   }
 
   async read({ position, bytes }: Extent): Promise<Buffer> {
-    const data = Buffer.allocUnsafe(bytes)
+    const start = position - this.#ahead.position
+    // A copy, so that no small record keeps a large buffer alive.
+    if (start >= 0 && start + bytes <= this.#ahead.data.length)
+      return Buffer.from(this.#ahead.data.subarray(start, start + bytes))
+    const data = Buffer.allocUnsafe(Math.max(bytes, READ_AHEAD_BYTES))
     const count = await this.#file.read(data, position)
-    if (count === bytes) return data
+    if (count >= bytes && bytes >= READ_AHEAD_BYTES) return data
+    this.#ahead = { position, data: data.subarray(0, count) }
+    if (count >= bytes) return Buffer.from(data.subarray(0, bytes))
     const end = position + count
     const hint =
       end % BACKUP_PART_BYTES === 0
