@@ -4,7 +4,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseHubUrl, unquote } from '@conclave/client'
 import { temporaryFolder } from '@conclave/testing'
-import { startGateway } from 'conclave'
+import { checkBackup, startGateway } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { conclave } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
@@ -42,6 +42,13 @@ test('restore - joins the parts of a downloaded backup', async () => {
   expect((await conclave(['restore', '--check', file])).stderr).toContain('it is cut off')
   writeFileSync(`${file}.part-000002`, bytes.subarray(80))
   expect((await conclave(['restore', '--check', file])).stderr).toContain(`${file} is whole`)
+
+  // The last record of this part goes on in the next one.
+  const lengths = Buffer.from([0, 0, 0, 2, 2, 0, 0, 0])
+  const first = join(scene.folder, 'first.backup')
+  writeFileSync(first, Buffer.concat([bytes.subarray(0, 16), lengths, Buffer.from('{}')], 2 ** 25))
+  await expect(checkBackup(first)).rejects.toThrow('all its files .part-N')
+  await expect(checkBackup('s3://bucket/backups/a.backup')).rejects.toThrow("only 'conclave restore'")
 })
 
 test('dashboard - with a secret that may only read, a change gets 403', async () => {

@@ -10,6 +10,7 @@ import { CLIENT_PORT, HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/th
 import { apachePassword } from '../../packages/server/src/state/apache-password.ts'
 import { IS_FULL_SIZE } from '../limits/support/scene.ts'
 import { conclave, start } from './support/command.ts'
+import { expectData, storeData, takeTokens } from './support/lasting-data.ts'
 
 const MIB = 2 ** 20
 const noise = (bytes: number) => randomBytes(0.75 * bytes).toString('base64')
@@ -117,12 +118,14 @@ describe('three hubs', OPTIONS, () => {
       for (const hub of HUBS) hubs.start(hub, backups)
       await using cluster = await connect(hubs.url)
       for (const id of ['a', 'b']) await cluster.queue('q').add('size', noise(24 * MIB), { id })
+      await storeData(hubs.url)
       const since = new Date(Date.now() + 1_000).toISOString().replaceAll(':', '')
       const names = async () => (await s3.objects('saved/backups')).map(({ name }) => name)
       const name = await eventually(
         async () => (await names()).find(each => each > since && each.endsWith('.backup')),
         PATIENCE,
       )
+      const tokens = await takeTokens(hubs.url)
       await Promise.all(HUBS.map(hub => hubs.wipe(hub)))
       expect(await names()).toContain(`${name}.part-000001`)
       const times = (await names()).filter(each => each.endsWith('.backup'))
@@ -143,6 +146,7 @@ describe('three hubs', OPTIONS, () => {
       await hubs.serve([0, 2])
       await cluster.queue('q').work({ size: text => text.length })
       expect(await cluster.queue('q').task('b').result()).toBe(24 * MIB)
+      await expectData(hubs.url, { indexes: {}, tokens })
     },
   )
 
@@ -161,6 +165,14 @@ describe('three hubs', OPTIONS, () => {
         [web, direct].map(async each => (await each.queue('q').add('size', noise(400_000))).result()),
       )
     expect(await sizes()).toEqual([400_000, 400_000])
+    // These servers have no superuser.
+    await web.zk.create('/open', 'data')
+    await web.zk.create('/closed', null, { acl: [{ perms: 31, scheme: 'ip', id: '10.0.0.1' }] })
+    await using operator = await connect(hubs.env['CONCLAVE_OPERATOR']!)
+    expect(await operator.backup(hubs.pathOf('backup'))).toMatchObject({
+      znodes: 1,
+      hiddenZnodes: ['/closed'],
+    })
     hubs.signal(0, 'SIGSTOP')
     expect(await sizes()).toEqual([400_000, 400_000])
     expect((await conclave(['hub', 'secrets', 'list', '--data', hubs.pathOf(1)])).stdout).toContain(

@@ -3,13 +3,15 @@ import { findDamage } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { beforeAll, expect, test } from 'vitest'
 import { builtRelease } from '../../scripts/releases.mjs'
+import { hubScene } from '../hub/support/scene.ts'
 import { mixedCluster, TODAY } from './mixed-cluster.ts'
 
 const LARGE = 'x'.repeat(600_000)
 const checkouts = { today: TODAY }
 
 beforeAll(async () => {
-  for (const commit of ['3a6d54c', 'a778c4c', '701fe708']) checkouts[commit] = await builtRelease(commit)
+  for (const commit of ['3a6d54c', 'a778c4c', '701fe708', 'b0f98af'])
+    checkouts[commit] = await builtRelease(commit)
 }, 900_000)
 
 /** A new program adds a flow. Resolves to the ids of the flow and of its child. */
@@ -72,5 +74,24 @@ test.each([
       expect(await flow.result()).toEqual([3, 9, 'on'])
       expect(await findDamage(scene.cluster.zk, 'default')).toEqual([])
     }
+  },
+)
+
+test.each(['701fe708', 'b0f98af'])(
+  "a hub's backup of today - %s restores its tasks, and skips its znodes",
+  async commit => {
+    await using saved = await hubScene()
+    await using restored = await mixedCluster()
+    const cluster = await saved.connectAs('operate')
+    await cluster.zk.create('/app', 'data')
+    const { id } = await cluster.queue('q').add('echo', LARGE)
+    const file = join(saved.folder, 'backup')
+    expect(await cluster.backup(file)).toMatchObject({ znodes: 1 })
+
+    await using old = await restored.connectWith(checkouts[commit])
+    await old.restore(file, { valuesFolder: restored.folder })
+    await restored.join(checkouts[commit], 'a')
+    expect((await old.task(id).result()) === LARGE).toBe(true)
+    expect(await old.zk.exists('/app')).toBe(null)
   },
 )

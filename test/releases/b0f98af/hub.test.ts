@@ -32,7 +32,7 @@ test.each(['data folder', 'backup'])(
     const { objects } = await cluster.store.get()
     expect(Math.min(objects.pages, objects.values)).toBeGreaterThan(0)
 
-    // A backup has no configuration.
+    // A backup of that release has no configuration.
     if (source === 'data folder') await expectConfiguration(addresses)
     await expectCluster(addresses)
     expect(await cluster.queue('paused').task('logged').result()).toEqual(today('logged'))
