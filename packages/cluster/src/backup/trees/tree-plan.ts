@@ -68,23 +68,23 @@ export function planTrees(saved: Trees, present: PresentTrees, rules: PlanRules)
   const presentTrees = byTree(present.znodes)
   return [...byTree(saved)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([path, then]) => {
+    .flatMap(([path, before]) => {
       const now = (presentTrees.get(path) ?? []).filter(
         each => saved.has(each.path) || !pinned.has(each.path),
       )
-      return planTree(path, { saved, then, now: withoutUnfinished(now, saved), ...rules }) ?? []
+      return planTree(path, { saved, before, now: withoutUnfinished(now, saved), ...rules }) ?? []
     })
 }
 
 interface Sides extends PlanRules {
   readonly saved: Trees
-  readonly then: readonly TreeZnode[]
+  readonly before: readonly TreeZnode[]
   readonly now: readonly TreeZnode[]
 }
 
 function planTree(
   path: string,
-  { saved, then, now, mayReplace, areSameServers }: Sides,
+  { saved, before, now, mayReplace, areSameServers }: Sides,
 ): TreePlan | undefined {
   const storeOf = (znode: TreeZnode): string | undefined => consulStoreOf(znode.path, saved)
   const isPlain = (znode: TreeZnode): boolean => znode.isVersion !== true && storeOf(znode) === undefined
@@ -93,12 +93,12 @@ function planTree(
     storeOf(znode) === undefined || folderOf(znode.path) === 'log'
   const byKey = (side: readonly TreeZnode[]): Map<string, TreeZnode> =>
     new Map(side.filter(isCompared).map(each => [keyOf(each), each]))
-  const [thenByKey, nowByKey] = [byKey(then), byKey(now)]
-  const missing = [...thenByKey].flatMap(([key, znode]) => (nowByKey.has(key) ? [] : znode))
-  const changed = [...thenByKey].flatMap(([key, znode]) =>
+  const [beforeByKey, nowByKey] = [byKey(before), byKey(now)]
+  const missing = [...beforeByKey].flatMap(([key, znode]) => (nowByKey.has(key) ? [] : znode))
+  const changed = [...beforeByKey].flatMap(([key, znode]) =>
     isSame(znode, nowByKey.get(key) ?? znode) ? [] : znode,
   )
-  const added = [...nowByKey].flatMap(([key, znode]) => (thenByKey.has(key) ? [] : znode))
+  const added = [...nowByKey].flatMap(([key, znode]) => (beforeByKey.has(key) ? [] : znode))
   const differing = [...missing, ...changed, ...added]
   if (differing.length === 0) return undefined
   const conflicts = [...changed, ...added]
@@ -108,7 +108,7 @@ function planTree(
   const action = conflicts.length > 0 && mayReplace ? 'replaced' : mayFill ? 'filled' : 'kept'
   if (action !== 'replaced' && !hasNews && missing.length === 0) return undefined
   const versions = groupBy(
-    then.filter(({ isVersion }) => isVersion),
+    before.filter(({ isVersion }) => isVersion),
     znode => parentPath(znode.path),
   )
   const histories = differing.flatMap(znode =>
@@ -126,7 +126,7 @@ function planTree(
       examples: conflicts.slice(0, MAX_EXAMPLES).map(znode => znode.path),
       action,
     },
-    znodes: then.filter(isPlain),
+    znodes: before.filter(isPlain),
     creates: new Set(missing.filter(isPlain).map(znode => znode.path)),
     writes: changed.filter(isPlain),
     deletes: added
@@ -137,7 +137,7 @@ function planTree(
     stores: new Map(
       Array.from(stores, root => [
         root,
-        then.flatMap(znode => (storeOf(znode) === root && isCompared(znode) ? znode.path : [])),
+        before.flatMap(znode => (storeOf(znode) === root && isCompared(znode) ? znode.path : [])),
       ]),
     ),
   }
@@ -149,8 +149,8 @@ function withoutUnfinished(now: readonly TreeZnode[], saved: Trees): readonly Tr
     now.flatMap(({ path }) => (folderOf(path) === 'head' ? consulStoreOf(path, saved) : [])),
   )
   return now.filter(({ path, digest, acl }) => {
-    const then = saved.get(path)
-    if (then !== undefined && then.digest === digest && isInterimAcl(acl, then.acl)) return false
+    const before = saved.get(path)
+    if (before !== undefined && before.digest === digest && isInterimAcl(acl, before.acl)) return false
     const store = consulStoreOf(path, saved)
     return store === undefined || marked.has(store)
   })
