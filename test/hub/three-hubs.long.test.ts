@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, truncateSync } from 'node:fs'
-import { closeSession } from '@conclave/client'
+import { closeSession, CREATOR_ALL_ACL } from '@conclave/client'
 import { ApacheZooKeeper, eventually } from '@conclave/testing'
-import { connectCluster, Lock, ZooKeeper } from 'conclave'
+import { Config, connectCluster, Lock, ZooKeeper } from 'conclave'
 import { describe, expect, onTestFailed, test } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
 import { CLIENT_PORT, HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
@@ -50,6 +50,18 @@ describe('three hubs', OPTIONS, () => {
     tasks.push(await queue.add('size', 'three'))
     await using stranger = await ZooKeeper.connect(`${hubs.hosts[0]}:${CLIENT_PORT}`)
     await expect(stranger.getData('/conclave-hub')).rejects.toThrow('the server requires authentication')
+    await using owner = await ZooKeeper.connect(url, {
+      auth: [{ scheme: 'digest', auth: 'ann:word' }],
+      acl: CREATOR_ALL_ACL,
+    })
+    await owner.create('/private', 'x')
+    await new Config(owner, 'private').set('x')
+    expect([
+      (await new Config(owner, 'private').get())?.value,
+      (await owner.getAcl('/private')).acl.length,
+    ]).toEqual(['x', 1])
+    await expect(cluster.zk.getData('/private')).rejects.toMatchObject({ code: 'NO_AUTH' })
+    await expect(new Config(cluster.zk, 'private').get()).rejects.toMatchObject({ code: 'NO_AUTH' })
     await using operator = await connect(hubs.env['CONCLAVE_OPERATOR']!)
     await eventually(
       async () => (await operator.zk.getChildren('/conclave/default/election')).children.length === 3,

@@ -60,7 +60,7 @@ export async function storeData(url: string): Promise<void> {
   await owner.create('/app/private', Buffer.from([0, 255]))
   await owner.create('/app/private/empty', '')
   await zk.create('/app/passing', null, { mode: 'ephemeral' })
-  // Three hubs add this entry to `CREATOR_ALL_ACL`.
+  // Three hubs of 0.5.0 added this entry to `CREATOR_ALL_ACL`.
   await zk.create('/shared', 'x', { acl: [...OWNER.acl, { perms: 31, scheme: 'sasl', id: 'hub' }] })
   await zk.create('/orders')
   for (let count = 0; count < 3; count++)

@@ -22,6 +22,7 @@ import type { HubSettings } from '../hub-options.ts'
 import { DiskReserve } from '../server/disk-reserve.ts'
 import type { HubServer } from '../server/hub-server.ts'
 import { memoryClient } from '../server/memory-client.ts'
+import { CreatorAcls } from './creator-acls.ts'
 import type { HubEnsemble } from './hub-ensemble.ts'
 import { QuorumWatch } from './quorum-watch.ts'
 import { fits, fullnessOf } from './relay-rules.ts'
@@ -145,6 +146,7 @@ export class EnsembleServer implements HubServer {
     const relay: Relay = new Relay(connection, {
       sessionKey: this.#sessionKey,
       login: this.#ensemble.supervisor?.login,
+      acls: isApplication && this.#ensemble.supervisor !== undefined ? new CreatorAcls() : undefined,
       fits: request => {
         if ((this.#gauged.bytesSince += request.length) >= GAUGE.everyBytes) void this.#gauge()
         this.#reserve?.onWrite(request.length)

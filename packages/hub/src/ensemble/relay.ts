@@ -3,6 +3,7 @@ import type { SaslCredentials } from '@conclave/client'
 import type { Connection } from '@conclave/core'
 import { ErrorCode, FrameDecoder, SpecialXid } from '@conclave/protocol'
 import { refusalOf, syncRequest } from '../server/frames.ts'
+import type { CreatorAcls } from './creator-acls.ts'
 import { logIn } from './login.ts'
 import { FILLER_XID, fillersAfter, maskPassword } from './relay-rules.ts'
 
@@ -13,6 +14,8 @@ export interface RelayOptions {
   /** Absent if the passwords stay as they are. */
   readonly sessionKey: string | undefined
   readonly login: SaslCredentials | undefined
+  /** Absent if the access lists stay as they are. */
+  readonly acls: CreatorAcls | undefined
   readonly fits: (request: Buffer) => boolean
   readonly onClose: () => void
 }
@@ -101,7 +104,8 @@ export class Relay {
       this.#phase = 'handshake'
       return [this.#masked(request, 'request')]
     }
-    if (this.#options.fits(request)) return [request, ...fillersAfter(request)]
+    if (this.#options.fits(request))
+      return [this.#options.acls?.rewrite(request) ?? request, ...fillersAfter(request)]
     const xid = request.readInt32BE(4)
     this.#refusedXids.add(xid)
     return [syncRequest(xid)]
