@@ -39,6 +39,7 @@ export default defineConfig({
       { name: 'compiler', description: 'Starts a further TypeScript compiler.' },
       { name: 'curator-and-kazoo', description: 'Runs programs in Java and Python.' },
       { name: 'current-zookeeper', description: 'Needs the pinned release of Apache ZooKeeper.' },
+      { name: 'linux', description: 'Needs signals, sockets, shells or the paths of Linux.' },
       { name: 'root', description: 'Creates network namespaces or mounts a disk.' },
       { name: 'shells', description: 'Types into bash, zsh and fish on a terminal.' },
       { name: 'slow', description: 'Runs in `test:long`, to keep `npm test` short.' },

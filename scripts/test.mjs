@@ -11,6 +11,8 @@ import { findZooKeeper } from '../packages/testing/dist/index.js'
 import { isProvided, TEST_PROGRAMS, toolOf } from './programs.mjs'
 import { currentZooKeeper, debianHome, unpackedBrowser, unpackedPeers, unpackedShells } from './zookeeper.mjs'
 
+const isLinux = process.platform === 'linux'
+
 /** What some tests need, by the tag of those tests. `npm test` usually unpacks the programs. */
 const NEEDS = {
   'apache-zookeeper': {
@@ -39,8 +41,13 @@ const NEEDS = {
     name: 'zsh and fish',
     advice: `run scripts/unpack-shells.sh ${relative(process.cwd(), unpackedShells)} on Debian or Ubuntu`,
   },
+  linux: {
+    isAvailable: isLinux,
+    name: 'Linux',
+    advice: 'run `npm test` on Linux, for example in a container',
+  },
   root: {
-    isAvailable: process.platform === 'linux' && process.getuid() === 0,
+    isAvailable: isLinux && process.getuid() === 0,
     name: 'root on Linux',
     advice: 'run `npm test` as root, for example in a virtual machine',
     // No set-up can provide root, and many CI services do not grant it.
@@ -149,7 +156,7 @@ function plannedRuns() {
     if (args.length > 0) return [long]
     // Only system tests start the other programs.
     const paths = testFiles().filter(
-      path => path.startsWith('test/') || /@module-tag slow|'slow'/.test(sourceOf(path)),
+      path => isSystemTest(path) || /@module-tag slow|'slow'/.test(sourceOf(path)),
     )
     return [
       long,
@@ -160,7 +167,9 @@ function plannedRuns() {
   if (args.length === 0) {
     const paths = testFiles().filter(path => mayHaveFastTests(sourceOf(path)))
     // A new worker costs a second for each file. So a file must restore the variables, timers and hooks that it changes.
-    const words = [...fast, '--no-isolate', `--tagsFilter=!(${heavy})`, ...paths]
+    // Windows limits a command line to 32,767 characters, and needs no list to leave out the system tests.
+    const chosen = isLinux ? [...fast, ...paths] : ['--project=unit']
+    const words = ['--no-isolate', `--tagsFilter=!(${heavy})`, ...chosen]
     return [{ words, includes: test => !isHeavy(test) }]
   }
   // A filter finds its files in any project.
@@ -173,6 +182,11 @@ function runsOnDebian() {
   if (process.env.CONCLAVE_ZOOKEEPER_HOME === debianHome || findZooKeeper(env) === undefined) return []
   const includes = ({ tags }) => tags.includes('apache-zookeeper')
   return [{ words: ['--project=system', '--tagsFilter=apache-zookeeper', ...ON_DEBIAN], includes, env }]
+}
+
+/** These tests start processes with signals, shells and `/proc`, so they need Linux. */
+function isSystemTest(path) {
+  return path.startsWith('test/')
 }
 
 function mayHaveFastTests(source) {
@@ -254,10 +268,16 @@ function reportSlowest() {
 
 /** Whether a test may be left out, because this machine lacks what the test needs. */
 function isExcused({ tags }) {
-  return missing.some(([tag, { isOptionalInCi }]) => tags.includes(tag) && (!isCi || isOptionalInCi))
+  return missing.some(
+    ([tag, { isOptionalInCi }]) => tags.includes(tag) && (!isCi || !isLinux || isOptionalInCi),
+  )
 }
 
 function reportLeftOut() {
+  if (!isLinux && args.length === 0)
+    console.log(
+      `\nThe ${testFiles().filter(isSystemTest).length} files of system tests in test/ did not run, because they need Linux.`,
+    )
   for (const [tag, { name: need, advice }] of missing) {
     const lines = files.flatMap(({ path, tests }) => {
       const count = tests.filter(({ tags }) => tags.includes(tag)).length
