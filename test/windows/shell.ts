@@ -5,6 +5,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
+// oxlint-disable-next-line no-restricted-imports -- the installed package has no `eventually` for this file
 import { setTimeout } from 'node:timers/promises'
 
 const PROGRAMS = { conclave: 'node_modules/conclave/bin/conclave.js', tsx: 'node_modules/tsx/dist/cli.mjs' }
