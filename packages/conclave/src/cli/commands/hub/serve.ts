@@ -3,15 +3,7 @@ import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
-import {
-  codeOf,
-  ConclaveError,
-  formatEndpoint,
-  forShell,
-  isRecord,
-  nodeDisk,
-  UsageError,
-} from '@conclave/core'
+import { codeOf, formatEndpoint, forShell, isRecord, nodeDisk, UsageError } from '@conclave/core'
 import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
 import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
 import { cron } from '../../../library/cron.ts'
@@ -60,10 +52,8 @@ function explainPort(error: Error, port: number = DEFAULT_HUB_PORT): Error {
     process.platform === 'darwin' && port === DEFAULT_HUB_PORT
       ? ", on a Mac usually by the system's AirPlay Receiver"
       : ''
-  return new ConclaveError(
-    `cannot listen on port ${port}: the port is in use${owner}; choose another with --port`,
-    { code: 'LISTEN', cause: error.cause },
-  )
+  error.message = `cannot listen on port ${port}: the port is in use${owner}; choose another with --port`
+  return error
 }
 
 /**
