@@ -24,3 +24,10 @@ export function planMemory(memoryBytes: number): MemoryPlan {
     valueBytes: share(1 / 64) * MIB,
   }
 }
+
+/** A hub stays below three quarters of its plan. So `--memory 2GB` suits a machine that shows 1,800 MiB. */
+export function memoryWarning(givenBytes: number, availableBytes: number): string | undefined {
+  if (0.75 * Math.min(givenBytes, MAX_MIB * MIB) <= availableBytes) return undefined
+  const mib = (bytes: number): number => Math.floor(bytes / MIB)
+  return `--memory is ${mib(givenBytes)} MiB, but the machine or its cgroup allows only ${mib(availableBytes)} MiB, so the system may kill the hub`
+}

@@ -6,7 +6,7 @@ import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { certificatesIn, isIssuedBy } from '../../../src/servers/ensemble/tls/authority.ts'
 import { DAY_MS } from '../../../src/servers/ensemble/tls/certificates.ts'
-import { planMemory } from '../../../src/servers/peers/memory-plan.ts'
+import { memoryWarning, planMemory } from '../../../src/servers/peers/memory-plan.ts'
 import { PeerFolder } from '../../../src/servers/peers/peer-folder.ts'
 import { findSelf, namesOf, parsePeers } from '../../../src/servers/peers/peer-list.ts'
 import { parseSecrets, quorumCredentials } from '../../../src/servers/peers/peer-secret.ts'
@@ -76,6 +76,12 @@ test('secret - the certificate is renewed each day', async () => {
     return new X509Certificate(readFileSync(join(folder.path, 'quorum.pem'))).validTo.slice(0, 6)
   })
   expect(ends).toEqual(['Apr  1', 'Apr  1', 'Apr  2'])
+})
+
+test('memory - a plan that does not fit the machine gives a warning', () => {
+  expect(memoryWarning(2_048 * MIB, 1_024 * MIB)).toMatch(/is 2048 MiB, .* only 1024 MiB/)
+  expect(memoryWarning(2_048 * MIB, 1_800 * MIB)).toBeUndefined()
+  expect(memoryWarning(65_536 * MIB, 16_384 * MIB)).toBeUndefined()
 })
 
 test('memory - the limits follow it from 1.5 to 10 GiB', () => {

@@ -6,7 +6,7 @@ import { adaptLogger, availableMemory, nodeDisk, UsageError, type TlsSource } fr
 import type { HubOptions } from '@conclave/hub'
 import { openS3 } from '../../../library/s3/open-s3.ts'
 import { installedZooKeeper } from '../../../servers/ensemble/installed-zookeeper.ts'
-import { planMemory } from '../../../servers/peers/memory-plan.ts'
+import { memoryWarning, planMemory } from '../../../servers/peers/memory-plan.ts'
 import { recallAddresses } from '../../../servers/peers/peer-addresses.ts'
 import { PeerFolder } from '../../../servers/peers/peer-folder.ts'
 import { findSelf, listenHostOf, parsePeers, SECRET_VARIABLE } from '../../../servers/peers/peer-list.ts'
@@ -31,6 +31,10 @@ export async function withPeers(values: HubValues, options: Placed): Promise<Pla
   const self = await findSelf(peers, values.self || undefined)
   const memoryBytes = values.memory ?? availableMemory()
   const { znodeBytes } = planMemory(memoryBytes)
+  const logger = adaptLogger(options.logger)
+  const warning = memoryWarning(memoryBytes, availableMemory())
+  if (warning !== undefined)
+    logger.log('warn', warning, { remedy: 'give the hub more memory, or lower --memory' })
   const installation = installedZooKeeper()
   if (!store.includes('://')) await nodeDisk.makeFolder(store)
   if (folder.data === 'single') await settleSingleData(dataDir, znodeBytes)
@@ -46,7 +50,7 @@ export async function withPeers(values: HubValues, options: Placed): Promise<Pla
       superviseServer({
         ...{ dataDir, peers, self, secrets, installation, store, cluster, openS3, memoryBytes },
         hasBackup: restore !== undefined,
-        logger: adaptLogger(options.logger),
+        logger,
       }),
   }
 }
