@@ -61,17 +61,26 @@ test(
     await site.ask('connect', site.env['CONCLAVE_CONNECT']!)
     expect(await site.ask('double', 1)).toBe(2)
     site.hosts.deliverPackets(WEB)
-    site.hosts.ip(cut, `rule add to ${addressOf(leading)} dport 7013 blackhole`)
+    const rule = (verb: 'add' | 'del', from: number, to: number) =>
+      site.hosts.ip(from, `rule ${verb} to ${addressOf(to)} dport 7013 blackhole`)
+    rule('add', leading, cut)
+    rule('add', cut, leading)
     const makeRoom = fillDiskOf(site.hubs[third]!.pid)
     expect(await site.ask('double', 2)).toBe(4)
     await site.untilSaid(cut, `cannot reach the cluster's leader at ${addressOf(leading)}:7013`)
     await site.untilReady(...HUBS.map(hub => hub === leading))
+    await site.untilSaid(leading, `the hub ${addressOf(cut)}:7000 could not serve as the leader`)
     for (const sample of [problem(cut, 'leader'), problem(third, 'disk'), 'conclave_hubs_survive_loss 0'])
       await untilMetric(cut, sample)
 
+    // Neither follower reaches the leader, but the leader reaches both.
     makeRoom()
-    site.hosts.ip(cut, `rule del to ${addressOf(leading)} dport 7013 blackhole`)
+    rule('del', leading, cut)
+    rule('add', third, leading)
+    await site.untilSaid(leading, 'so it resigns')
     await site.untilReady(true, true, true)
+
+    for (const hub of [cut, third]) rule('del', hub, leading)
     await untilMetric(leading, 'conclave_hubs_survive_loss 1')
   },
 )

@@ -33,6 +33,8 @@ function hubs(count = 3, faults: Faults[] = []) {
   const names = NAMES.slice(0, count)
   const machines = names.map(() => new HealthMachine())
   const logs = names.map((): string[] => [])
+  /** In seconds. */
+  const resignations: number[] = []
   const history: Health['state'][][] = []
   let [healths, nowMs] = [[] as Health[], 0]
   const peerOf = (from: number, name: string, report: HealthReport | undefined): PeerFacts => {
@@ -55,6 +57,7 @@ function hubs(count = 3, faults: Faults[] = []) {
             leader: { ...LEADER, isOwn: i === 0 },
             storeFailure: undefined,
             candidates,
+            spares: [],
             ...node,
           },
           peers: names.flatMap((other, j) =>
@@ -62,7 +65,8 @@ function hubs(count = 3, faults: Faults[] = []) {
           ),
           ...own,
         }
-        const { health, lines } = machines[i]!.step(facts, nowMs)
+        const { health, lines, resigns } = machines[i]!.step(facts, nowMs)
+        if (resigns) resignations.push(nowMs / 1_000)
         logs[i]!.push(...lines.map(({ message }) => message))
         return health
       })
@@ -71,7 +75,7 @@ function hubs(count = 3, faults: Faults[] = []) {
     return healths
   }
   pass(2)
-  return { faults, logs, history, pass }
+  return { faults, logs, history, resignations, pass }
 }
 
 const statesOf = (healths: Health[]) => healths.map(({ state }) => state)
@@ -200,6 +204,102 @@ test.each([{ failure: 'the hub c does not answer', report: undefined }, { closed
     expect(checksOf(healths[0]!)).toEqual([[], ['peer'], []])
   },
 )
+
+/** How a hub sees the other hubs that could lead, with the reason why a link fails. */
+const sparing = (spares: Record<string, string | undefined>): Faults => ({
+  node: {
+    spares: Object.entries(spares).map(([name, unreachable]) => ({
+      nodeId: `hub@${name}`,
+      address: `${name}:7013`,
+      unreachable,
+    })),
+  },
+})
+
+test('health - a follower that could not be reached as the leader leaves no spare', () => {
+  const { pass, faults, logs } = hubs()
+  faults[0] = sparing({ b: undefined, c: 'no answer' })
+  for (const { state, view } of pass(10)) expect([state, view.survivesLoss]).toEqual(['serving', false])
+  expect(logs[0]).toContain(
+    'the hub c could not serve as the leader, because it cannot be reached at c:7013: no answer',
+  )
+})
+
+describe('health - a leader', () => {
+  const OPEN = sparing({ b: undefined, c: undefined })
+  const { link, storeDown, quorum, noLeader } = FAULTS
+  const linkAndStore = { node: { ...link.node, ...storeDown.node } }
+
+  test.each<[string, Faults[]]>([
+    ['neither peer reaches it', [OPEN, link, link]],
+    ['it reaches only one of them', [sparing({ b: 'no answer', c: undefined }), link, link]],
+    ['the third hub is down', [OPEN, link, { isDown: true }]],
+    ['the third hub has no quorum', [OPEN, link, quorum]],
+    ['all hubs lack the store', [{ node: { ...OPEN.node, ...storeDown.node } }, linkAndStore, linkAndStore]],
+  ])('resigns if %s', (_, cut) => {
+    const { pass, faults, resignations, logs } = hubs()
+    faults.push(...cut)
+    pass(20)
+    expect(resignations).toEqual([10])
+    expect(logs[0]).toContain('no other hub reaches this leader at a:7013, so it resigns')
+  })
+
+  test.each<[string, Faults[]]>([
+    ['one peer reaches it', [OPEN, link, {}]],
+    ['the port is closed everywhere', [sparing({ b: 'no answer', c: 'no answer' }), link, link]],
+    ['no peer is a candidate', [{}, link, link]],
+    ['the peers lack the store', [OPEN, linkAndStore, linkAndStore]],
+    ['the peers know no leader', [OPEN, noLeader, noLeader]],
+    ['both peers are down', [OPEN, { isDown: true }, { isDown: true }]],
+    ['a peer runs 0.5.0', [OPEN, link, { isOld: true }]],
+  ])('stays if %s', (_, cut) => {
+    const { pass, faults, resignations } = hubs()
+    faults.push(...cut)
+    pass(40)
+    expect(resignations).toEqual([])
+  })
+
+  test('resigns less and less often if the lead comes back', () => {
+    const { pass, faults, resignations } = hubs()
+    faults.push(OPEN, link, link)
+    pass(240)
+    expect(resignations.slice(1).map((at, i) => at - resignations[i]!)).toEqual([30, 60, 120])
+  })
+})
+
+describe('health - the port for followers', () => {
+  const [REFUSED, OPEN] = [false, true].map(isOpen => ({ quorumPort: { port: 7011, isOpen } }))
+  const namesPort = (line: string) => line.includes('cannot connect to port 7011 of the hub b')
+
+  test.each<[string, Faults[], boolean]>([
+    [
+      'the two hubs that remain elect in vain',
+      [{ sees: { b: REFUSED! } }, FAULTS.quorum, { isDown: true }],
+      true,
+    ],
+    ['both peers refuse', [{ sees: { b: REFUSED!, c: REFUSED! } }], true],
+    ['a peer accepts', [{ sees: { b: REFUSED!, c: OPEN! } }], false],
+    ['the peer follows a silent hub', [{ sees: { b: REFUSED! } }, {}, { isDown: true }], false],
+    ['this hub has a quorum', [{ hasQuorum: true, sees: { b: REFUSED!, c: REFUSED! } }], false],
+  ])('if %s', (_, [own, ...others], isNamed) => {
+    const { pass, faults, logs } = hubs()
+    faults.push({ hasQuorum: false, ...own }, ...others)
+    pass(9)
+    expect(logs[0]!.some(namesPort)).toBe(false)
+    pass(30)
+    expect(logs[0]!.filter(namesPort)).toHaveLength(isNamed ? 1 : 0)
+  })
+})
+
+test('health - a store that fails with a new file name each time is logged once for each error', () => {
+  const { pass, faults, logs } = hubs(1)
+  for (const code of ['EROFS', 'EROFS', 'EROFS', 'ENOSPC']) {
+    const reason = `${code}: open '/store/unfinished/${Date.now()}-${crypto.randomUUID()}'`
+    faults[0] = { node: { storeFailure: { reason, isForeign: false } } }
+    pass(5)
+  }
+  expect(logs[0]).toEqual([expect.stringContaining('EROFS'), expect.stringContaining('ENOSPC')])
+})
 
 test('health - a small error of a clock is only a warning', () => {
   const { pass, faults, logs } = hubs()

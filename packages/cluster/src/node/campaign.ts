@@ -79,7 +79,7 @@ export class Campaign {
   readonly #leaseMemory: LeaseMemory
   #running: Promise<void> | undefined
   #registration: Registration | undefined
-  /** Whether the last term ended because the node is drained, or cannot use the store. */
+  /** Whether the last term ended because the node is drained, cannot use the store, or cannot be reached. */
   #hasResigned = false
   /** Ends the present term, if this node is elected. */
   #resign: (() => void) | undefined
@@ -133,6 +133,11 @@ export class Campaign {
     await this.#leader?.announceStop()
   }
 
+  /** Lets the next candidate lead. Does nothing unless this node is elected. */
+  resign(): void {
+    this.#resign?.()
+  }
+
   /** Makes the node known as a worker. */
   async register(): Promise<void> {
     const description = this.#parts.describe()
@@ -178,7 +183,7 @@ export class Campaign {
       hasValueStore: options.valueStore !== undefined,
       askCandidates: async (...question) =>
         this.#resign === undefined ? new Map() : askCandidates({ candidates, client }, ...question),
-      resign: () => this.#resign?.(),
+      resign: () => this.resign(),
     }).run(signal)
   }
 

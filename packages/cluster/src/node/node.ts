@@ -244,6 +244,11 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
     await this.#campaign?.announceStop()
   }
 
+  /** See `Campaign.resign`. */
+  resign(): void {
+    this.#campaign?.resign()
+  }
+
   async publish(): Promise<void> {
     await this.#campaign?.publish()
   }

@@ -46,6 +46,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
     },
     accept: link => node.worker.accept(link),
     announceStop: () => membership.announceStop(),
+    resign: () => membership.resign(),
     close: () => node.close(),
   }
   const service = new HubService(leading, { ...resolved, ...options })

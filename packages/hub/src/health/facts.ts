@@ -14,6 +14,8 @@ export interface HealthReport {
   /** A sum of `Harm`. Applications belong on the hubs with the least. */
   readonly harm: number
   readonly problems: readonly ToldProblem[]
+  /** The node id of the leader, while the missing link to that leader is a problem. */
+  readonly lostLeader?: string | undefined
 }
 
 /** Another hub, as of the last question to it. @internal */
@@ -26,6 +28,8 @@ export interface PeerFacts {
   readonly isMismatch?: boolean | undefined
   /** The ports of its server that this hub cannot reach. */
   readonly closedPorts?: readonly number[] | undefined
+  /** The port for followers, which only the servers' leader opens. Absent unless the servers of both hubs run. */
+  readonly quorumPort?: { readonly port: number; readonly isOpen: boolean } | undefined
   /** Hubs of 0.5.0 send neither this field nor those below. */
   readonly report?: HealthReport | undefined
   /** How far its clock is ahead of this hub's clock, at least. */

@@ -6,6 +6,7 @@ import { HUB_NODE_ID, type HubsHealth } from '@conclave/cluster'
 import type { Facts, HealthReport } from './facts.ts'
 import { viewOf } from './hubs-view.ts'
 import { Harm, problemsOf, type Problem } from './problems.ts'
+import { Resignation } from './resignation.ts'
 
 /** How long another hub must stay better off. In that time, it notices and reports a fault that it shares. */
 export const HOLD_MS = {
@@ -29,7 +30,15 @@ export interface LogLine {
   readonly fields?: { readonly remedy: string } | { readonly was: string }
 }
 
+export interface HealthStep {
+  readonly health: Health
+  readonly lines: readonly LogLine[]
+  /** Whether the hub must give up the lead at this step. */
+  readonly resigns: boolean
+}
+
 export class HealthMachine {
+  readonly #resignation = new Resignation()
   /** Since when each problem, and each reason to send applications away, has lasted. */
   #sinceMs = new Map<string, number>()
   #problems: readonly Problem[] = []
@@ -37,7 +46,7 @@ export class HealthMachine {
   /** Absent until the cluster has been safe once. */
   #survivesLoss: boolean | undefined
 
-  step(facts: Facts, nowMs: number): { readonly health: Health; readonly lines: readonly LogLine[] } {
+  step(facts: Facts, nowMs: number): HealthStep {
     const earlier = this.#sinceMs
     this.#sinceMs = new Map()
     const hasLasted = (key: string, forMs: number): boolean => {
@@ -65,14 +74,22 @@ export class HealthMachine {
         isRisk,
         about,
       })),
+      lostLeader: problems.find(each => each.lostLeader !== undefined)?.lostLeader,
     }
     const view = viewOf(facts, report)
     const lines = facts.phase === 'stopping' ? [] : this.#linesOf(problems, state, view)
+    const resigns = this.#resignation.isDue(facts, harm, nowMs)
+    if (resigns)
+      lines.push({
+        level: 'warn',
+        message: `no other hub reaches this leader at ${facts.node!.leader!.address}, so it resigns`,
+        fields: { remedy: 'open that port between all hubs' },
+      })
     this.#problems = problems
     this.#state = state
     const causeOf = (key: string): string | undefined => problems.find(each => each.key === key)?.cause
     const whyFull = causeOf(facts.disk === 'full' ? 'disk' : 'memory')
-    return { health: { ...report, whyFull, view }, lines }
+    return { health: { ...report, whyFull, view }, lines, resigns }
   }
 
   #nextState({ phase, hasQuorum }: Facts, hasRefuge: boolean, isSettled: boolean): OwnState {
@@ -85,7 +102,7 @@ export class HealthMachine {
   #linesOf(problems: readonly Problem[], state: OwnState, { survivesLoss }: HubsHealth): LogLine[] {
     const lines: LogLine[] = []
     for (const { cause, remedy } of problems)
-      if (!this.#problems.some(each => each.cause === cause))
+      if (!this.#problems.some(each => withoutIds(each.cause) === withoutIds(cause)))
         lines.push({ level: 'warn', message: cause, fields: { remedy } })
     for (const { key, cause } of this.#problems)
       if (!problems.some(each => each.key === key))
@@ -105,6 +122,11 @@ export class HealthMachine {
     if (survivesLoss === true || this.#survivesLoss !== undefined) this.#survivesLoss = survivesLoss
     return lines
   }
+}
+
+/** The errors of a store name the object of each probe, which has a random name. */
+function withoutIds(cause: string): string {
+  return cause.replace(/[\da-f-]{32,}/g, '')
 }
 
 /** Finds a hub on which applications are better off. */

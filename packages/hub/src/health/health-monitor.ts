@@ -67,12 +67,13 @@ export class HealthMonitor {
       peers: peers?.others ?? [],
       hasTwin: peers?.hasTwin === true,
     }
-    const { health, lines } = this.#machine.step(facts, this.#nowMs)
+    const { health, lines, resigns } = this.#machine.step(facts, this.#nowMs)
     this.#last = { urgent: urgentOf(sources), health }
     for (const { level, message, fields } of lines) this.#logger.log(level, message, fields)
-    const { state, harm, problems } = health
-    if (peers !== undefined) peers.report = { state, harm, problems }
+    const { state, harm, problems, lostLeader } = health
+    if (peers !== undefined) peers.report = { state, harm, problems, lostLeader }
     if (service === undefined) return health
+    if (resigns) service.resign()
     service.trouble = health.whyFull
     service.hubs = health.view
     const { length } = facts.peers.filter(({ report }) =>

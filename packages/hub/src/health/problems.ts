@@ -9,16 +9,20 @@ export interface Problem extends ToldProblem {
   readonly harm: number
   /** The problem counts only after this time, because starts and failovers look the same for a moment. */
   readonly graceMs: number
+  /** See `HealthReport.lostLeader`. */
+  readonly lostLeader?: string
 }
 
 /** Schedules and delays notice this much after a failover. */
 const CLOCK_WARNING_MS = 10_000
 /** At a day, the servers refuse each other's newest certificates. Open links hide that until the next election. */
 const CLOCK_RISK_MS = 12 * 3_600_000
+const LINK_REMEDY = 'open that port between all hubs, and check the network between the two machines'
 
 /** Lists the problems of a hub. Causes come before their consequences. */
 export function problemsOf(facts: Facts): Problem[] {
-  return [identity, clock, disk, memory, quorum, store, leader, peers].flatMap(find => find(facts) ?? [])
+  const checks = [identity, clock, disk, memory, quorumPort, quorum, store, leader, peers]
+  return checks.flatMap(find => find(facts) ?? [])
 }
 
 function identity({ name, hasTwin, peers: others }: Facts): Problem | undefined {
@@ -99,6 +103,26 @@ function memory({ isMemoryFull }: Facts): Problem | undefined {
   }
 }
 
+/** A firewall that rejects looks like a follower, which does not listen. So only an election without a result shows that firewall. */
+function quorumPort({ hasQuorum, phase, peers: others }: Facts): Problem | undefined {
+  const running = others.filter(peer => peer.failure === undefined && peer.quorumPort !== undefined)
+  if (hasQuorum || running.length === 0 || running.some(peer => peer.quorumPort!.isOpen)) return undefined
+  // A peer with a quorum follows the third hub.
+  const { report } = running[0]!
+  if (running.length === 1 && report !== undefined && (report.harm & Harm.out) === 0) return undefined
+  const ports = running.map(peer => `port ${peer.quorumPort!.port} of the hub ${peer.name}`)
+  return {
+    key: 'quorum port',
+    check: 'peer',
+    cause: `the hub's server finds no leader to follow, and cannot connect to ${ports.join(' or to ')}`,
+    remedy:
+      "open that port between all hubs in both directions; if it is open, read the logs of the hubs' ZooKeeper",
+    harm: Harm.none,
+    isRisk: true,
+    graceMs: phase === 'starting' ? 30_000 : 10_000,
+  }
+}
+
 function quorum({ hasQuorum, phase, kind }: Facts): Problem | undefined {
   if (hasQuorum || kind === 'single') return undefined
   return {
@@ -151,8 +175,9 @@ function leader({ node, hasQuorum }: Facts): Problem | undefined {
   return {
     ...common,
     key: `link to ${nodeId}`,
+    lostLeader: nodeId,
     cause: `the hub cannot reach the cluster's leader at ${address}: ${unreachable}`,
-    remedy: 'open that port between all hubs, and check the network between the two machines',
+    remedy: LINK_REMEDY,
     graceMs: 3_000,
   }
 }
@@ -160,7 +185,7 @@ function leader({ node, hasQuorum }: Facts): Problem | undefined {
 /** The two hubs that remain after a loss need each other, although they may exchange nothing now. */
 function peers({ peers: others, node, hasQuorum }: Facts): Problem[] {
   return others.flatMap(peer => {
-    const found = peerProblem(peer, hasQuorum ? node?.candidates : undefined)
+    const found = peerProblem(peer, hasQuorum ? node : undefined)
     if (found === undefined) return []
     return { ...found, key: peer.name, check: 'peer', about: peer.name, harm: Harm.none, isRisk: true }
   })
@@ -168,7 +193,7 @@ function peers({ peers: others, node, hasQuorum }: Facts): Problem[] {
 
 function peerProblem(
   { name, nodeId, failure, isMismatch, closedPorts = [], report }: PeerFacts,
-  candidates: readonly string[] | undefined,
+  node: Facts['node'],
 ): Pick<Problem, 'cause' | 'remedy' | 'graceMs'> | undefined {
   if (failure !== undefined)
     return {
@@ -185,8 +210,16 @@ function peerProblem(
         'open the ports between the hubs in both directions; if they are open, read the log of that hub',
       graceMs: 5_000,
     }
+  const spare = node?.spares.find(each => each.nodeId === nodeId)
+  // The session of a hub's last run keeps its candidate for a while.
+  if (spare?.unreachable !== undefined && report?.state !== 'starting')
+    return {
+      cause: `the hub ${name} could not serve as the leader, because it cannot be reached at ${spare.address}: ${spare.unreachable}`,
+      remedy: LINK_REMEDY,
+      graceMs: 5_000,
+    }
   // A hub of 0.5.0 tells nothing, but it is a candidate only with a quorum and the right store.
-  if (report !== undefined || candidates?.includes(nodeId) !== false) return undefined
+  if (report !== undefined || node?.candidates.includes(nodeId) !== false) return undefined
   return {
     cause: `the hub ${name} takes no part in the election`,
     remedy: 'read its log, and check its store, its disk and its clock',

@@ -62,6 +62,7 @@ export interface HubNode extends LeadingNode {
   readonly cluster: ConnectedCluster<AnyTaskModule>
   readonly closed: Promise<void>
   announceStop(): Promise<void>
+  resign(): void
   close(): Promise<void>
 }
 
@@ -121,6 +122,11 @@ export class HubService {
   /** See `NodeChecks.doubtStore`. @internal */
   doubtStore(): void {
     this.#checks.doubtStore()
+  }
+
+  /** See `Campaign.resign`. @internal */
+  resign(): void {
+    this.#node.resign()
   }
 
   /** Whether this hub leads or stands in. */

@@ -1,14 +1,16 @@
-import { formatEndpoint, messageOf, sleep } from '@conclave/core'
+import { formatEndpoint, messageOf, sleep, type Endpoint } from '@conclave/core'
 import { probe, type ProbeAnswer, type ProbeContext } from '../../link/probe.ts'
 import { Candidates } from '../../members/candidates.ts'
 import type { LeaderAddress } from '../../queues/model/leader-address.ts'
 import type { ClusterStore } from '../../store/cluster-store.ts'
 import { probeStore } from '../../store/store-probe.ts'
-import type { ClusterZnodes } from '../../znodes/layout.ts'
+import { HUB_NODE_ID, type ClusterZnodes } from '../../znodes/layout.ts'
 
 const TICK_MS = 1_000
 /** The ticks between two looks at the store and at the candidates. */
 const SLOW_TICKS = 5
+/** The ticks between two links to each hub that could lead next. */
+const SPARE_TICKS = 2
 const STORE_MS = 5_000
 
 /** What a hub's node knows about its health. @internal */
@@ -29,6 +31,13 @@ export interface HubNodeFacts {
   readonly storeFailure: { readonly reason: string; readonly isForeign: boolean } | undefined
   /** The ids of the nodes in the election. */
   readonly candidates: readonly string[]
+  /** The other hubs in the election, without the leader. */
+  readonly spares: readonly {
+    readonly nodeId: string
+    readonly address: string
+    /** Why a new link to that hub fails. */
+    readonly unreachable: string | undefined
+  }[]
 }
 
 export interface NodeChecksOptions extends ClusterZnodes, ProbeContext {
@@ -42,7 +51,8 @@ export interface NodeChecksOptions extends ClusterZnodes, ProbeContext {
 export class NodeChecks {
   readonly #options: NodeChecksOptions
   readonly #candidates: Candidates
-  #candidateIds: readonly string[] = []
+  #line: readonly { readonly nodeId: string; readonly endpoint: Endpoint }[] = []
+  #spares: HubNodeFacts['spares'] = []
   #link: { readonly nodeId: string; readonly failure: string | undefined } | undefined
   #storeFailure: string | undefined
   #isStoreChecked: boolean
@@ -71,7 +81,8 @@ export class NodeChecks {
       },
       storeFailure:
         reason === undefined ? undefined : { reason, isForeign: store.meter.refusal !== undefined },
-      candidates: this.#candidateIds,
+      candidates: this.#line.map(each => each.nodeId),
+      spares: this.#spares.filter(each => each.nodeId !== leader?.nodeId),
     }
   }
 
@@ -82,10 +93,13 @@ export class NodeChecks {
 
   /** Rejects when the signal aborts. Each check has its own loop, so that a store that hangs delays no other check. */
   async run(signal: AbortSignal): Promise<void> {
-    const repeat = async (check: (isDue: boolean) => Promise<void>): Promise<never> => {
+    const repeat = async (
+      check: (isDue: boolean) => Promise<void>,
+      dueTicks = SLOW_TICKS,
+    ): Promise<never> => {
       for (let ticks = 0; ; ticks++) {
         // A check fails only without the servers, which the hub notices by itself.
-        await check(ticks % SLOW_TICKS === 0).catch(() => {})
+        await check(ticks % dueTicks === 0).catch(() => {})
         await sleep(this.#options.clock, TICK_MS, signal)
       }
     }
@@ -93,6 +107,7 @@ export class NodeChecks {
       repeat(() => this.#checkLeader()),
       repeat(isDue => this.#checkStore(isDue, signal)),
       this.#options.hasPeers && repeat(isDue => this.#readCandidates(isDue)),
+      this.#options.hasPeers && repeat(isDue => this.#checkSpares(isDue), SPARE_TICKS),
     ])
   }
 
@@ -102,6 +117,21 @@ export class NodeChecks {
     if (leader === undefined || leader.nodeId === this.#options.nodeId) return void (this.#link = undefined)
     const { nodeId, endpoint } = leader
     this.#link = { nodeId, failure: failureOf(await probe(this.#options, endpoint), nodeId) }
+  }
+
+  /** Nothing else tries the port of a hub before that hub leads. */
+  async #checkSpares(isDue: boolean): Promise<void> {
+    if (!isDue) return
+    const skipped = [this.#options.nodeId, this.#options.leader()?.nodeId]
+    this.#spares = await Promise.all(
+      this.#line
+        .filter(({ nodeId }) => nodeId.startsWith(`${HUB_NODE_ID}@`) && !skipped.includes(nodeId))
+        .map(async ({ nodeId, endpoint }) => ({
+          nodeId,
+          address: formatEndpoint(endpoint),
+          unreachable: failureOf(await probe(this.#options, endpoint), nodeId),
+        })),
+    )
   }
 
   /** The routine check only reads, because a bucket charges for writes, and may keep each version. */
@@ -127,7 +157,7 @@ export class NodeChecks {
   }
 
   async #readCandidates(isDue: boolean): Promise<void> {
-    if (isDue) this.#candidateIds = (await this.#candidates.read()).flatMap(({ node }) => node?.nodeId ?? [])
+    if (isDue) this.#line = (await this.#candidates.read()).flatMap(({ node }) => node ?? [])
   }
 }
 

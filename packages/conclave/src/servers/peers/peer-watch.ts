@@ -5,7 +5,7 @@ import type { PeerTalk } from './peer-talk.ts'
 
 const ROUND_MS = 1_000
 const CONNECT_MS = 2_000
-/** The server logs each knock at its ports as an error, so they are rare while the ports are open. */
+/** The server logs each knock at its ports as an error, so they are rare while the ports are open and there is a quorum. */
 const KNOCK_EVERY_MS = { open: 60_000, closed: 2_000 }
 
 /** Keeps the latest facts about the other hubs, for the health of this hub. */
@@ -14,15 +14,19 @@ export class PeerWatch implements HubPeers {
   hasTwin = false
   readonly #talk: PeerTalk
   readonly #facts = new Map<Peer, PeerFacts>()
-  readonly #closedPorts = new Map<Peer, readonly number[]>()
+  readonly #ports = new Map<Peer, Pick<PeerFacts, 'closedPorts' | 'quorumPort'>>()
+  /** When each peer had its last knock, if that knock found nothing wrong. */
+  readonly #openAtMs = new Map<Peer, number>()
+  readonly #hasServer: () => boolean
 
-  constructor(talk: PeerTalk) {
+  constructor(talk: PeerTalk, hasServer: () => boolean) {
     this.self = talk.self.name
     this.#talk = talk
+    this.#hasServer = hasServer
   }
 
   get others(): readonly PeerFacts[] {
-    return [...this.#facts].map(([peer, facts]) => ({ ...facts, closedPorts: this.#closedPorts.get(peer) }))
+    return [...this.#facts].map(([peer, facts]) => ({ ...facts, ...this.#ports.get(peer) }))
   }
 
   set report(report: HealthReport) {
@@ -58,6 +62,9 @@ export class PeerWatch implements HubPeers {
   async #knock(peer: Peer): Promise<number> {
     const facts = this.#facts.get(peer)
     if (facts === undefined || facts.failure !== undefined) return ROUND_MS
+    const lacksQuorum = this.#talk.health?.problems.some(({ check }) => check === 'quorum') === true
+    const dueAtMs = (this.#openAtMs.get(peer) ?? -Infinity) + KNOCK_EVERY_MS.open
+    if (!lacksQuorum && nodeClock.nowMs() < dueAtMs) return ROUND_MS
     const [quorum, election] = [portOf(peer, 'quorum'), portOf(peer, 'election')]
     const answers = await Promise.all([quorum, election].map(port => knock({ host: peer.host, port })))
     // Only the leader listens on the port of the quorum, and a hub that does not serve may have no server.
@@ -66,8 +73,13 @@ export class PeerWatch implements HubPeers {
       ...(answers[0] === 'silent' ? [quorum] : []),
       ...(answers[1] === 'silent' || (answers[1] === 'refused' && isServing) ? [election] : []),
     ]
-    this.#closedPorts.set(peer, closed)
-    return KNOCK_EVERY_MS[closed.length === 0 && answers[1] === 'open' ? 'open' : 'closed']
+    const doBothRun = this.#hasServer() && answers[1] === 'open'
+    // Linux limits the rate of ICMP errors, so a port that a firewall rejects is silent at times.
+    const quorumPort = doBothRun ? { port: quorum, isOpen: answers[0] === 'open' } : undefined
+    this.#ports.set(peer, { closedPorts: closed, quorumPort })
+    if (closed.length === 0 && answers[1] === 'open') this.#openAtMs.set(peer, nodeClock.nowMs())
+    else this.#openAtMs.delete(peer)
+    return KNOCK_EVERY_MS.closed
   }
 }
 

@@ -86,7 +86,7 @@ class Supervisor implements ServerSupervisor {
     this.#member = `${self.name} of ${namesOf(peers)}`
     this.#folder = new PeerFolder(dataDir)
     this.#talk = new PeerTalk(peers, self, secrets)
-    this.peers = new PeerWatch(this.#talk)
+    this.peers = new PeerWatch(this.#talk, () => !this.isDown)
     this.#mark = new StoreMark(store, cluster, openS3)
     this.server = new PeerServer(this.#folder, options)
     this.limits = planMemory(memoryBytes)
