@@ -164,7 +164,8 @@ export class FolderLock implements AsyncDisposable {
     const file = await this.#platform.disk.open(path, 'create')
     try {
       const isReal = file.descriptor !== undefined
-      const claim: Claim = { ...this.#claim, kernelLock: isReal ? kind : undefined }
+      const lock = kind === 'pipe' ? { hasPipe: true } : { kernelLock: kind }
+      const claim: Claim = { ...this.#claim, ...(isReal && lock) }
       await file.write(Buffer.from(JSON.stringify({ format: LOCK_FORMAT, ...claim })), 0)
       return isReal
     } finally {

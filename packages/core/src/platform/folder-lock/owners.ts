@@ -24,7 +24,9 @@ export interface Claim extends ProcessIdentity {
   readonly startedAt: string
   /** Absent up to 0.4.0. */
   readonly site?: Site
-  readonly kernelLock?: KernelLockKind | undefined
+  readonly kernelLock?: Exclude<KernelLockKind, 'pipe'> | undefined
+  /** The lock of Windows. 0.5.0 knows only the other kinds, and goes by the pid there. */
+  readonly hasPipe?: boolean
 }
 
 /** A process that holds a folder's lock, has held it, or is about to. @internal */
@@ -82,7 +84,8 @@ export async function readOwner(disk: Disk, folder: string, file: string): Promi
 }
 
 async function judge(folder: string, file: string, claim: Claim): Promise<Verdict> {
-  const { site: theirs, kernelLock: kind, id, startedAt } = claim
+  const { site: theirs, id, startedAt } = claim
+  const kind = claim.hasPipe === true ? 'pipe' : claim.kernelLock
   const ours = siteOf(folder)
   if (theirs === undefined) return verdictOfOldOwner(folder, claim, ours)
   const isPidRunning = isStillRunning(claim)
