@@ -45,8 +45,6 @@ const MEANINGS: ReadonlyMap<string, string> = new Map(
 export function explainFailure(error: unknown, permission: Permission): string {
   if (error instanceof UsageError) return error.message
   const { name, $response: response } = error as SdkFailure
-  if (name === 'CredentialsProviderError')
-    return 'this process has no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE'
   if (messageOf(error) === 'Region is missing')
     return 'its region is unknown: name it with region= in the URL of the store'
   const code = wordOf(codeOf(error) ?? name)
@@ -78,6 +76,7 @@ function meaningOf(code: string, status: number | undefined, permission: Permiss
   return 'a request has failed'
 }
 
-function wordOf(text: string | undefined): string {
+/** Returns a text that cannot carry more than a code or a name. */
+export function wordOf(text: string | undefined): string {
   return text !== undefined && /^[\w.-]{1,64}$/.test(text) ? text : 'Unknown'
 }

@@ -12,8 +12,12 @@ import {
   type S3ClientConfig,
 } from '@aws-sdk/client-s3'
 import type { ByteRange } from '@conclave/cluster'
+import { nodeClock, orAborted, UsageError } from '@conclave/core'
+import { limited } from '@conclave/recipes'
+import { parseKnownFiles } from '@smithy/core/config'
 import { stampOfCredentialFiles } from './credential-files.ts'
 import { Dialects } from './dialects.ts'
+import { explainCredentials } from './explain-credentials.ts'
 import { NOT_S3, statusOf } from './explain-failure.ts'
 import { checkEncryption, type S3Location } from './s3-location.ts'
 
@@ -36,6 +40,8 @@ type Checksum = 'none' | 'MD5' | 'CRC32' | 'SHA256'
 const SINGLE_DELETES_IN_FLIGHT = 25
 const RANGE_NOT_SATISFIABLE = 416
 const CONNECT_TIMEOUT_MS = 10_000
+/** This is less than the time of a request to the store, whose timeout would name no step. */
+const CREDENTIALS_TIMEOUT_MS = 25_000
 /** The SDK prints several lines about its future releases on Node.js 20. They would break logs in JSON. */
 const NO_VERSION_WARNING = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'
 
@@ -161,8 +167,23 @@ export class BucketClient {
       await Promise.all(keys.slice(at, at + SINGLE_DELETES_IN_FLIGHT).map(remove))
   }
 
-  /** A client of the SDK never reads its files again. So new files need a new client, which takes over the connections. */
+  /** Gets the credentials in a step of their own. Within a request, a failure of their source would look like the bucket's. */
   async #client(): Promise<S3Client> {
+    const client = await this.#clientOfPresentFiles()
+    await client.config.region()
+    try {
+      await limited(nodeClock, 'the credentials', { timeoutMs: CREDENTIALS_TIMEOUT_MS }, limit =>
+        orAborted(client.config.credentials(), limit),
+      )
+    } catch (error) {
+      const profiles = await parseKnownFiles({ ignoreCache: true })
+      throw new UsageError(explainCredentials(error, process.env, profiles))
+    }
+    return client
+  }
+
+  /** A client of the SDK never reads its files again. So new files need a new client, which takes over the connections. */
+  async #clientOfPresentFiles(): Promise<S3Client> {
     const stamp = await stampOfCredentialFiles(process.env)
     if (this.#present?.stamp === stamp) return this.#present.client
     const requestHandler = this.#present?.client.config.requestHandler

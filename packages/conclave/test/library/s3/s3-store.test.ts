@@ -64,7 +64,7 @@ async function storeWith(answers: readonly Answer[], idleTimeoutMs?: number) {
     store.close()
     server.close().closeAllConnections()
   })
-  return { store, requests }
+  return { store, requests, endpoint }
 }
 
 async function namesIn(store: S3Store, folder: string): Promise<string[]> {
@@ -207,6 +207,57 @@ test('S3 - credentials also come from a profile, and their absence is named', as
   writeFileSync(file, '[shop]\naws_access_key_id = rotated\naws_secret_access_key = other\n')
   await store.get('a', signal)
   expect(requests[1]!.headers.authorization).toContain('Credential=rotated/')
+})
+
+const ROLE = 'arn:aws:iam::123456789012:role/shop'
+const BASE_PROFILE = '[profile base]\naws_access_key_id = the-key-id\naws_secret_access_key = the-secret'
+
+// `SOURCE` is a server that refuses everything, and `FILE` is the file of the profiles.
+test.for<[string, Record<string, string>, string?]>([
+  ['the variables: set AWS_SECRET_ACCESS_KEY, too', { AWS_ACCESS_KEY_ID: 'the-key-id' }],
+  [
+    "the profile 'shop' of AWS_PROFILE: Amazon's files of this user have no such profile",
+    { ...CREDENTIALS, AWS_PROFILE: 'shop' },
+  ],
+  ["the credential_process of the profile 'default'", {}, '[default]\ncredential_process = echo the-secret'],
+  [
+    "the SSO session of the profile 'shop': run 'aws sso login --profile shop'",
+    { AWS_PROFILE: 'shop' },
+    '[profile shop]\nsso_start_url = SOURCE\nsso_region = us-east-1\nsso_account_id = 1\nsso_role_name = shop',
+  ],
+  [
+    "the role of the profile 'default' (403 AccessDenied)",
+    {},
+    `[default]\nrole_arn = ${ROLE}\nsource_profile = base\n${BASE_PROFILE}`,
+  ],
+  [
+    'the token in AWS_WEB_IDENTITY_TOKEN_FILE (403 AccessDenied)',
+    { AWS_WEB_IDENTITY_TOKEN_FILE: 'FILE', AWS_ROLE_ARN: ROLE },
+  ],
+  [
+    'the token in AWS_WEB_IDENTITY_TOKEN_FILE (ENOENT)',
+    { AWS_WEB_IDENTITY_TOKEN_FILE: 'FILE.gone', AWS_ROLE_ARN: ROLE },
+  ],
+  [
+    "the container's endpoint in AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'SOURCE' },
+  ],
+])('S3 - names the source of credentials that fails: %s', async ([problem, variables, profiles = '#']) => {
+  await using folder = temporaryFolder()
+  const denial =
+    '<ErrorResponse><Error><Code>AccessDenied</Code><Message>the-token</Message></Error></ErrorResponse>'
+  const { endpoint } = await storeWith([answer(403, denial)])
+  const file = join(folder.path, 'config')
+  const filled = (text: string): string => text.replace('SOURCE', endpoint).replace(/^FILE/, file)
+  writeFileSync(file, filled(profiles))
+  for (const name of Object.keys(CREDENTIALS)) vi.stubEnv(name, '')
+  const env = { HOME: folder.path, AWS_CONFIG_FILE: file, AWS_ENDPOINT_URL: endpoint, ...variables }
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, filled(value))
+  const { store, requests } = await storeWith([object()])
+  const error = await store.put('a', DATA, signal).catch((error: unknown) => error)
+  expect(String(error)).toContain(`cannot get credentials from ${problem}`)
+  expect(inspect(error, { depth: null, showHidden: true })).not.toMatch(/the-(key-id|secret|token)/)
+  expect(requests).toEqual([])
 })
 
 test('S3 - tries each checksum for an upload, and remembers the right one', async () => {
