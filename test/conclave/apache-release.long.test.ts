@@ -26,6 +26,8 @@ const envOf = () => ({
   PATH: `${path('node_modules/.bin')}:${process.env['PATH']}`,
   XDG_DATA_HOME: path('home'),
   CONCLAVE_ZOOKEEPER_HOME: '',
+  // Nothing listens on this port.
+  MVNW_REPOURL: 'http://127.0.0.1:1',
 })
 const run = (script: string): Promise<string> => shell(script, { cwd: folder.path, env: envOf() })
 
@@ -62,7 +64,7 @@ test('release - a wrong jar, a failure of Maven and a missing Maven leave nothin
   program('mvn', 'echo "[ERROR] no route"; exit 1')
   await expect(run('conclave ensemble install')).rejects.toThrow('mvn has failed: [ERROR] no route')
   await expect(run('PATH=/none node_modules/.bin/conclave ensemble install')).rejects.toThrow(
-    "run 'sudo apt-get install maven'",
+    /--from' takes .*\n.*cannot download .* the connection to 127.0.0.1:1 has failed/,
   )
   expect(readdirSync(path('home/conclave'))).toEqual([])
 })
@@ -81,7 +83,7 @@ test('release - an archive needs its checksum and the pinned version, from a fil
   onTestFinished(() => void server.close())
   await once(server, 'listening')
   const download = `conclave ensemble install --out web --from http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  await expect(run(`${download}/none`)).rejects.toThrow('/none (status 404)')
+  await expect(run(`${download}/none`)).rejects.toThrow(/none: .* answers with status 404: name apache/)
   await run(`cd "$(${download}/${RELEASE_ARCHIVE})"; sha256sum --check SHA256SUMS; test -f conf/logback.xml`)
 
   await expect(run(`rm *.sha512; ${install}`)).rejects.toThrow("put Apache's checksum file there")

@@ -1,11 +1,15 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { ConclaveError, shippedFile } from '@conclave/core'
+import { ConclaveError, messageOf, shippedFile } from '@conclave/core'
 import { findZooKeeper, type ZooKeeperInstallation } from '@conclave/server'
 import { userDataFolder } from '../default-data-folder.ts'
 import type { Caller } from '../caller.ts'
+import { readNpmSettings } from '../download/npm-settings.ts'
+import { proxyVariables } from '../download/proxy.ts'
 import { installRelease } from './apache/install.ts'
 import { RELEASE_FOLDER, ZOOKEEPER_VERSION } from './apache/pinned.ts'
 import { isOnPath } from './apache/run-tool.ts'
@@ -49,9 +53,9 @@ export async function provideZooKeeper(caller: Caller): Promise<void> {
   if (findInstalled(env) === undefined && isOnPath('apt-get') && isOnPath('dpkg-deb')) {
     const folder = unpackedFolder(env)
     tell(`Apache ZooKeeper or Java is missing: unpacking Debian's packages into ${folder}.`)
-    const exitCode = await unpack(folder)
+    const problem = await unpack(folder, env).catch(messageOf)
     signal.throwIfAborted()
-    if (exitCode !== 0) tell("Debian's packages could not be downloaded.")
+    if (problem !== undefined) tell(`Debian's packages could not be unpacked: ${problem}`)
   }
   installedZooKeeper(env)
   if (chosenHome(env) !== undefined) return
@@ -85,11 +89,17 @@ function unpackedFolder(env: NodeJS.ProcessEnv): string {
   return join(userDataFolder(env), 'zookeeper')
 }
 
-/** Ctrl-C on the terminal also reaches the script, which then removes what it has downloaded. */
-function unpack(folder: string): Promise<number | null> {
-  return new Promise(resolve => {
-    const script = spawn('sh', [unpackScript(), folder], { stdio: ['ignore', 'ignore', 'ignore'] })
-    script.once('error', () => resolve(null))
-    script.once('close', resolve)
+/**
+ * Resolves to the reason of a failure. Ctrl-C on the terminal also reaches the script, which then removes what it has
+ * downloaded.
+ */
+async function unpack(folder: string, env: NodeJS.ProcessEnv): Promise<string | undefined> {
+  const script = spawn('sh', [unpackScript(), folder], {
+    env: { ...proxyVariables(readNpmSettings(env, process.cwd()), env), ...env, LC_ALL: 'C' },
+    stdio: ['ignore', 'ignore', 'pipe'],
   })
+  const [errors] = await Promise.all([text(script.stderr), once(script, 'close')])
+  if (script.exitCode === 0) return undefined
+  // apt only warns when it cannot fetch its lists, and then fails because it knows no package.
+  return /^(?:W: (?=Failed to fetch)|E: )(.*)/m.exec(errors)?.[1] ?? errors.trim().split('\n').at(-1)
 }

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { codeOf, UsageError } from '@conclave/core'
+import { UsageError } from '@conclave/core'
 import { hashOfFile, listChecksums } from './checksums.ts'
+import { isUrl, load, shown } from './load.ts'
 import { CHECKSUMS_FILE, RELEASE_ARCHIVE, ZOOKEEPER_VERSION } from './pinned.ts'
 import { installationError, runTool } from './run-tool.ts'
 
@@ -13,8 +13,6 @@ export interface Archive {
   /** Default: the content of the file `.sha512` that Apache publishes beside the archive. */
   readonly sha512?: string | undefined
 }
-
-const DOWNLOAD_TIMEOUT_MS = 600_000
 
 /** Without these settings, the archive's logger writes every detail. */
 const LOGGER_SETTINGS = 'conf/logback.xml'
@@ -27,11 +25,16 @@ export async function unpackArchive(
 ): Promise<void> {
   // The check and tar read this private copy, so the archive cannot change between them.
   const copy = join(scratch, RELEASE_ARCHIVE)
-  writeFileSync(copy, await load(from, `name ${RELEASE_ARCHIVE} with --from`, signal))
+  writeFileSync(copy, await load(from, signal, `name ${RELEASE_ARCHIVE} with --from`))
   if (hashOfFile('sha512', copy) !== (sha512 ?? (await publishedChecksum(from, signal))).toLowerCase()) {
     throw installationError(`${shown(from)} does not match its SHA-512: download it again`)
   }
-  await runTool('tar', ['-xzf', RELEASE_ARCHIVE, '--no-same-owner'], { cwd: scratch, signal })
+  await runTool('tar', ['-xzf', RELEASE_ARCHIVE, '--no-same-owner'], { cwd: scratch, signal }).catch(
+    (error: Error) => {
+      signal.throwIfAborted()
+      throw installationError(error.message)
+    },
+  )
   const top = join(scratch, RELEASE_ARCHIVE.replace('.tar.gz', ''))
   if (!existsSync(join(top, `lib/zookeeper-${ZOOKEEPER_VERSION}.jar`))) {
     throw new UsageError(
@@ -49,36 +52,9 @@ export async function unpackArchive(
 async function publishedChecksum(from: string, signal: AbortSignal): Promise<string> {
   const place = isUrl(from) ? from.replace(/\?|$/, '.sha512$&') : `${from}.sha512`
   const advice = "put Apache's checksum file there, or pass its content with --sha512"
-  const text = (await load(place, advice, signal)).toString('latin1')
+  const text = (await load(place, signal, advice)).toString('latin1')
   // PowerShell writes UTF-16, in which each digit has a zero byte.
   const found = /\b[\da-f]{128}\b/i.exec(text.replaceAll('\0', ''))
   if (found === null) throw new UsageError(`${shown(place)} contains no SHA-512: ${advice}`)
   return found[0]
-}
-
-async function load(place: string, advice: string, signal: AbortSignal): Promise<Buffer> {
-  let reason: string
-  try {
-    if (!isUrl(place)) return await readFile(place, { signal })
-    const response = await fetch(place, {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS)]),
-    })
-    if (response.ok) return Buffer.from(await response.arrayBuffer())
-    await response.body?.cancel()
-    reason = `status ${response.status}`
-  } catch (error) {
-    signal.throwIfAborted()
-    const { cause = error, name } = error as Error
-    reason = codeOf(cause) ?? name
-  }
-  throw new UsageError(`cannot read ${shown(place)} (${reason}): ${advice}`)
-}
-
-function isUrl(place: string): boolean {
-  return /^https?:\/\//i.test(place)
-}
-
-/** A URL can have a password, or a signature in its query. */
-function shown(place: string): string {
-  return isUrl(place) ? place.replace(/\/\/[^/]*@/, '//').replace(/\?.*/s, '') : place
 }

@@ -1,22 +1,15 @@
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { codeOf, UsageError } from '@conclave/core'
 import type { Caller } from '../../caller.ts'
 import { unpackArchive, type Archive } from './archive.ts'
 import { findDamagedFile } from './checksums.ts'
-import {
-  CHECKSUMS_FILE,
-  MAVEN_ARGUMENTS,
-  mavenProject,
-  pinnedChecksums,
-  RELEASE_ARCHIVE,
-  RELEASE_FOLDER,
-  ZOOKEEPER_VERSION,
-} from './pinned.ts'
-import { installationError, isOnPath, runTool } from './run-tool.ts'
+import { fetchJars } from './fetch-jars.ts'
+import { RELEASE_FOLDER } from './pinned.ts'
+import { installationError } from './run-tool.ts'
 
 /**
- * Puts the pinned release into a folder below `parent`, from an archive or with Maven, and returns that folder. The
+ * Puts the pinned release into a folder below `parent`, from an archive or a Maven repository, and returns that folder. The
  * folder appears only when it is complete. An existing folder is verified and never changed, because a server may use it.
  */
 export async function installRelease(
@@ -30,7 +23,7 @@ export async function installRelease(
     try {
       const target = join(scratch, RELEASE_FOLDER)
       mkdirSync(target)
-      if (archive === undefined) await fetchWithMaven(target, caller)
+      if (archive === undefined) await fetchJars(target, caller)
       else await unpackArchive(archive, { scratch, target }, caller.signal)
       publish(target, folder)
     } finally {
@@ -58,22 +51,4 @@ function publish(draft: string, folder: string): void {
     // Another process may have been faster.
     if (!existsSync(folder)) throw error
   }
-}
-
-async function fetchWithMaven(folder: string, { signal, tell }: Caller): Promise<void> {
-  if (!isOnPath('mvn')) {
-    throw installationError(
-      `Maven is missing: run 'sudo apt-get install maven', or download ${RELEASE_ARCHIVE} and its checksum from ` +
-        'https://zookeeper.apache.org/releases.html, and let --from name the archive',
-    )
-  }
-  tell(`Fetching Apache ZooKeeper ${ZOOKEEPER_VERSION} with Maven.`)
-  writeFileSync(join(folder, 'pom.xml'), mavenProject())
-  writeFileSync(join(folder, CHECKSUMS_FILE), pinnedChecksums())
-  await runTool('mvn', MAVEN_ARGUMENTS, { cwd: folder, signal })
-  const damaged = findDamagedFile(folder)
-  if (damaged === undefined) return
-  throw installationError(
-    `${damaged} from Maven does not match its pinned SHA-256: check Maven's mirror and its local repository`,
-  )
 }

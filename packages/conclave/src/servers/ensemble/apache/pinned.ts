@@ -66,6 +66,14 @@ export function pinnedChecksums(): string {
     .join('')
 }
 
+/** The path of each jar in a Maven repository. */
+export function repositoryPaths(): string[] {
+  return Object.keys(JARS).map(coordinates => {
+    const [group, artifact, version] = coordinates.split(':')
+    return `${group!.replaceAll('.', '/')}/${artifact}/${version}/${artifact}-${version}.jar`
+  })
+}
+
 /** The arguments of `mvn` in a folder with `mavenProject()`. */
 export const MAVEN_ARGUMENTS: readonly string[] = ['--batch-mode', '--quiet', 'dependency:copy']
 

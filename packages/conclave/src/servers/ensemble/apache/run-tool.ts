@@ -30,5 +30,5 @@ export async function runTool(
   signal.throwIfAborted()
   if (tool.exitCode === 0) return
   const lines = stripVTControlCharacters(output).trim().split('\n')
-  throw installationError(`${name} has failed: ${lines.find(line => line.startsWith('[ERROR]')) ?? lines[0]}`)
+  throw new Error(`${name} has failed: ${lines.find(line => line.startsWith('[ERROR]')) ?? lines[0]}`)
 }

@@ -1,0 +1,101 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import { messageOf, UsageError } from '@conclave/core'
+import type { Caller } from '../../caller.ts'
+import { readNpmSettings } from '../../download/npm-settings.ts'
+import { proxyFor } from '../../download/proxy.ts'
+import { findDamagedFile } from './checksums.ts'
+import { isUrl, load, shown } from './load.ts'
+import {
+  CHECKSUMS_FILE,
+  MAVEN_ARGUMENTS,
+  mavenProject,
+  pinnedChecksums,
+  RELEASE_ARCHIVE,
+  repositoryPaths,
+  ZOOKEEPER_VERSION,
+} from './pinned.ts'
+import { installationError, isOnPath, runTool } from './run-tool.ts'
+
+const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2'
+/** Maven's wrapper reads the same variable. */
+const MIRROR_VARIABLE = 'MVNW_REPOURL'
+
+interface Source {
+  /** Completes "Fetching Apache ZooKeeper …". */
+  readonly name: string
+  fetch(folder: string, signal: AbortSignal): Promise<void>
+}
+
+const MAVEN: Source = {
+  name: 'with Maven',
+  fetch(folder, signal) {
+    writeFileSync(join(folder, 'pom.xml'), mavenProject())
+    return runTool('mvn', MAVEN_ARGUMENTS, { cwd: folder, signal })
+  },
+}
+
+/** Puts the pinned jars into `lib` below `folder`, from the first source that has them. */
+export async function fetchJars(folder: string, { signal, tell }: Caller): Promise<void> {
+  writeFileSync(join(folder, CHECKSUMS_FILE), pinnedChecksums())
+  let problem: string | undefined
+  for (const source of sourcesOf(process.env)) {
+    if (problem !== undefined) tell(problem)
+    tell(`Fetching Apache ZooKeeper ${ZOOKEEPER_VERSION} ${source.name}.`)
+    problem = await problemOf(source, folder, signal)
+    if (problem === undefined) return
+  }
+  tell(
+    `Without a network, 'conclave ensemble install --from' takes ${RELEASE_ARCHIVE} of https://zookeeper.apache.org/releases.html.`,
+  )
+  throw installationError(problem!)
+}
+
+async function problemOf(source: Source, folder: string, signal: AbortSignal): Promise<string | undefined> {
+  rmSync(join(folder, 'lib'), { recursive: true, force: true })
+  try {
+    await source.fetch(folder, signal)
+  } catch (error) {
+    signal.throwIfAborted()
+    return messageOf(error)
+  }
+  const damaged = findDamagedFile(folder)
+  return (
+    damaged && `${damaged} does not match its pinned SHA-256: check the mirror, and Maven's local repository`
+  )
+}
+
+/** Maven knows the user's mirrors. But it ignores npm's proxy, and would wait in vain for a direct connection. */
+function sourcesOf(env: NodeJS.ProcessEnv): readonly Source[] {
+  const url = (env[MIRROR_VARIABLE] || MAVEN_CENTRAL).replace(/\/+$/, '')
+  if (!isUrl(url) || !URL.canParse(url))
+    throw new UsageError(`${MIRROR_VARIABLE} must be a URL such as ${MAVEN_CENTRAL}`)
+  if (!isOnPath('mvn', env)) return [repositoryAt(url)]
+  return hasProxy(new URL(url), env) ? [repositoryAt(url), MAVEN] : [MAVEN, repositoryAt(url)]
+}
+
+function hasProxy(url: URL, env: NodeJS.ProcessEnv): boolean {
+  try {
+    return proxyFor(url, readNpmSettings(env, process.cwd()), env) !== undefined
+  } catch {
+    // Maven may work despite a wrong setting. Otherwise the download reports that setting.
+    return false
+  }
+}
+
+function repositoryAt(url: string): Source {
+  return {
+    name: `from ${shown(url)}`,
+    async fetch(folder, signal) {
+      mkdirSync(join(folder, 'lib'))
+      for (const path of repositoryPaths()) {
+        const jar = await load(
+          `${url}/${path}`,
+          signal,
+          `name a mirror of Maven Central in ${MIRROR_VARIABLE}`,
+        )
+        writeFileSync(join(folder, 'lib', posix.basename(path)), jar)
+      }
+    },
+  }
+}
