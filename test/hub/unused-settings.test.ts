@@ -104,13 +104,11 @@ test('hub - names the settings that it does not use, and still starts', async ()
     },
   )
   await eventually(() => hub.stderr.includes('The hub serves'))
-  expect(hub.stderr.match(/(?<=^Warning: ).*(?:no effect).*/gm)).toEqual([
+  expect(hub.stderr.match(/(?<=^Warning: ).*no effect.*(?= \[at 2\d{3}-.*Z]$)/gm)).toEqual([
     'CONCLAVE_HUB_BACKUP has no effect: use CONCLAVE_HUB_BACKUPS',
     'CONCLAVE_HUB_STORE has no effect: use CONCLAVE_STORE_URL',
     'CONCLAVE_HUB_SECRET has no effect without --peers',
     'connect in --client-config has no effect on a hub',
-    expect.stringMatching(
-      /^--restore has no effect.*empty data folder.*'conclave restore'.* \[at 2\d{3}-.*Z]$/,
-    ),
+    expect.stringMatching(/^--restore has no effect.*empty data folder.*'conclave restore'/),
   ])
 })

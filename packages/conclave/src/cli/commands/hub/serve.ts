@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
-import { codeOf, formatEndpoint, forShell, isRecord, nodeDisk, UsageError } from '@conclave/core'
+import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
 import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
 import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
 import { cron } from '../../../library/cron.ts'
@@ -22,8 +22,9 @@ import { accessOf, auditLogger } from '../../input/access-options.ts'
 import { variablesOf } from '../../input/variables.ts'
 import { aborted } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
-import { say, warn } from '../../terminal/output.ts'
+import { say } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
+import { explainTakenPort } from './taken-port.ts'
 import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
 
@@ -36,24 +37,12 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
   await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
     if (signal.aborted) return undefined
     const full = [error, error.cause].find(each => codeOf(each) === 'ENOSPC' || codeOf(each) === 'EDQUOT')
-    throw full === undefined ? explainPort(error, options.port) : unusableFolder(options.dataDir, full)
+    throw full === undefined ? explainTakenPort(error, options) : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
   collectLessOften()
   await introduce(hub, options)
   await Promise.race([aborted(signal), hub.failure])
-}
-
-/** Names the flag, and the usual owner of the default port on a Mac. */
-function explainPort(error: Error, port: number = DEFAULT_HUB_PORT): Error {
-  const isOwnPort = codeOf(error) === 'LISTEN' && isRecord(error.cause) && error.cause['port'] === port
-  if (!isOwnPort || codeOf(error.cause) !== 'EADDRINUSE') return error
-  const owner =
-    process.platform === 'darwin' && port === DEFAULT_HUB_PORT
-      ? ", on a Mac usually by the system's AirPlay Receiver"
-      : ''
-  error.message = `cannot listen on port ${port}: the port is in use${owner}; choose another with --port`
-  return error
 }
 
 /**
@@ -78,7 +67,8 @@ async function optionsOf(values: HubValues, command: Command): Promise<HubOption
   const config: ClientConfig = clientConfig ? readClientConfig(clientConfig) : {}
   const { auth, sasl, tls } = config
   const logging = auditLogger(command, { showsTimes: true })
-  unusedSettings({ values, config, env: process.env, flagVariables: variablesOf(command) }).forEach(warn)
+  const unused = unusedSettings({ values, config, env: process.env, flagVariables: variablesOf(command) })
+  for (const sentence of unused) logging.logger.log('warn', sentence)
   let options: HubOptions & { readonly port: number } = { ...commonOptionsOf(values), ...logging, auth, sasl }
   if (peers && connect) throw new UsageError('hubs with --peers run their own servers: leave out --connect')
   if (!peers && (self || memory)) throw new UsageError('--self and --memory need --peers')
@@ -131,7 +121,7 @@ function platformPort(): number | undefined {
   }
 }
 
-async function introduce(hub: Hub, { dataDir, backups }: HubOptions): Promise<void> {
+async function introduce(hub: Hub, { dataDir, backups, logger }: HubOptions): Promise<void> {
   // Any other output is a log. So is that of a container's first process, even with a terminal.
   const isWatched = process.stdin.isTTY && process.stdout.isTTY && process.pid !== 1 && !logsJson()
   if (hub.access.secrets.length === 0 && hub.isNew && isWatched) {
@@ -139,7 +129,8 @@ async function introduce(hub: Hub, { dataDir, backups }: HubOptions): Promise<vo
     say('Give applications this URL. The hub keeps only a hash of its secret, so store it now:')
     await print(`CONCLAVE_CONNECT='${url}'`)
   } else if (hub.access.secrets.length === 0)
-    warn(
+    logger?.log(
+      'warn',
       `no application can connect yet: 'conclave hub secrets add app --data ${forShell(dataDir)}' prints a URL`,
     )
   say(`The dashboard and the metrics are at ${hub.dashboard!.url}.`)
