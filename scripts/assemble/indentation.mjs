@@ -1,0 +1,13 @@
+// Indents the code of an installation with tabs. That saves a twentieth of its size, and each line keeps its number.
+
+import { transform } from 'esbuild'
+
+/** The indentation of a line, with its first word or sign. A sign that esbuild may escape differently never matches. */
+const LINE_START = /^ +(?:\w+|[!-[\]-~])/gm
+
+export async function withTabs(code) {
+  // Without white space, only the lines inside template literals are still indented. Their spaces are text.
+  const compact = await transform(code, { minifyWhitespace: true })
+  const inTexts = new Set(compact.code.match(LINE_START))
+  return code.replace(LINE_START, start => (inTexts.has(start) ? start : start.replaceAll('  ', '\t')))
+}
