@@ -3,10 +3,22 @@ FROM node:24-slim
 # A new volume of Docker gets the owner of the folder that it covers.
 RUN install -d -o node -g node /data /store /backups
 WORKDIR /app
-COPY package.json package-lock.json conclave-*.tgz ./
-RUN test -f conclave-[0-9]*.tgz || { echo 'Copy exactly one conclave-VERSION.tgz into the project.' >&2; exit 1; }
-# The lockfile may name a tarball or a clone outside the image, which `npm ci` cannot find. Other packages keep their locked versions.
-RUN npm install --omit=dev --no-audit --no-fund ./conclave-[0-9]*.tgz
+# An installation may need any file: workspaces, patches, or the settings of the package manager.
 COPY . .
+RUN test -f conclave-[0-9]*.tgz || { echo 'Copy exactly one conclave-VERSION.tgz into the project.' >&2; exit 1; }
+# The project may name a tarball or a clone outside the image. The script `prepare` needs tools of development, such as husky.
+RUN npm pkg delete devDependencies.conclave scripts.prepare \
+  && npm pkg set dependencies.conclave="file:$(echo ./conclave-[0-9]*.tgz)"
+# The lockfile chooses the package manager, and `packageManager` its version. Other packages keep their locked versions.
+# The temporary home keeps the caches out of the image.
+RUN export HOME="$(mktemp -d)" DO_NOT_TRACK=1 YARN_ENABLE_TELEMETRY=0 npm_config_update_notifier=false \
+  && version=$(node -p "require('./package.json').packageManager?.split(/[@+]/)[1] ?? ''") \
+  && if [ -f pnpm-lock.yaml ]; then npx --yes "pnpm@${version:-10}" install --prod --no-frozen-lockfile; \
+  elif [ -f bun.lock ] || [ -f bun.lockb ]; then npx --yes "bun@${version:-1}" install --omit=dev; \
+  elif grep -qs ^__metadata: yarn.lock; then \
+    YARN_NODE_LINKER=node-modules npx --yes --package "@yarnpkg/cli-dist@${version:-4}" yarn workspaces focus --all --production; \
+  elif [ -f yarn.lock ]; then npx --yes "yarn@${version:-1}" install --production; \
+  else npm install --omit=dev --no-audit --no-fund; fi \
+  && rm -rf "$HOME"
 ENV PATH=/app/node_modules/.bin:$PATH
 USER 1000:1000
