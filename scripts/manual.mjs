@@ -7,6 +7,7 @@ import { root } from './workspaces.mjs'
 /** The generated reference stays out, because the declarations and `--help` have the same text. */
 const PAGES = [
   'README.md',
+  'deploy/README.md',
   ...['README', 'errors', 'glossary', 'limits'].map(name => `docs/${name}.md`),
   ...['docs/guides', 'docs/recipes', 'docs/reference/rules'].flatMap(folder =>
     readdirSync(join(root, folder)).map(name => `${folder}/${name}`),
@@ -37,7 +38,8 @@ function withoutDeadLinks(text, page) {
   return text.replace(CODE_OR_LINK, (whole, label, path) => {
     if (path === undefined) return whole
     const target = posix.join(posix.dirname(page), path)
-    return PAGES.includes(target) ? whole : `${label} (\`${target}\` in the repository)`
+    const isShipped = PAGES.includes(target) || target.startsWith('deploy/')
+    return isShipped ? whole : `${label} (\`${target}\` in the repository)`
   })
 }
 

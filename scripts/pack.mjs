@@ -39,8 +39,9 @@ try {
 async function stageWhole() {
   const folder = join(staging, 'whole')
   await assemble(folder)
+  for (const file of ['bin', 'deploy', 'LICENSE'])
+    cpSync(join(root, file), join(folder, file), { recursive: true })
   copyManual(folder)
-  for (const file of ['bin', 'LICENSE']) cpSync(join(root, file), join(folder, file), { recursive: true })
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   for (const field of DEVELOPMENT_FIELDS) delete manifest[field]
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)

@@ -1,4 +1,5 @@
-# An image for three hubs, with Conclave, Java and Apache ZooKeeper. Build it in a folder with Conclave's tarball.
+# An image for three hubs, with Conclave, Java and Apache ZooKeeper. Build it in a folder with Conclave's tarball:
+# docker build --file deploy/hub/Dockerfile .
 FROM node:24-slim AS java
 # Java's package needs this folder, which slim images may lack.
 RUN mkdir -p /usr/share/man/man1 && apt-get update \

@@ -1,8 +1,7 @@
 import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { root } from '../architecture/repository.ts'
+import { readText, root } from '../architecture/repository.ts'
 import { program } from '../support/programs.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { HubSite, type Variables } from './support/hub-site.ts'
@@ -15,8 +14,8 @@ const COMMANDS = {
 
 /** Runs the guide's `hub init` with the name that the hub has here. */
 function init(site: HubSite, guide: string): Promise<string> {
-  const [line] = blockOf(guide, 'hub init').split('\n')
-  return site.run('web', line!.replace('npx ', '').replace(/\S+(?=:7000)/, 'hub'))
+  const [line] = /.*hub init.*/.exec(blockOf(guide, 'hub init'))!
+  return site.run('web', line.replace('npx ', '').replace(/\S+(?=:7000)/, 'hub'))
 }
 
 async function expectToServe(site: HubSite, env: Variables, backups: string): Promise<void> {
@@ -45,7 +44,11 @@ test(
     await using site = new HubSite(['hub', 'web'])
     await init(site, 'compose')
     const cwd = site.volume('home')
-    const script = `cp '${join(root, 'deploy/hub/compose.yaml')}' .; '${program('compose', 'docker-compose')}' config --format json`
+    const { version } = JSON.parse(readText('package.json'))
+    const [unpack] = blockOf('compose', 'hub init').split('\n')
+    const script = `tar -czf conclave-${version}.tgz -C '${root}' --transform s,^,package/, deploy
+${unpack}
+'${program('compose', 'docker-compose')}' config --format json`
     // The command needs no daemon, and must not find one.
     const env = { HOME: cwd, DOCKER_HOST: `unix://${cwd}/none.sock` }
     const { hub, app } = JSON.parse(await shell(script, { cwd, env })).services
