@@ -76,7 +76,7 @@ async function install(site: HubSite) {
   const { ExecStart, EnvironmentFile, KillMode } = variablesOf(unit)
   // The tests signal only the hub, as systemd does in this mode.
   expect(KillMode).toBe('mixed')
-  await site.run('hub', lineOf('production', 'hub init').replace(EnvironmentFile!, 'hub.env'))
+  await site.run('hub', lineOf('production', 'tee secrets.env').replace(EnvironmentFile!, 'hub.env'))
   const hubEnv = { ...variablesOf(unit, 'Environment='), ...site.variablesIn('hub.env') }
   // The second port shows whether the firewall works.
   hubEnv['CONCLAVE_HUB_DASHBOARD_HOST'] = '0.0.0.0'

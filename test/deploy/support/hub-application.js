@@ -35,6 +35,7 @@ const actions = {
   send: (id, name, value) => queue.task(id).send(name, value),
   result: id => queue.task(id).result(),
   count: state => queue.count({ state }),
+  close: () => cluster.close(),
   finish: name => gates.emit(name),
   call: (task, input) => cluster.call(task, input),
   nodes: async () => (await cluster.status()).workers.length,
