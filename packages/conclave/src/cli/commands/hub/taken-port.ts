@@ -1,4 +1,4 @@
-import { codeOf, ConclaveError, formatEndpoint, ListenError } from '@conclave/core'
+import { codeOf, ListenError } from '@conclave/core'
 import type { HubOptions } from '@conclave/hub'
 
 /** The distance between two hubs on one machine. It also clears the ports of peers. */
@@ -13,9 +13,6 @@ export function explainTakenPort(error: Error, { port, dashboard }: HubOptions):
     taken.port === dashboard?.port
       ? 'the dashboard needs it, so choose another with --dashboard-port'
       : `each hub also takes the next port for its dashboard, so keep the --port of two hubs ${PORTS_APART} apart`
-  const place = formatEndpoint({ host: taken.address, port: taken.port })
-  return new ConclaveError(`cannot listen on ${place}: the port is in use; ${advice}`, {
-    code: 'LISTEN',
-    cause: error.cause,
-  })
+  const reason = new Error(`the port is in use; ${advice}`, { cause: error.cause })
+  return new ListenError({ host: taken.address, port: taken.port }, reason)
 }
