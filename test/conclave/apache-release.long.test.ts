@@ -64,7 +64,7 @@ test('release - a wrong jar, a failure of Maven and a missing Maven leave nothin
   program('mvn', 'echo "[ERROR] no route"; exit 1')
   await expect(run('conclave ensemble install')).rejects.toThrow('mvn has failed: [ERROR] no route')
   await expect(run('PATH=/none node_modules/.bin/conclave ensemble install')).rejects.toThrow(
-    /--from' takes .*\n.*cannot download .* the connection to 127.0.0.1:1 has failed/,
+    /install --from .*\n.*cannot download .* the connection to 127.0.0.1:1 has failed/,
   )
   expect(readdirSync(path('home/conclave'))).toEqual([])
 })

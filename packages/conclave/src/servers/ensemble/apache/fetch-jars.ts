@@ -46,7 +46,7 @@ export async function fetchJars(folder: string, { signal, tell }: Caller): Promi
     if (problem === undefined) return
   }
   tell(
-    `Without a network, 'conclave ensemble install --from' takes ${RELEASE_ARCHIVE} of https://zookeeper.apache.org/releases.html.`,
+    `Without a network, get Apache's archive and its checksum, and run: conclave ensemble install --from ${RELEASE_ARCHIVE}`,
   )
   throw installationError(problem!)
 }
