@@ -234,7 +234,7 @@ async function openDashboards(week: Week): Promise<void> {
 async function runStaging(week: Week, web: Application): Promise<void> {
   const { site, machines } = week
   for (const [port, advice] of [
-    [7001, 'keep the --port of two hubs 100 apart'],
+    [7001, 'keep two hubs 100 apart'],
     [6999, '--dashboard-port'],
   ] as const) {
     const PATH = Machine.PATH

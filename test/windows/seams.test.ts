@@ -127,5 +127,5 @@ test('hub - a port in use names the flag', async () => {
     '--dashboard-port',
     '0',
   ])
-  expect(stderr).toContain(`cannot listen on port ${port}: the port is in use; choose another with --port`)
+  expect(stderr).toContain(`:${port}: the port is in use; choose another with --port`)
 })

@@ -1,18 +1,19 @@
+import { DEFAULT_HUB_PORT } from '@conclave/client'
 import { codeOf, ListenError } from '@conclave/core'
 import type { HubOptions } from '@conclave/hub'
 
-/** The distance between two hubs on one machine. It also clears the ports of peers. */
-const PORTS_APART = 100
-
 /** Says which of a hub's two ports is taken, and which flag moves it. Returns any other error as it is. */
-export function explainTakenPort(error: Error, { port, dashboard }: HubOptions): Error {
+export function explainTakenPort(error: Error, options: HubOptions): Error {
   if (!(error instanceof ListenError) || codeOf(error.cause) !== 'EADDRINUSE') return error
-  const taken = error.cause as { readonly address: string; readonly port?: number }
-  if (taken.port === undefined || (taken.port !== port && taken.port !== dashboard?.port)) return error
+  const { address: host, port } = error.cause as { readonly address: string; readonly port?: number }
+  if (port === undefined || (port !== options.port && port !== options.dashboard?.port)) return error
+  const isAirPlay = process.platform === 'darwin' && port === DEFAULT_HUB_PORT
+  const owner = isAirPlay ? ", on a Mac usually by the system's AirPlay Receiver" : ''
+  // A distance of 100 also clears the ports of peers.
   const advice =
-    taken.port === dashboard?.port
+    port === options.dashboard?.port
       ? 'the dashboard needs it, so choose another with --dashboard-port'
-      : `each hub also takes the next port for its dashboard, so keep the --port of two hubs ${PORTS_APART} apart`
-  const reason = new Error(`the port is in use; ${advice}`, { cause: error.cause })
-  return new ListenError({ host: taken.address, port: taken.port }, reason)
+      : 'choose another with --port, and keep two hubs 100 apart, because each also takes the next port'
+  const reason = new Error(`the port is in use${owner}; ${advice}`, { cause: error.cause })
+  return new ListenError({ host, port }, reason)
 }
