@@ -81,7 +81,7 @@ test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/concl
   },
 )
 
-/** `npm run test:deployments` runs all rows. */
+/** Only `npm run test:deployments` runs these, because each downloads its package manager. */
 const MANAGERS = [
   { manager: 'pnpm@10.34.10', run: 'pnpm' },
   { manager: 'pnpm@10.34.10', run: 'pnpm', packageManager: 'pnpm@10.34.10' },
@@ -93,7 +93,7 @@ const MANAGERS = [
   { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn', packageManager: 'yarn@4.19.0' },
   { manager: 'bun@1.5.0', run: 'bun' },
   { manager: 'npm@10', run: 'npm' },
-].slice(0, process.env['CONCLAVE_ALL_DEPLOYMENTS'] ? undefined : 1)
+].slice(0, process.env['CONCLAVE_ALL_DEPLOYMENTS'] ? undefined : 0)
 
 describe('from the real tarball', () => {
   const packer = new Project()
