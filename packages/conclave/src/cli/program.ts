@@ -50,9 +50,8 @@ import { sentenceOf } from './terminal/report.ts'
 const HELP_GROUP = 'This command line:'
 
 const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
+  'Start here:': [queuesCommand, statusCommand, dashboardCommand, runCommand, hubCommand],
   'Run work:': [
-    hubCommand,
-    runCommand,
     callCommand,
     upCommand,
     joinCommand,
@@ -63,7 +62,6 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     protectCommand,
     secretCommand,
     jobsCommand,
-    queuesCommand,
     schedulesCommand,
     storeCommand,
     repairCommand,
@@ -71,7 +69,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     restoreCommand,
     downgradeCommand,
   ],
-  'Look at a cluster:': [statusCommand, nodesCommand, topCommand, dashboardCommand, tokensCommand],
+  'Look at a cluster:': [nodesCommand, topCommand, tokensCommand],
   'Coordinate any program:': [
     lockCommand,
     locksCommand,
