@@ -86,7 +86,11 @@ export class FencedFolder {
     // The folder must never exist without a subfolder, or two holders could create one each.
     const created = `${this.#path}.new`
     await unlessOvertaken(this.#disk.makeFolder(`${created}/0`))
-    await unlessOvertaken(this.#disk.rename(created, this.#path))
+    await unlessOvertaken(this.#disk.rename(created, this.#path)).catch(async (error: unknown) => {
+      // Windows reports EPERM if another holder has created the folder meanwhile.
+      if (codeOf(error) !== 'EPERM') throw error
+      await this.#disk.list(this.#path).catch(() => Promise.reject(error as Error))
+    })
     return undefined
   }
 
