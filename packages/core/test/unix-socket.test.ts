@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { TemporaryFolder, TestProcess } from '@conclave/testing'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { get } from 'node:http'
 import { Socket } from 'node:net'
 import { nodeClock } from '@conclave/core'

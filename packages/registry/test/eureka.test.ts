@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { FAILING, serving, web } from './serving.ts'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 // Each fact travels from every interface to every other. The Spring clients here read what their Java originals read.
 
 import { Resolver } from 'node:dns/promises'

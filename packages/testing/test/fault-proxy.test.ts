@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import type { Endpoint } from '@conclave/core'
 import { eventually, FaultProxy, leakGuard } from '@conclave/testing'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'

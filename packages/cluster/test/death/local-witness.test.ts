@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { identityOf } from '@conclave/core'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf, deferred, nodePlatform, type Disk } from '@conclave/core'

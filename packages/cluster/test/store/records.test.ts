@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { expect, test } from 'vitest'
 import { claimsAmong, hasRival, NO_CLAIMS, withConfirmed, withNextClaim } from '../../src/store/claims.ts'
 import { encodeObject } from '../../src/store/object-frame.ts'

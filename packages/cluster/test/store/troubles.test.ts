@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { deferred, nodePlatform, silentLogger, sleep } from '@conclave/core'
 import { seededRandom, SimulatedDisk, VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'

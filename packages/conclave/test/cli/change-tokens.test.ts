@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { chmodSync, existsSync, lstatSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readTokenFile } from '@conclave/core'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { createHash } from 'node:crypto'
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'

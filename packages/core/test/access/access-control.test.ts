@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { silentLogger, type Logger } from '@conclave/core'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { findZooKeeper as ofCore, UsageError } from '@conclave/core'
 import { findZooKeeper as ofServer } from '@conclave/server'
 import { temporaryFolder } from '@conclave/testing'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { readDataDir, readServerOptions } from '@conclave/server'
 import { temporaryFolder, testCertificates } from '@conclave/testing'
 import { readFile, writeFile } from 'node:fs/promises'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { temporaryFolder } from '@conclave/testing'
 import fc from 'fast-check'
 import { mkdirSync, writeFileSync } from 'node:fs'

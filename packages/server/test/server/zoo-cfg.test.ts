@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { RawSession, temporaryFolder } from '@conclave/testing'
 import { EmbeddedServer, readZooCfg } from '@conclave/server'
 import { readdir } from 'node:fs/promises'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { nodeDisk, nodeRandom } from '@conclave/core'
 import { SimulatedDisk, temporaryFolder } from '@conclave/testing'
 import { stat } from 'node:fs/promises'

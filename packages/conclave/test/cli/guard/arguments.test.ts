@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import type { Command } from 'commander'

@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import {
   chmodSync,
   chownSync,
@@ -17,7 +19,7 @@ import { canOthersWrite, checkOwnership } from '../../../src/servers/embedded/ow
 
 /** Only root can give files away, and everybody trusts root's files. */
 const isRoot = process.getuid?.() === 0
-const owner = isRoot ? 54_321 : process.getuid!()
+const owner = isRoot ? 54_321 : (process.getuid?.() ?? 0)
 const stranger = owner + 1
 
 let temporary: TemporaryFolder

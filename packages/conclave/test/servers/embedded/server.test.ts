@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'

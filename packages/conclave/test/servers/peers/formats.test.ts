@@ -1,3 +1,5 @@
+// @module-tag linux
+
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
