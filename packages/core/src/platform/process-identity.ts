@@ -72,6 +72,7 @@ interface ProcessState {
 
 /** Returns `undefined` if the system does not describe the process. */
 function readProcess(pid: number): ProcessState | undefined {
+  if (process.platform === 'win32') return undefined
   let stat: string
   try {
     stat = readFileSync(`/proc/${pid}/stat`, 'latin1')

@@ -45,14 +45,14 @@ const LOCAL_FILE_SYSTEMS: Readonly<Record<string, number>> = {
 export function siteOf(folder: string): Site {
   const stats = ifRevealed(() => statSync(folder, { bigint: true }))
   const type = ifRevealed(() => Number(BigInt.asUintN(32, statfsSync(folder, { bigint: true }).type)))
-  const pidNamespace = ifRevealed(() => readlinkSync('/proc/self/ns/pid'))
+  const pidNamespace = ifLinux(() => readlinkSync('/proc/self/ns/pid'))
   return {
     host: hostname(),
     system: process.platform,
-    boot: ifRevealed(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()),
+    boot: ifLinux(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()),
     machine: pidNamespace === HOST_PID_NAMESPACE ? ifRevealed(machineMark) : undefined,
     pidNamespace,
-    networkNamespace: ifRevealed(() => readlinkSync('/proc/self/ns/net')),
+    networkNamespace: ifLinux(() => readlinkSync('/proc/self/ns/net')),
     device: stats?.dev.toString(),
     inode: stats?.ino.toString(),
     isLocalDisk: process.platform === 'linux' && Object.values(LOCAL_FILE_SYSTEMS).includes(type ?? 0),
@@ -77,6 +77,11 @@ export function isSameFolder(a: Site, b: Site): boolean {
 function machineMark(): string | undefined {
   const id = readFileSync('/etc/machine-id', 'latin1').trim()
   return id === '' ? undefined : createHash('sha256').update(`conclave ${id} ${hostname()}`).digest('hex')
+}
+
+/** On Windows, `/proc` would be a folder of the current drive. */
+function ifLinux(read: () => string): string | undefined {
+  return process.platform === 'linux' ? ifRevealed(read) : undefined
 }
 
 export function ifRevealed<Fact>(read: () => Fact): Fact | undefined {
