@@ -191,7 +191,8 @@ test('each mistake ends the command with one line, which has no secret', async (
   expect(port.stderr).toMatch(/^conclave: .*the secret may be revoked\n$/m)
   expect(port.stderr).not.toContain(secret)
 
-  await scene.hub.close()
+  // A proxy that accepts and resets the connection would give one of two messages.
+  await Promise.all([scene.hub.close(), scene.proxy.close()])
   expect(await refusal(`${scene.url}&outage=1s`)).toMatch(/^1 conclave: no hub could be reached.*\n$/)
 })
 
@@ -205,4 +206,12 @@ test('the hub says once what a ZooKeeper client needs', async () => {
   handshake.writeInt32BE(45)
   for (let client = 0; client < 2; client++) await text(connect(scene.hub.endpoint).end(handshake))
   expect(hints()).toMatchObject([{ level: 'warn' }])
+})
+
+test('a client that is ahead of a restored hub hears that its session has expired', async () => {
+  await using scene = await hubScene()
+  await using port = await serving(scene.url)
+  await using raw = await RawSession.connect(port.endpoint, { sessionId: 7n, lastZxidSeen: 1_000_000n })
+  expect(raw.granted.timeoutMs).toBe(0)
+  await eventually(() => port.stderr.includes('the hub has older data than the client has seen'))
 })

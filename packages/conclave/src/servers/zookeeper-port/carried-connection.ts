@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { ConclaveError, messageOf, type Connection, type Logger } from '@conclave/core'
-import { Conversation } from './conversation.ts'
+import { Conversation, expiryFor } from './conversation.ts'
 
 /** Reading goes on until this size, to notice a client that gives up. Its old handshake would steal its own session. */
 const MAX_EARLY_BYTES = 16 * 1024
@@ -26,7 +26,7 @@ export class CarriedConnection {
   }
 
   /** Until this call, the client waits for the answer to its handshake. */
-  join(stream: Connection): void {
+  join(stream: Connection, latestZxid: () => Promise<bigint>): void {
     const socket = this.#socket
     this.#stream = stream
     stream.start({
@@ -38,11 +38,23 @@ export class CarriedConnection {
       onClose: error => {
         // Only the hub's refusals are news. The process reports an outage once, and not for each client.
         if (error instanceof ConclaveError) this.#warn(error)
-        socket.destroySoon()
+        void this.#endLostSession(latestZxid).finally(() => socket.destroySoon())
       },
     })
     socket.resume()
     this.#send(stream, Buffer.concat(this.#early.splice(0)))
+  }
+
+  /** A server drops a client that has seen a later zxid, and kazoo would try for ever. After a restore, no server will ever take it. */
+  async #endLostSession(latestZxid: () => Promise<bigint>): Promise<void> {
+    const handshake = this.#conversation.unansweredHandshake
+    if (handshake === undefined || handshake.lastZxidSeen === 0n || this.#socket.destroyed) return
+    if (handshake.lastZxidSeen <= (await latestZxid().catch(() => handshake.lastZxidSeen))) return
+    this.#logger.log(
+      'warn',
+      'the session of a ZooKeeper client ends, because the hub has older data than the client has seen',
+    )
+    this.#socket.write(expiryFor(handshake))
   }
 
   #onRequests(bytes: Buffer): void {

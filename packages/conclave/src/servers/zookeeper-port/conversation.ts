@@ -1,4 +1,6 @@
 import {
+  ConnectRequest,
+  ConnectResponse,
   ErrorCode,
   FrameDecoder,
   getData,
@@ -21,12 +23,17 @@ export class Conversation {
   /** What has arrived of a four-letter word. Absent for a session. */
   #word: Buffer | undefined
   #isNew = true
-  #hasAsked = false
+  #handshake: ConnectRequest | undefined
   #isGreeted = false
 
   /** Whether the client has sent a whole four-letter word instead of a handshake. */
   get isWord(): boolean {
     return this.#word?.length === WORD_BYTES
+  }
+
+  /** The client's handshake, until the hub answers it. */
+  get unansweredHandshake(): ConnectRequest | undefined {
+    return this.#isGreeted ? undefined : this.#handshake
   }
 
   /** Returns the bytes for the hub. Throws `ProtocolError`. */
@@ -47,12 +54,12 @@ export class Conversation {
   }
 
   #onRequest(frame: Buffer): Buffer {
-    if (this.#hasAsked) {
+    if (this.#handshake !== undefined) {
       const reader = new JuteReader(frame, 4, frame.length)
       const xid = reader.int32()
       if (reader.int32() === OpCode.getData && reader.string() === CONFIG_PATH) this.#configXids.add(xid)
     }
-    this.#hasAsked = true
+    this.#handshake ??= ConnectRequest.read(new JuteReader(frame, 4, frame.length))
     return frame
   }
 
@@ -61,6 +68,21 @@ export class Conversation {
     this.#isGreeted = true
     return isConfig ? withoutClientAddresses(frame) : frame
   }
+}
+
+/** The reply that tells a client that its session has expired. */
+export function expiryFor({ readOnly }: ConnectRequest): Buffer {
+  const writer = new JuteWriter()
+  writer.int32(0)
+  ConnectResponse.write(writer, {
+    protocolVersion: 0,
+    timeoutMs: 0,
+    sessionId: 0n,
+    password: Buffer.alloc(16),
+    readOnly: readOnly && false,
+  })
+  writer.patchInt32(0, writer.length - 4)
+  return writer.detach()
 }
 
 /** Curator replaces its connect string with the client addresses of the configuration, and would never return to this port. */

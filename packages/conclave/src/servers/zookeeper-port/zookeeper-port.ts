@@ -22,6 +22,8 @@ import { CarriedConnection } from './carried-connection.ts'
 const MAX_CONNECTIONS = 1_000
 /** Most clients give up sooner, and connect again. */
 const MAX_WAIT_MS = 30_000
+/** A refused client waits this long for the reason. */
+const MAX_SYNC_MS = 2_000
 
 /** `owner` is the user of this process, and root. */
 export type PortTrust = 'owner' | 'everybody'
@@ -127,8 +129,13 @@ export class ZooKeeperPort implements AsyncDisposable {
     if (this.#zk.state !== 'connected') return
     for (const [connection, timer] of this.#waiting) {
       timer.cancel()
-      connection.join(hubOf(this.#zk)!.open('zookeeper'))
+      connection.join(hubOf(this.#zk)!.open('zookeeper'), () => this.#latestZxid())
     }
     this.#waiting.clear()
+  }
+
+  async #latestZxid(): Promise<bigint> {
+    await this.#zk.sync('/', { signal: AbortSignal.timeout(MAX_SYNC_MS) })
+    return this.#zk.lastZxid
   }
 }
