@@ -1,5 +1,5 @@
 // @module-tag slow
-import { readdirSync, readFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, InMemoryServer } from '@conclave/testing'
 import { checkBackup, connectCluster } from 'conclave'
@@ -110,6 +110,37 @@ test('backups - a spare hub that is older and busier gets the znodes, and repeat
     { path: '/locks' },
   ])
   await expectData(spare.url, remembered)
+})
+
+test('backups - an older copy of the disk that has caught up counts as other servers', async () => {
+  await using scene = await hubScene()
+  const operator = await scene.hub.addSecret({ name: 'operator', scope: 'operate' })
+  const [file, copy] = [join(scene.folder, 'backup'), join(scene.folder, 'copy')]
+  await scene.hub.close()
+  cpSync(join(scene.folder, 'data'), copy, { recursive: true })
+  await scene.start()
+  await storeData(scene.url)
+  await scene.hub.service.backup(file)
+  const remembered = await goOn(scene.url)
+  await scene.hub.close()
+
+  await scene.start({ dataDir: copy })
+  const cluster = await scene.connect({ connect: operator })
+  await cluster.zk.create('/busy')
+  await Promise.all(Array.from({ length: 1_000 }, () => cluster.zk.setData('/busy', null)))
+  await cluster.zk.create('/shared', null, { mode: 'ephemeral' })
+  expect((await cluster.restore(file, { force: true })).restoredZnodes).toMatchObject({
+    blockedLocks: ['/locks/cart.ttl-lock'],
+    occupiedPaths: ['/shared'],
+  })
+  // The lock was blocked before the other znodes came.
+  const [holder, later] = await Promise.all(
+    ['/locks/cart.ttl-lock/holder', '/app'].map(path => cluster.zk.exists(path)),
+  )
+  expect(holder!.czxid).toBeLessThan(later!.czxid)
+  await cluster.zk.delete('/shared')
+  await cluster.restore(file, { force: true })
+  await expectData(scene.url, remembered)
 })
 
 test("backups - Consul's store is whole while it changes, and the file has the hub's key only once", async () => {

@@ -57,8 +57,8 @@ export interface Moment {
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
   readonly hubAccess?: string | undefined
-  /** These three are present if the file has the znodes of a hub's applications. `birth` tells the saved servers from others. */
-  readonly birth?: string | undefined
+  /** These three are present if the file has the znodes of a hub's applications. See `leaveMark`. */
+  readonly mark?: string | undefined
   readonly znodes?: number | undefined
   readonly hiddenZnodes?: readonly string[] | undefined
   /** Whether `auth` or `sasl` protected the cluster. */

@@ -48,6 +48,10 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
 
   /** Throws `UsageError` if the file cannot be created, or would replace anything but a backup. */
   static async create({ disk, random }: Platform, path: string): Promise<BackupWriter> {
+    if (path.startsWith('s3://'))
+      throw new UsageError(
+        `a backup goes to a file, and only a hub's --backups writes to S3: name a file instead of ${path}`,
+      )
     const unfinished = `${path}.${uuid(random).slice(0, 8)}.unfinished`
     try {
       if (!(await isReplaceable(disk, path)))

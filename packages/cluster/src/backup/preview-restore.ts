@@ -1,5 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
+import { ignoring } from '../znodes/ignoring.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
+import { decodeLastRestore } from '../znodes/restoring.ts'
 import type { RestoreOptions } from './restore.ts'
 import type { TreeDifference } from './trees/tree-plan.ts'
 
@@ -22,8 +24,12 @@ export async function previewRestore(
   const { findClusterData } = await import('./restore.ts')
   const { compareTrees } = await import('./trees/restore-trees.ts')
   await using backup = await BackupReader.open(zk.platform.disk, file, options.signal)
+  const layout = new ClusterLayout(cluster)
+  const root = await zk.getData(layout.root).catch(ignoring('NO_NODE'))
+  // What an interrupted restore has left is nobody's data.
+  const isRestoring = root !== undefined && decodeLastRestore(root.data, layout.root).isRestoring
   return {
-    clusterData: await findClusterData({ zk, layout: new ClusterLayout(cluster) }),
+    clusterData: isRestoring ? [] : await findClusterData({ zk, layout }),
     trees: (await compareTrees(zk, backup, options)).plans.map(({ difference }) => difference),
   }
 }

@@ -18,8 +18,8 @@ import { restoreValues } from './large-values.ts'
 import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
-import { restoreTrees, type RestoredTrees } from './trees/restore-trees.ts'
-import { readBirth } from './trees/save-trees.ts'
+import { hasMark } from './trees/backup-marks.ts'
+import { blockLocksFirst, restoreTrees, type RestoredTrees } from './trees/restore-trees.ts'
 import { commandOptions } from '../tasks/command-options.ts'
 
 /** The options of `cluster.restore`. */
@@ -91,6 +91,8 @@ export async function restore(
   const floor = Math.max(savedFloor, numberAt(serverTimeMs))
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
   const lockTokens = await ask(() => keepLockTokensRising(source, backup.moment, signal))
+  if (lockTokens !== undefined && options.superuser !== undefined)
+    await blockLocksFirst(options.superuser, backup, signal)
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
   await objects?.adopt(rewrite)
   if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
@@ -135,14 +137,14 @@ export async function restore(
 /** On the servers of the backup, the tokens stay plain zxids, which programs with other clients can compute. */
 async function keepLockTokensRising(
   { zk, layout }: StoreSource,
-  { takenAtMs, birth, lockToken = '0' }: Moment,
+  { takenAtMs, mark, lockToken = '0' }: Moment,
   signal: AbortSignal | undefined,
 ): Promise<RestoreInfo['lockTokens']> {
   const above = BigInt(lockToken)
   // The restore has just written the root.
   const { stat } = await zk.getData(layout.root)
   // A spare hub can be older than the backup and ahead of it, and still be behind the lost hub.
-  const areSame = birth === undefined ? await hasZnodesFrom(zk, takenAtMs) : birth === (await readBirth(zk))
+  const areSame = await (mark === undefined ? hasZnodesFrom(zk, takenAtMs) : hasMark(zk, mark))
   if (areSame && (await fencingTokenOf(zk, '/', stat.mzxid)) >= above) return undefined
   try {
     await raiseFencingTokens(zk, { above, signal })

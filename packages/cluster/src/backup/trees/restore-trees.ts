@@ -8,12 +8,12 @@ import { inParallel } from '../../znodes/in-parallel.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import type { BackupReader } from '../backup-reader.ts'
 import type { ClusterRewrite } from '../cluster-rewrite.ts'
+import { hasMark } from './backup-marks.ts'
 import { restoreHistory } from './config-history.ts'
 import { consulStoreOf, restoreConsulStore } from './consul-store.ts'
 import { readTrees } from './read-trees.ts'
-import { readBirth } from './save-trees.ts'
 import { behindCounters, planTrees, type TreeDifference, type TreePlan } from './tree-plan.ts'
-import type { Trees, TreeSource, TreeZnode } from './tree-znode.ts'
+import { isWithin, type Trees, type TreeSource, type TreeZnode } from './tree-znode.ts'
 
 /** No repetition would help, and the cluster must not stay stopped because of one tree. */
 const REFUSALS: readonly unknown[] = [
@@ -31,6 +31,8 @@ export interface RestoredTrees {
   readonly blockedLocks: readonly string[]
   /** The parents whose sequential children will repeat numbers. */
   readonly lowCounters: readonly string[]
+  /** The saved znodes that are not restored, with their descendants, because an ephemeral znode has their path. */
+  readonly occupiedPaths: readonly string[]
 }
 
 /** Only reads. */
@@ -38,9 +40,13 @@ export async function compareTrees(
   zk: ZooKeeper,
   { trees, moment }: BackupReader,
   { replaceZnodes, signal }: Partial<Pick<TreeOptions, 'replaceZnodes' | 'signal'>>,
-): Promise<{ readonly plans: readonly TreePlan[]; readonly present: Trees }> {
+): Promise<{
+  readonly plans: readonly TreePlan[]
+  readonly present: Trees
+  readonly occupiedPaths: readonly string[]
+}> {
   const present = new Map<string, TreeZnode>()
-  if (trees.size === 0) return { plans: [], present }
+  if (trees.size === 0) return { plans: [], present, occupiedPaths: [] }
   const foreign = new Set(moment.hiddenZnodes?.filter(path => !trees.has(path)))
   for await (const found of readTrees(zk, signal))
     if (found.kind === 'persistent') present.set(found.path, found.znode)
@@ -48,9 +54,10 @@ export async function compareTrees(
     else if (found.kind === 'hidden' && trees.has(found.path))
       present.set(found.path, { ...trees.get(found.path)!, acl: [] })
     else if (found.kind !== 'gone') foreign.add(found.path)
-  const areSameServers = moment.birth === (await untilAnswered(zk, () => readBirth(zk), signal))
+  const areSameServers = await untilAnswered(zk, () => hasMark(zk, moment.mark), signal)
   const rules = { mayReplace: replaceZnodes === true, areSameServers }
-  return { plans: planTrees(trees, { znodes: present, foreign }, rules), present }
+  const occupiedPaths = [...foreign].filter(path => trees.has(path) && !isWithin(path, isTtlLock)).sort()
+  return { plans: planTrees(trees, { znodes: present, foreign }, rules), present, occupiedPaths }
 }
 
 export interface TreeOptions {
@@ -62,6 +69,35 @@ export interface TreeOptions {
   readonly signal: AbortSignal | undefined
 }
 
+/**
+ * Applications can take locks while a restore runs, and after its interruption. The ancestors of a lock come first, as they were saved, so
+ * that their trees count as unchanged. Their final access lists would stop any other user than a superuser.
+ */
+export async function blockLocksFirst(
+  superuser: ZooKeeper,
+  backup: BackupReader,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const source = readerOf(superuser, backup, signal)
+  const ancestors = new Set<string>()
+  for (const { path } of holdersIn(backup.trees))
+    for (let each = parentPath(parentPath(path)); each !== '/'; each = parentPath(each)) ancestors.add(each)
+  if (ancestors.size > 0) {
+    const znodes = [...backup.trees.values()].filter(({ path }) => ancestors.has(path))
+    await untilAnswered(superuser, () => importZnodes(source, znodes, ancestors), signal)
+  }
+  await blockLocks(source, backup.moment.takenAtMs)
+}
+
+type TreeReader = Omit<TreeSource, 'write'>
+
+function readerOf(zk: ZooKeeper, backup: BackupReader, signal: AbortSignal | undefined): TreeReader {
+  const saved = backup.trees
+  const dataOf = async (path: string): Promise<Buffer | null> =>
+    saved.get(path)!.digest === undefined ? null : backup.read(saved.get(path)!)
+  return { zk, saved, dataOf, signal }
+}
+
 export async function restoreTrees(
   zk: ZooKeeper,
   backup: BackupReader,
@@ -69,18 +105,16 @@ export async function restoreTrees(
 ): Promise<RestoredTrees> {
   const { rewrite, signal } = options
   const saved = backup.trees
-  const dataOf = async (path: string): Promise<Buffer | null> =>
-    saved.get(path)!.digest === undefined ? null : backup.read(saved.get(path)!)
   const write: TreeSource['write'] = async (...ops) => {
     const [, ...results] = await zk.multi([rewrite.fence, ...ops], { signal }).catch((error: unknown) => {
       throw error instanceof MultiError && error.index === 0 ? rewrite.takenOver() : error
     })
     return results
   }
-  const source: TreeSource = { zk, saved, dataOf, write, signal }
+  const source: TreeSource = { ...readerOf(zk, backup, signal), write }
   const trees: TreeDifference[] = []
   const lowCounters: string[] = []
-  const { plans, present } = await compareTrees(zk, backup, options)
+  const { plans, present, occupiedPaths } = await compareTrees(zk, backup, options)
   for (const plan of plans) {
     try {
       if (plan.difference.action !== 'kept')
@@ -91,12 +125,12 @@ export async function restoreTrees(
       trees.push({ ...plan.difference, refusal: messageOf(error) })
     }
   }
-  if (!options.areServersNew) return { trees, blockedLocks: [], lowCounters }
+  if (!options.areServersNew) return { trees, blockedLocks: [], lowCounters, occupiedPaths }
   // Even a tree that is kept must not repeat the numbers of its sequential znodes.
   const behind = behindCounters(saved, present)
   lowCounters.push(...(await untilAnswered(zk, () => importZnodes(source, behind, new Set()), signal)))
   const blockedLocks = await blockLocks(source, backup.moment.takenAtMs)
-  return { trees, blockedLocks, lowCounters: [...new Set(lowCounters)] }
+  return { trees, blockedLocks, lowCounters: [...new Set(lowCounters)], occupiedPaths }
 }
 
 /** Resolves to the parents whose counters stay too low. */
@@ -131,7 +165,7 @@ async function restoreTree(source: TreeSource, plan: TreePlan, nowMs: number): P
 
 /** Creates the missing znodes, and raises the counters of all. */
 async function importZnodes(
-  { zk, saved, dataOf, signal }: TreeSource,
+  { zk, saved, dataOf, signal }: TreeReader,
   znodes: readonly TreeZnode[],
   missing: ReadonlySet<string>,
 ): Promise<readonly string[]> {
@@ -150,11 +184,12 @@ async function importZnodes(
   return (await importTree(zk, '/', lines(), { existing: 'keep', signal })).lowCounters ?? []
 }
 
-async function blockLocks({ zk, saved, dataOf, signal }: TreeSource, takenAtMs: number): Promise<string[]> {
-  const holders = [...saved.values()].filter(
-    ({ path }) => path.endsWith('/holder') && isTtlLock(parentPath(path)),
-  )
-  const blocked = await inParallel(holders, async ({ path, acl, mtime }) => {
+function holdersIn(saved: Trees): TreeZnode[] {
+  return [...saved.values()].filter(({ path }) => path.endsWith('/holder') && isTtlLock(parentPath(path)))
+}
+
+async function blockLocks({ zk, saved, dataOf, signal }: TreeReader, takenAtMs: number): Promise<string[]> {
+  const blocked = await inParallel(holdersIn(saved), async ({ path, acl, mtime }) => {
     const lock = parentPath(path)
     const holder = { data: await dataOf(path), acl, ageMs: takenAtMs - mtime }
     const block = (): Promise<boolean | undefined> =>

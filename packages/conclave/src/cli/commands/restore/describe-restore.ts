@@ -33,7 +33,7 @@ function describeTree({ path, missing, changed, added, examples, action }: TreeD
 }
 
 /** Returns whether the servers have taken all writes. */
-export function reportZnodes({ trees, blockedLocks, lowCounters }: RestoredTrees): boolean {
+export function reportZnodes({ trees, blockedLocks, lowCounters, occupiedPaths }: RestoredTrees): boolean {
   const kept = trees
     .filter(({ action, missing, changed }) => action === 'kept' && missing + changed > 0)
     .map(({ path }) => path)
@@ -41,6 +41,8 @@ export function reportZnodes({ trees, blockedLocks, lowCounters }: RestoredTrees
     warn(
       `not restored, because of changes since the backup: ${listSome(kept)}; --replace-znodes overwrites the changes`,
     )
+  if (occupiedPaths.length > 0)
+    warn(`not restored, because ephemeral znodes have these paths: ${listSome(occupiedPaths)}`)
   if (lowCounters.length > 0) warn(`sequential znodes below ${listSome(lowCounters)} will repeat numbers`)
   if (blockedLocks.length > 0)
     say(

@@ -53,6 +53,9 @@ const Restore = Backup.extend({
       trees: Trees,
       blockedLocks: z.array(z.string()).describe('The locks that nobody can take for their time to live.'),
       lowCounters: z.array(z.string()).describe('The parents whose sequential children will repeat numbers.'),
+      occupiedPaths: z
+        .array(z.string())
+        .describe('The saved znodes in whose place an ephemeral znode stays.'),
     })
     .optional()
     .describe("Present after the restore of a hub's backup."),
