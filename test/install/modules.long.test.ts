@@ -71,7 +71,7 @@ test('install - a stack names the functions, and leads to readable lines', async
   })
   const stack = (await project.run([process.execPath, 'stack.js'])).join('\n')
   const [, url, line] = /at parseConnectString \((.*lib\/client.*):(\d+):\d+\)/.exec(stack)!
-  expect(readFileSync(new URL(url!), 'utf8').split('\n')[Number(line) - 1]).toMatch(/^ +\S.{0,200}$/)
+  expect(readFileSync(new URL(url!), 'utf8').split('\n')[Number(line) - 1]).toMatch(/^\t+\S.{0,200}$/)
 })
 
 test('install - a name has one value, whatever the entry point and the kind of import', async () => {
