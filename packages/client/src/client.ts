@@ -169,11 +169,6 @@ export class ZooKeeper extends Operations {
     return this.#session.sessionDeadlineMs
   }
 
-  /** The zxid in the last reply. @internal */
-  get lastZxid(): bigint {
-    return this.#session.pipeline.lastZxid
-  }
-
   /**
    * Keeps `sessionDeadlineMs` true on an ensemble, until the returned function is called. This costs about eight syncs and
    * eight writes per session timeout, however many callers there are. On a standalone server it costs one read per connection.

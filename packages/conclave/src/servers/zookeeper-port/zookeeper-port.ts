@@ -3,7 +3,7 @@
 // after a broken tunnel, and the hub expires the sessions of dead clients.
 
 import { createServer, type Socket } from 'node:net'
-import { hubOf, type ZooKeeper } from '@conclave/client'
+import { askServer, hubOf, type ZooKeeper } from '@conclave/client'
 import {
   limitLogger,
   listenWith,
@@ -136,6 +136,9 @@ export class ZooKeeperPort implements AsyncDisposable {
 
   async #latestZxid(): Promise<bigint> {
     await this.#zk.sync('/', { signal: AbortSignal.timeout(MAX_SYNC_MS) })
-    return this.#zk.lastZxid
+    const figures = await askServer(this.#zk.platform, this.#zk.endpoint!, 'srvr')
+    const [, zxid] = /^Zxid: (0x[\da-f]+)$/m.exec(figures) ?? []
+    if (zxid === undefined) throw new Error('the server names no zxid')
+    return BigInt(zxid)
   }
 }
