@@ -73,7 +73,7 @@ test(
     for (const sample of [problem(cut, 'leader'), problem(third, 'disk'), 'conclave_hubs_survive_loss 0'])
       await untilMetric(cut, sample)
 
-    // Neither follower reaches the leader, but the leader reaches both.
+    // Both followers lose their links to the leader. The leader can still connect to them, so it resigns.
     makeRoom()
     rule('del', leading, cut)
     rule('add', third, leading)
