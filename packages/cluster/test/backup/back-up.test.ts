@@ -1,6 +1,5 @@
 // @module-tag slow
 
-import '../support/pauses/virtual-zlib.ts'
 import { expect, test } from 'vitest'
 import { checkBackup } from '../../src/backup/check-backup.ts'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'

@@ -1,6 +1,5 @@
 // @module-tag slow
 
-import '../support/pauses/virtual-zlib.ts'
 import { expect, test } from 'vitest'
 import { DAY_MS, layout, refusalOf } from '../support/applications.ts'
 import { MEMORY_URL } from '../support/memory-store.ts'

@@ -1,7 +1,6 @@
 // @module-tag slow
 // Flows at their limits, and with large values, on whole nodes.
 
-import '../support/pauses/virtual-zlib.ts'
 import { expect, test } from 'vitest'
 import { RetryLaterError } from '../../src/index.ts'
 import { DAY_MS, layout, refusalOf, withApplications } from '../support/applications.ts'

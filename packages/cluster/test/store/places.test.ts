@@ -1,7 +1,6 @@
 // @module-tag slow
 // Where the objects of a cluster are, as an operator moves, copies and loses them.
 
-import '../support/pauses/virtual-zlib.ts'
 import { expect, test } from 'vitest'
 import { findDamage } from '../../src/repair/find-damage.ts'
 import { repairCluster } from '../../src/repair/repair-cluster.ts'

@@ -1,4 +1,5 @@
 import { onNextTurn, type Clock } from '@conclave/core'
+import { inlineZlib } from '../inline-zlib.ts'
 
 /**
  * Virtual time for a world without real I/O. `VirtualClock` waits twenty turns of the event loop after each timer. This clock
@@ -24,8 +25,9 @@ export class EagerClock implements Clock {
   }
 
   /** Fires timers until the promise settles, or until this much time has passed. */
-  passing<T>(promise: Promise<T>, maxMs: number): Promise<T> {
-    return new Promise((resolve, reject) => {
+  async passing<T>(promise: Promise<T>, maxMs: number): Promise<T> {
+    using _zlib = inlineZlib()
+    return await new Promise((resolve, reject) => {
       let isOver = false
       const limit = this.setTimer(maxMs, () => ((isOver = true), reject(new Error('a call does not return'))))
       void promise.finally(() => ((isOver = true), limit.cancel())).then(resolve, reject)

@@ -4,6 +4,7 @@ import type { Leader } from '../../../src/node/leader.ts'
 import type { FoldLimits } from '../../../src/queues/machine/queue-machine.ts'
 import { ensureCluster } from '../../../src/znodes/access.ts'
 import { ClusterLayout } from '../../../src/znodes/layout.ts'
+import { inlineZlib } from '../inline-zlib.ts'
 import { MemoryStore } from '../memory-store.ts'
 import { Auditor } from './auditor.ts'
 import { FLOW_ATTEMPTS, type Plan } from './flow-plan.ts'
@@ -46,6 +47,7 @@ export class QueueWorld implements AsyncDisposable {
   /** The same for the other nodes, whose tasks submit jobs. */
   onWorkerWrite: (worker: SimulatedNode) => 'pass' | 'cut' = () => 'pass'
   onProducerWrite: () => 'pass' | 'cut' = () => 'pass'
+  readonly #zlib = inlineZlib()
   #nodeCount = 0
   #isClosed = false
 
@@ -147,6 +149,6 @@ export class QueueWorld implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     for (const node of this.nodes) node.kill()
-    await this.simulated.close()
+    await this.simulated.close().finally(this.#zlib[Symbol.dispose])
   }
 }
