@@ -5,29 +5,26 @@ import { randomBytes } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { CLUSTERS_PATH } from '../../znodes/layout.ts'
+import { within } from '../../znodes/within.ts'
 
-/** Servers that have forgotten a mark count as other servers, which is safe. A nearly full hub takes writes of this size. */
+/** The servers keep this many marks, so that a nearly full hub still takes the write. Without its mark, a backup treats them as new, which is safe. */
 const MAX_MARKS = 200
 const TIMEOUT_MS = 5_000
 
 /** Resolves to the mark, also if the servers have not taken it. */
 export async function leaveMark(zk: ZooKeeper): Promise<string> {
   const mark = randomBytes(6).toString('base64url')
-  const waiting = new AbortController()
-  const timer = zk.platform.clock.setTimer(TIMEOUT_MS, () => waiting.abort())
-  const { signal } = waiting
-  const append = async (): Promise<void> => {
+  const append = async (signal: AbortSignal): Promise<void> => {
     const { data, stat } = await zk.getData(CLUSTERS_PATH, { signal })
     const marks = [...marksIn(data), mark].slice(-MAX_MARKS)
     await zk
       .setData(CLUSTERS_PATH, marks.join(' '), { expectedVersion: stat.version, signal })
       .catch((error: unknown) => {
-        if (codeOf(error) === 'BAD_VERSION') return append()
+        if (codeOf(error) === 'BAD_VERSION') return append(signal)
         throw error
       })
   }
-  await append().catch(() => {})
-  timer.cancel()
+  await within(zk.platform.clock, 'the mark', { timeoutMs: TIMEOUT_MS }, append).catch(() => {})
   return mark
 }
 
