@@ -70,8 +70,8 @@ export interface TreeOptions {
 }
 
 /**
- * Applications can take locks while a restore runs, and after its interruption. The ancestors of a lock come first, as they were saved, so
- * that their trees count as unchanged. Their final access lists would stop any other user than a superuser.
+ * Blocks the saved locks before the rest of a restore, because applications can take locks while it runs. It first creates their ancestors
+ * as they were saved, so that those trees count as unchanged. That needs a superuser, because the saved access lists apply at once.
  */
 export async function blockLocksFirst(
   superuser: ZooKeeper,

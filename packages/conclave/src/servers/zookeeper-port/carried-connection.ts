@@ -45,7 +45,7 @@ export class CarriedConnection {
     this.#send(stream, Buffer.concat(this.#early.splice(0)))
   }
 
-  /** A server drops a client that has seen a later zxid, and kazoo would try for ever. After a restore, no server will ever take it. */
+  /** Tells a client that its session has expired if it has seen a later zxid than the hub, as after a restore. Otherwise kazoo tries for ever. */
   async #endLostSession(latestZxid: () => Promise<bigint>): Promise<void> {
     const handshake = this.#conversation.unansweredHandshake
     if (handshake === undefined || handshake.lastZxidSeen === 0n || this.#socket.destroyed) return
