@@ -85,6 +85,18 @@ test("company network - npm's settings suffice", async () => {
   expect(await conclave('ensemble install', {})).toMatchObject(SUCCESS)
 })
 
+test('company network - without Maven and a mirror, the error names both', async () => {
+  expect(await conclave('ensemble install', { MVNW_REPOURL: '' })).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/set MVNW_REPOURL[^]*Maven is missing/),
+  })
+})
+
+test('company network - without a mirror, Maven fetches the jars', async () => {
+  write('bin/mvn', `#!/bin/sh\n/bin/cp -r '${currentZooKeeper}/lib' .`)
+  expect(await conclave('ensemble install', { MVNW_REPOURL: '' })).toMatchObject(SUCCESS)
+})
+
 test.for([
   ['https://elsewhere.example', proxyUrl, 'the certificate of elsewhere.example is not trusted'],
   [

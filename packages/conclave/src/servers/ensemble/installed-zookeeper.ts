@@ -30,7 +30,7 @@ export function installedZooKeeper(env: NodeJS.ProcessEnv = process.env): ZooKee
   const advice =
     chosenHome(env) === undefined
       ? "run 'sudo apt-get install default-jre-headless maven && conclave ensemble install'; on other systems, " +
-        "install Java 11 or newer, and run 'conclave ensemble install'"
+        "install Java 11 or newer and Maven, and run 'conclave ensemble install'"
       : "run 'sudo apt-get install default-jre-headless'; on other systems, install Java 11 or newer"
   throw new ConclaveError(`Apache ZooKeeper or Java is missing: on Debian and Ubuntu, ${advice}`, {
     code: 'NO_ZOOKEEPER',

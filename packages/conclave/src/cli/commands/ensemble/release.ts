@@ -18,10 +18,7 @@ interface ReleaseOptions {
 
 function releaseCommand(name: string): Command {
   return new Command(name)
-    .option(
-      '--from <archive>',
-      `the file or URL of ${RELEASE_ARCHIVE} (default: fetch the jars of Maven Central)`,
-    )
+    .option('--from <archive>', `the file or URL of ${RELEASE_ARCHIVE} (default: Maven fetches the jars)`)
     .option(
       '--sha512 <checksum>',
       "the checksum of that archive (default: from the '.sha512' file beside it)",

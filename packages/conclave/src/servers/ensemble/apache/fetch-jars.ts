@@ -17,7 +17,6 @@ import {
 } from './pinned.ts'
 import { installationError, isOnPath, runTool } from './run-tool.ts'
 
-const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2'
 /** Maven's wrapper reads the same variable. */
 const MIRROR_VARIABLE = 'MVNW_REPOURL'
 
@@ -45,10 +44,12 @@ export async function fetchJars(folder: string, { signal, tell }: Caller): Promi
     problem = await problemOf(source, folder, signal)
     if (problem === undefined) return
   }
+  if (!process.env[MIRROR_VARIABLE])
+    tell(`Without Maven, or behind a proxy, set ${MIRROR_VARIABLE} to the URL of Maven Central or a mirror.`)
   tell(
     `Without a network, get Apache's archive and its checksum, and run: conclave ensemble install --from ${RELEASE_ARCHIVE}`,
   )
-  throw installationError(problem!)
+  throw installationError(problem ?? "Maven is missing: run 'sudo apt-get install maven'")
 }
 
 async function problemOf(source: Source, folder: string, signal: AbortSignal): Promise<string | undefined> {
@@ -67,9 +68,10 @@ async function problemOf(source: Source, folder: string, signal: AbortSignal): P
 
 /** Maven knows the user's mirrors. But it ignores npm's proxy, and would wait in vain for a direct connection. */
 function sourcesOf(env: NodeJS.ProcessEnv): readonly Source[] {
-  const url = (env[MIRROR_VARIABLE] || MAVEN_CENTRAL).replace(/\/+$/, '')
+  if (!env[MIRROR_VARIABLE]) return isOnPath('mvn', env) ? [MAVEN] : []
+  const url = env[MIRROR_VARIABLE].replace(/\/+$/, '')
   if (!isUrl(url) || !URL.canParse(url))
-    throw new UsageError(`${MIRROR_VARIABLE} must be a URL such as ${MAVEN_CENTRAL}`)
+    throw new UsageError(`${MIRROR_VARIABLE} must be a URL such as https://mirror.example.com/maven2`)
   if (!isOnPath('mvn', env)) return [repositoryAt(url)]
   return hasProxy(new URL(url), env) ? [repositoryAt(url), MAVEN] : [MAVEN, repositoryAt(url)]
 }
