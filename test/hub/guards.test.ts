@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { changeAccess, revokeSecret } from '@conclave/hub'
 import { eventually, freePort, temporaryFolder } from '@conclave/testing'
+import { startAgent } from 'conclave'
 import { expect, test } from 'vitest'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
@@ -128,4 +129,33 @@ test('hub - invented agents do not take the last copy of a real agent', async ()
   await eventually(async () => '2' in (await plan()))
   const { 0: a, 1: b, 2: c } = await plan()
   expect([a + b + c, await copies()]).toEqual([1, 1])
+
+  const real = (await operator.status()).agents.find(({ pid }) => pid !== 1)!
+  const path = `/conclave/default/agents/${real.agentId}`
+  const writes = [
+    () => zk.delete(path),
+    () => zk.setData(path, record),
+    () => zk.multi([{ op: 'delete', path }]),
+  ]
+  for (const write of writes) {
+    await Promise.all([zk.exists('/conclave/default/agents/0'), zk.exists(path)])
+    await expect(write()).rejects.toMatchObject({ code: 'BAD_VERSION' })
+  }
+  await zk.delete('/conclave/default/agents/0')
+  await operator.zk.delete('/conclave/default/agents/1')
+})
+
+test('hub - an agent with a fixed id waits for its earlier session, and says so', async () => {
+  await using scene = await hubScene()
+  const [earlier, { zk }] = [await scene.connect(), await scene.connect()]
+  const path = '/conclave/default/agents/web'
+  await earlier.zk.create(path, null, { mode: 'ephemeral' })
+  const messages: string[] = []
+  const logger = { log: (_, message) => void messages.push(message) }
+  const starting = startAgent({ connect: scene.url, agentId: 'web', nodes: 0, command: ['true'], logger })
+  await eventually(() => messages.includes('another session has the id of this agent'))
+  expect((await zk.exists(path))!.ephemeralOwner).toBe(earlier.zk.session.sessionId)
+  await earlier.close()
+  await using _ = await starting
+  expect(JSON.parse(String((await zk.getData(path)).data)).pid).toBe(process.pid)
 })

@@ -131,7 +131,7 @@ export class Agent {
       throw new ClosedError('the agent')
     }
     this.#zk = zk
-    await this.#register(zk)
+    await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options)) await orAborted(this.#followFleet(zk), signal)
     else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
     serveRestarts(zk, this.#layout, {
@@ -151,10 +151,13 @@ export class Agent {
       void (hubOf(zk) ?? (await ensureCluster(zk, this.#layout)))
     // No node would report wrong credentials.
     if (isCommand(this.#options)) await ensureParent()
-    this.#registration = new PersistentNode(zk, `${this.#layout.agents}/${this.id}`, {
-      data: this.#record(),
-      ensureParent,
-    })
+    const path = `${this.#layout.agents}/${this.id}`
+    const mayWait = this.#options.agentId !== undefined && hubOf(zk) !== undefined
+    if (mayWait && (await zk.exists(path).catch(() => null)) !== null)
+      this.#logger.log('warn', 'another session has the id of this agent', {
+        advice: "without an operator's secret, the agent waits until that session ends",
+      })
+    this.#registration = new PersistentNode(zk, path, { data: this.#record(), ensureParent })
     this.#registration.on('refused', warn)
     await this.#registration.start().catch(isCommand(this.#options) ? undefined : warn)
   }

@@ -1,7 +1,8 @@
 import type { HubRefusal, TunnelStream } from '@conclave/client'
 import type { Connection, ConnectionHandler, Endpoint } from '@conclave/core'
-import { ErrorCode, FrameDecoder, JuteReader, SpecialXid } from '@conclave/protocol'
+import { ConnectResponse, ErrorCode, FrameDecoder, JuteReader, OpCode, SpecialXid } from '@conclave/protocol'
 import { refusalOf, REPLY_HEAD_BYTES, syncRequest } from './frames.ts'
+import { OwnZnodes } from './own-znodes.ts'
 import { actsOf, type PathAct } from './request-acts.ts'
 import { superuserRequest } from './superuser.ts'
 
@@ -13,6 +14,8 @@ const EVENT_PATH_AT = REPLY_HEAD_BYTES + 8
 export interface ZnodeGuard {
   readonly isOperator: boolean
   allows(act: PathAct): boolean
+  /** Whether only the session that has created this znode may write to it. */
+  needsOwner(path: string): boolean
   onAllowed(acts: readonly PathAct[]): void
 }
 
@@ -29,9 +32,11 @@ export class GuardedConnection implements Connection {
   readonly #guard: ZnodeGuard
   readonly #requests = new FrameDecoder()
   readonly #replies = new FrameDecoder(2 ** 31 - 1)
-  readonly #refusedXids = new Set<number>()
+  /** Error codes by xid. */
+  readonly #refusals = new Map<number, number>()
   #phase: 'new' | 'word' | 'handshake' | 'requests' = 'new'
-  #isGreeted = false
+  /** Absent until the server has named the session. */
+  #own: OwnZnodes | undefined
   /** The request that makes an operator the superuser, until its reply. */
   #promotion: Buffer | undefined
 
@@ -107,23 +112,35 @@ export class GuardedConnection implements Connection {
     }
     const reader = new JuteReader(frame, 4, frame.length)
     const xid = reader.int32()
-    const acts = actsOf(reader.int32(), reader)
-    if (acts?.every(act => this.#guard.allows(act)) ?? this.#guard.isOperator) {
-      this.#guard.onAllowed(acts ?? [])
-      return frame
-    }
-    this.#refusedXids.add(xid)
+    const opCode = reader.int32()
+    const acts = actsOf(opCode, reader)
+    if (!(acts?.every(act => this.#guard.allows(act)) ?? this.#guard.isOperator))
+      return this.#refuse(xid, ErrorCode.noAuth)
+    const owned = (acts ?? []).filter(([, path]) => this.#guard.needsOwner(path))
+    // After this error, the agents of all releases read the znode again, and wait for an earlier session to end.
+    if (owned.some(([act, path]) => act === 'write' && this.#own?.takeProof(path) !== true))
+      return this.#refuse(xid, ErrorCode.badVersion)
+    this.#guard.onAllowed(acts ?? [])
+    const [, path] = owned[0] ?? []
+    return opCode === OpCode.exists && path !== undefined ? (this.#own?.ask(frame, path) ?? frame) : frame
+  }
+
+  #refuse(xid: number, errorCode: number): Buffer {
+    this.#refusals.set(xid, errorCode)
     return syncRequest(xid)
   }
 
   #onReply(frame: Buffer): Buffer | undefined {
-    if (!this.#isGreeted) {
-      this.#isGreeted = true
+    if (this.#own === undefined) {
+      this.#own = new OwnZnodes(ConnectResponse.read(new JuteReader(frame, 4)).sessionId)
       return frame
     }
     const xid = frame.readInt32BE(4)
     if (xid === SpecialXid.auth && this.#promotion !== undefined) return (this.#promotion = undefined)
-    if (this.#refusedXids.delete(xid)) return refusalOf(frame, ErrorCode.noAuth)
+    const answer = this.#own.onReply(frame)
+    if (answer !== undefined) return answer
+    const errorCode = this.#refusals.get(xid)
+    if (this.#refusals.delete(xid)) return refusalOf(frame, errorCode!)
     // A client may give a request the xid of events.
     if (xid !== SpecialXid.notification || frame.length < 8 + EVENT_PATH_AT) return frame
     return this.#guard.allows(['read', frame.toString('utf8', 8 + EVENT_PATH_AT)]) ? frame : undefined

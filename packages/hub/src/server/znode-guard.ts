@@ -15,6 +15,7 @@ export function guardFor(grant: HubGrant, cluster: string, logger: Logger): Znod
   return {
     isOperator: grant.scope === 'operate',
     allows: ([act, path]) => mayUse(grant, cluster, act, path),
+    needsOwner: path => grant.scope !== 'operate' && path.startsWith(`/conclave/${cluster}/agents/`),
     onAllowed(acts) {
       const [, subject] = acts.find(isAudited) ?? []
       if (subject !== undefined) logAudit(logger, { by: grant.name, action: 'znode.write', subject })
