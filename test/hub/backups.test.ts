@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { eventually, InMemoryServer } from '@conclave/testing'
 import { checkBackup, connectCluster } from 'conclave'
 import { Permission } from 'conclave/client'
-import { Config, TtlLocks } from 'conclave/recipes'
+import { Config, Lock, TtlLocks } from 'conclave/recipes'
 import { expect, test } from 'vitest'
 import { conclave } from './support/command.ts'
 import { consulOn, expectData, goOn, storeData, takeTokens } from './support/lasting-data.ts'
@@ -141,6 +141,46 @@ test('backups - an older copy of the disk that has caught up counts as other ser
   await cluster.zk.delete('/shared')
   await cluster.restore(file, { force: true })
   await expectData(scene.url, remembered)
+})
+
+test('backups - a copy of the disk from after the backup repeats no token', async () => {
+  await using scene = await savedScene()
+  const copy = join(scene.folder, 'copy')
+  const take = async (): Promise<bigint> => {
+    await using cluster = await connectCluster({ connect: scene.url })
+    await using lease = await new Lock(cluster.zk, '/door').acquire()
+    return lease.fencingToken
+  }
+  await scene.hub.close()
+  cpSync(join(scene.folder, 'data'), copy, { recursive: true })
+  await scene.start()
+  const { zk } = await scene.connect()
+  await Promise.all(Array.from({ length: 1_000 }, () => zk.setData('/app', 'root')))
+  const last = await take()
+  await scene.hub.close()
+
+  await scene.start({ dataDir: copy })
+  expect(await scene.restore('--force')).toMatchObject({ code: 0 })
+  expect(await take()).toBeGreaterThan(last)
+})
+
+test('backups - a znode that is only named like a lock comes back', async () => {
+  await using scene = await hubScene()
+  const file = join(scene.folder, 'backup')
+  const znodes = {
+    '/a.ttl-lock': 'data',
+    '/b.ttl-lock': '',
+    '/b.ttl-lock/child': '',
+    '/b.ttl-lock/holder': 'x',
+  }
+  const { zk } = await scene.connect()
+  for (const [path, data] of Object.entries(znodes)) await zk.create(path, data)
+  await scene.hub.service.backup(file)
+  await scene.hub.close()
+  await scene.start({ dataDir: join(scene.folder, 'new'), restore: file })
+  const restored = (await scene.connect()).zk
+  for (const [path, data] of Object.entries(znodes))
+    expect(String((await restored.getData(path)).data)).toBe(data)
 })
 
 test("backups - Consul's store is whole while it changes, and the file has the hub's key only once", async () => {

@@ -50,8 +50,8 @@ export interface RestoreInfo extends BackupInfo {
   /** Whether the saved cluster was protected, and everybody can use the restored one. */
   readonly hasLostProtection: boolean
   /**
-   * Present if these servers are new, or behind the saved ones. The restore then raises the fencing tokens of all locks and
-   * elections on them, unless an access list has refused that.
+   * Present for a hub's backup, and if these servers are new or behind the saved ones. The restore then raises the fencing tokens
+   * of all locks and elections on them, unless an access list has refused that.
    */
   readonly lockTokens?: 'raised' | 'refused' | undefined
   /** Present if the file has the znodes of a hub's applications. */
@@ -90,8 +90,12 @@ export async function restore(
   )
   const floor = Math.max(savedFloor, numberAt(serverTimeMs))
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
-  const lockTokens = await ask(() => keepLockTokensRising(source, backup.moment, signal))
-  if (lockTokens !== undefined && options.superuser !== undefined)
+  const areServersNew = !(await ask(() => areSavedServers(source, backup.moment)))
+  // A copy of a hub's disk from after the backup passes for the saved servers, although the lost hub has given out later tokens.
+  // On other saved servers, the tokens stay plain zxids, which programs with other clients can compute.
+  const mustRaise = areServersNew || backup.moment.mark !== undefined
+  const lockTokens = mustRaise ? await ask(() => raiseLockTokens(zk, backup.moment, signal)) : undefined
+  if (areServersNew && options.superuser !== undefined)
     await blockLocksFirst(options.superuser, backup, signal)
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
   await objects?.adopt(rewrite)
@@ -114,7 +118,7 @@ export async function restore(
       ? undefined
       : await restoreTrees(options.superuser ?? zk, backup, {
           replaceZnodes: options.replaceZnodes,
-          areServersNew: lockTokens !== undefined,
+          areServersNew,
           rewrite,
           nowMs: Math.max(serverTimeMs, clock.wallMs()),
           signal,
@@ -134,20 +138,24 @@ export async function restore(
   }
 }
 
-/** On the servers of the backup, the tokens stay plain zxids, which programs with other clients can compute. */
-async function keepLockTokensRising(
+async function areSavedServers(
   { zk, layout }: StoreSource,
   { takenAtMs, mark, lockToken = '0' }: Moment,
-  signal: AbortSignal | undefined,
-): Promise<RestoreInfo['lockTokens']> {
-  const above = BigInt(lockToken)
+): Promise<boolean> {
   // The restore has just written the root.
   const { stat } = await zk.getData(layout.root)
   // A spare hub can be older than the backup and ahead of it, and still be behind the lost hub.
   const areSame = await (mark === undefined ? hasZnodesFrom(zk, takenAtMs) : hasMark(zk, mark))
-  if (areSame && (await fencingTokenOf(zk, '/', stat.mzxid)) >= above) return undefined
+  return areSame && (await fencingTokenOf(zk, '/', stat.mzxid)) >= BigInt(lockToken)
+}
+
+async function raiseLockTokens(
+  zk: ZooKeeper,
+  { lockToken = '0' }: Moment,
+  signal: AbortSignal | undefined,
+): Promise<RestoreInfo['lockTokens']> {
   try {
-    await raiseFencingTokens(zk, { above, signal })
+    await raiseFencingTokens(zk, { above: BigInt(lockToken), signal })
     return 'raised'
   } catch (error) {
     if (error instanceof NoAuthError) return 'refused'

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { importTree, MultiError, OPEN_ACL, type ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
-import { blockTtlLock, HISTORY_ROOT, isTtlLock } from '@conclave/recipes'
+import { blockTtlLock, HISTORY_ROOT } from '@conclave/recipes'
 import { ignoring } from '../../znodes/ignoring.ts'
 import { inParallel } from '../../znodes/in-parallel.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
@@ -13,7 +13,7 @@ import { restoreHistory } from './config-history.ts'
 import { consulStoreOf, restoreConsulStore } from './consul-store.ts'
 import { readTrees } from './read-trees.ts'
 import { behindCounters, planTrees, type TreeDifference, type TreePlan } from './tree-plan.ts'
-import { isWithin, type Trees, type TreeSource, type TreeZnode } from './tree-znode.ts'
+import { isWithin, ttlLocksIn, type Trees, type TreeSource, type TreeZnode } from './tree-znode.ts'
 
 /** No repetition would help, and the cluster must not stay stopped because of one tree. */
 const REFUSALS: readonly unknown[] = [
@@ -56,7 +56,10 @@ export async function compareTrees(
     else if (found.kind !== 'gone') foreign.add(found.path)
   const areSameServers = await untilAnswered(zk, () => hasMark(zk, moment.mark), signal)
   const rules = { mayReplace: replaceZnodes === true, areSameServers }
-  const occupiedPaths = [...foreign].filter(path => trees.has(path) && !isWithin(path, isTtlLock)).sort()
+  const locks = ttlLocksIn(trees)
+  const occupiedPaths = [...foreign]
+    .filter(path => trees.has(path) && !isWithin(path, each => locks.has(each)))
+    .sort()
   return { plans: planTrees(trees, { znodes: present, foreign }, rules), present, occupiedPaths }
 }
 
@@ -185,7 +188,7 @@ async function importZnodes(
 }
 
 function holdersIn(saved: Trees): TreeZnode[] {
-  return [...saved.values()].filter(({ path }) => path.endsWith('/holder') && isTtlLock(parentPath(path)))
+  return [...ttlLocksIn(saved)].flatMap(lock => saved.get(`${lock}/holder`) ?? [])
 }
 
 async function blockLocks({ zk, saved, dataOf, signal }: TreeReader, takenAtMs: number): Promise<string[]> {

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isInterimAcl } from '@conclave/client'
 import { parentPath } from '@conclave/protocol'
-import { HISTORY_ROOT, isTtlLock } from '@conclave/recipes'
+import { HISTORY_ROOT } from '@conclave/recipes'
 import { consulStoreOf, folderOf } from './consul-store.ts'
-import { groupBy, isWithin, treeOf, type Trees, type TreeZnode } from './tree-znode.ts'
+import { groupBy, isWithin, treeOf, ttlLocksIn, type Trees, type TreeZnode } from './tree-znode.ts'
 
 const MAX_EXAMPLES = 5
 
@@ -54,9 +54,11 @@ export interface TreePlan {
 
 /** Leaves out the trees that are equal, and those that the backup lacks. */
 export function planTrees(saved: Trees, present: PresentTrees, rules: PlanRules): TreePlan[] {
-  const isForeign = (path: string): boolean => present.foreign.has(path) || isTtlLock(path)
+  const [savedLocks, presentLocks] = [ttlLocksIn(saved), ttlLocksIn(present.znodes)]
+  const isLock = (path: string): boolean => (saved.has(path) ? savedLocks : presentLocks).has(path)
+  const isForeign = (path: string): boolean => present.foreign.has(path) || isLock(path)
   const pinned = new Set<string>()
-  for (const path of [...present.foreign, ...[...present.znodes.keys()].filter(isTtlLock)])
+  for (const path of [...present.foreign, ...[...present.znodes.keys()].filter(isLock)])
     for (let each = path; each !== '/'; each = parentPath(each)) pinned.add(each)
   const byTree = (trees: Trees): Map<string, TreeZnode[]> =>
     groupBy(
@@ -166,7 +168,9 @@ function isSame(a: TreeZnode, b: TreeZnode): boolean {
 
 /** Returns the znodes on both sides whose counters are behind the backup. */
 export function behindCounters(saved: Trees, present: Trees): TreeZnode[] {
+  const locks = ttlLocksIn(saved)
   return [...saved.values()].filter(
-    ({ path, counter }) => counter > (present.get(path)?.counter ?? Infinity) && !isWithin(path, isTtlLock),
+    ({ path, counter }) =>
+      counter > (present.get(path)?.counter ?? Infinity) && !isWithin(path, each => locks.has(each)),
   )
 }

@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto'
 import type { MultiResult, TransactionOp, ZooKeeper } from '@conclave/client'
 import { isCount, isRecord } from '@conclave/core'
-import { pathProblem, type Acl } from '@conclave/protocol'
-import { HISTORY_ROOT } from '@conclave/recipes'
+import { parentPath, pathProblem, type Acl } from '@conclave/protocol'
+import { HISTORY_ROOT, isTtlLock } from '@conclave/recipes'
 import { CLUSTERS_PATH, HUB_ACCESS_PATH } from '../../znodes/layout.ts'
 
 const RESERVED = [CLUSTERS_PATH, HUB_ACCESS_PATH, '/zookeeper']
@@ -57,6 +57,16 @@ export function treeOf(path: string): string {
 /** Whether the path belongs to the clusters, the hub or the servers. */
 export function isReserved(path: string): boolean {
   return RESERVED.includes(`/${path.split('/')[1]}`)
+}
+
+/** The paths of the locks with a time to live. A znode with such a name is no lock if it has data, or a child besides the holder. */
+export function ttlLocksIn(trees: Trees): ReadonlySet<string> {
+  const locks = new Set<string>()
+  for (const { path, digest = '' } of trees.values()) {
+    if (isTtlLock(path) && digest === '') locks.add(path)
+    if (path !== '/' && !path.endsWith('/holder')) locks.delete(parentPath(path))
+  }
+  return locks
 }
 
 /** Whether the path or one of its ancestors passes the test. */
