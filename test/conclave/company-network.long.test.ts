@@ -85,6 +85,20 @@ test("company network - npm's settings suffice", async () => {
   expect(await conclave('ensemble install', {})).toMatchObject(SUCCESS)
 })
 
+test("company network - Maven names its mirror, and npm's settings reach it", async () => {
+  mkdirSync(join(folder.path, '.m2'))
+  const mirror = '<id>own</id><mirrorOf>*</mirrorOf><url>https://elsewhere.example/maven2/</url>'
+  write('.m2/settings.xml', `<settings><mirrors><mirror>${mirror}</mirror></mirrors></settings>`)
+  write('bin/mvn', `#!/bin/sh\nexport PATH='${process.env.PATH}'\nexec mvn --offline "$@"`)
+  write('.npmrc', `https-proxy=${proxyUrl()}\ncafile=${write('ca.pem', authority.cert)}`)
+  const end = await conclave('ensemble install', {
+    MVNW_REPOURL: '',
+    MAVEN_OPTS: `-Duser.home=${folder.path}`,
+  })
+  expect(end).toMatchObject(SUCCESS)
+  expect(end.stderr).toContain('from https://elsewhere.example/maven2')
+})
+
 test('company network - without Maven and a mirror, the error names both', async () => {
   expect(await conclave('ensemble install', { MVNW_REPOURL: '' })).toMatchObject({
     code: 1,

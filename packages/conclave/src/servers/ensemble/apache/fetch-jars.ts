@@ -3,7 +3,7 @@ import { join, posix } from 'node:path'
 import { messageOf, UsageError } from '@conclave/core'
 import type { Caller } from '../../caller.ts'
 import { readNpmSettings } from '../../download/npm-settings.ts'
-import { proxyFor } from '../../download/proxy.ts'
+import { proxyFor, proxyVariables } from '../../download/proxy.ts'
 import { findDamagedFile } from './checksums.ts'
 import { isUrl, load, shown } from './load.ts'
 import {
@@ -28,24 +28,24 @@ interface Source {
 
 const MAVEN: Source = {
   name: 'with Maven',
-  fetch(folder, signal) {
-    writeFileSync(join(folder, 'pom.xml'), mavenProject())
-    return runTool('mvn', MAVEN_ARGUMENTS, { cwd: folder, signal })
+  async fetch(folder, signal) {
+    await runTool('mvn', MAVEN_ARGUMENTS, { cwd: folder, signal })
   },
 }
 
 /** Puts the pinned jars into `lib` below `folder`, from the first source that has them. */
 export async function fetchJars(folder: string, { signal, tell }: Caller): Promise<void> {
   writeFileSync(join(folder, CHECKSUMS_FILE), pinnedChecksums())
+  writeFileSync(join(folder, 'pom.xml'), mavenProject())
   let problem: string | undefined
-  for (const source of sourcesOf(process.env)) {
+  for (const source of await sourcesOf(process.env, folder, signal)) {
     if (problem !== undefined) tell(problem)
     tell(`Fetching Apache ZooKeeper ${ZOOKEEPER_VERSION} ${source.name}.`)
     problem = await problemOf(source, folder, signal)
     if (problem === undefined) return
   }
   if (!process.env[MIRROR_VARIABLE])
-    tell(`Without Maven, or behind a proxy, set ${MIRROR_VARIABLE} to the URL of Maven Central or a mirror.`)
+    tell(`Without Maven, set ${MIRROR_VARIABLE} to the URL of Maven Central or a mirror.`)
   tell(
     `Without a network, get Apache's archive and its checksum, and run: conclave ensemble install --from ${RELEASE_ARCHIVE}`,
   )
@@ -67,13 +67,38 @@ async function problemOf(source: Source, folder: string, signal: AbortSignal): P
 }
 
 /** Maven knows the user's mirrors. But it ignores npm's proxy, and would wait in vain for a direct connection. */
-function sourcesOf(env: NodeJS.ProcessEnv): readonly Source[] {
-  if (!env[MIRROR_VARIABLE]) return isOnPath('mvn', env) ? [MAVEN] : []
+async function sourcesOf(
+  env: NodeJS.ProcessEnv,
+  folder: string,
+  signal: AbortSignal,
+): Promise<readonly Source[]> {
+  if (!env[MIRROR_VARIABLE]) {
+    if (!isOnPath('mvn', env)) return []
+    const known = hasAnyProxy(env) ? await repositoryOfMaven(folder, signal) : undefined
+    return known !== undefined && hasProxy(new URL(known), env) ? [repositoryAt(known), MAVEN] : [MAVEN]
+  }
   const url = env[MIRROR_VARIABLE].replace(/\/+$/, '')
   if (!isUrl(url) || !URL.canParse(url))
     throw new UsageError(`${MIRROR_VARIABLE} must be a URL such as https://mirror.example.com/maven2`)
   if (!isOnPath('mvn', env)) return [repositoryAt(url)]
   return hasProxy(new URL(url), env) ? [repositoryAt(url), MAVEN] : [MAVEN, repositoryAt(url)]
+}
+
+/** Maven's debug output names its first repository, with the user's mirrors applied. This run needs no network. */
+async function repositoryOfMaven(folder: string, signal: AbortSignal): Promise<string | undefined> {
+  const args = ['--batch-mode', '--offline', '--debug', 'validate']
+  const output = await runTool('mvn', args, { cwd: folder, signal }).catch(() => '')
+  signal.throwIfAborted()
+  const url = /Repositories \(dependencies\): \[\S+ \((https?:[^\s,]+?)\/?,/.exec(output)?.[1]
+  return url !== undefined && URL.canParse(url) ? url : undefined
+}
+
+function hasAnyProxy(env: NodeJS.ProcessEnv): boolean {
+  try {
+    return proxyVariables(readNpmSettings(env, process.cwd()), env)['http_proxy'] !== undefined
+  } catch {
+    return false
+  }
 }
 
 function hasProxy(url: URL, env: NodeJS.ProcessEnv): boolean {

@@ -13,12 +13,12 @@ export function installationError(reason: string): ConclaveError {
   return new ConclaveError(`cannot install Apache ZooKeeper: ${reason}`, { code: 'NO_ZOOKEEPER' })
 }
 
-/** Runs a program in a folder. If it fails, the error has the first line of its output. */
+/** Runs a program in a folder, and resolves to its output. If it fails, the error has the first line of that output. */
 export async function runTool(
   name: 'mvn' | 'tar',
   args: readonly string[],
   { cwd, signal }: { cwd: string; signal: AbortSignal },
-): Promise<void> {
+): Promise<string> {
   // On Windows, Maven is a batch file.
   const shell = process.platform === 'win32'
   const tool = spawn(name, args, { cwd, signal, shell, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -28,7 +28,7 @@ export async function runTool(
   }
   await once(tool, 'close').catch((error: Error) => (output = error.message))
   signal.throwIfAborted()
-  if (tool.exitCode === 0) return
+  if (tool.exitCode === 0) return output
   const lines = stripVTControlCharacters(output).trim().split('\n')
   throw new Error(`${name} has failed: ${lines.find(line => line.startsWith('[ERROR]')) ?? lines[0]}`)
 }
