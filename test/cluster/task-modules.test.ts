@@ -177,6 +177,11 @@ describe.concurrent('task modules', () => {
     ['mjs', (version: number) => [ESM(version, './helper.mjs'), `export const helper = ${version}`]],
     ['ts', (version: number) => [ESM(version, './helper.js'), `export const helper: number = ${version}`]],
     [
+      'ts',
+      (version: number) => [ESM(version, './helper.js'), `export const helper: number = ${version}`],
+      'commonjs',
+    ],
+    [
       'cjs',
       (version: number) => [
         `const { helper } = require('./helper.cjs'); exports.version = () => [${version}, helper]; exports.exit = () => process.exit(1)`,
@@ -184,10 +189,10 @@ describe.concurrent('task modules', () => {
       ],
     ],
   ] as const)(
-    '%s files that change - a new thread still runs the version of its node',
-    async ([ending, filesOf]) => {
+    '%s files that change - a new thread still runs the version of its node, case %#',
+    async ([ending, filesOf, type = 'module']) => {
       await using scene = await TaskCluster.start()
-      scene.write('package.json', '{ "type": "module" }')
+      scene.write('package.json', JSON.stringify({ type }))
       const write = (version: number): URL => {
         scene.write(`helper.${ending}`, filesOf(version)[1])
         return scene.write(`tasks.${ending}`, filesOf(version)[0])

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { once } from 'node:events'
-import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -98,11 +98,30 @@ test('hub - a worker and a node recover after their release is removed', async (
     import { UnrecoverableError } from 'conclave'
     export const crash = () => process.exit(1)
     export function refuse() { throw new UnrecoverableError('no way') }`
-  writeFileSync(join(release, 'tasks.mjs'), tasks)
+  const files = {
+    'tasks.mjs': tasks,
+    'typed.ts': `
+      import { UnrecoverableError } from 'conclave'
+      import { Answer } from './answer.js'
+      import { end } from './parts'
+      export function refuseTyped(): never { throw new UnrecoverableError(Answer.No + end) }`,
+    'answer.ts': "export enum Answer { No = 'no' }",
+    'parts/index.ts': "export { end } from '../end.cjs'",
+    'end.cjs': "exports.end = require('./parts/way')",
+    'parts/way.json': '" way"',
+    'common.cjs': `
+      const { UnrecoverableError } = require('conclave')
+      exports.refuseCommon = () => { throw new UnrecoverableError('no' + require('./end.cjs').end) }`,
+  }
+  mkdirSync(join(release, 'parts'))
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(release, name), text)
+  // The loader of TypeScript needs the package's dependencies.
+  symlinkSync(join(ROOT, 'node_modules'), join(release, 'node_modules/conclave/node_modules'))
   const code = `
     import { existsSync } from 'node:fs'
     import { connectCluster, joinCluster } from 'conclave'
-    await joinCluster({ tasks: new URL('file://${release}/tasks.mjs'), slots: 1, drainTimeoutMs: 0 })
+    const tasks = ['tasks.mjs', 'typed.ts', 'common.cjs'].map(name => new URL(name, 'file://${release}/'))
+    await joinCluster({ tasks, slots: 1, drainTimeoutMs: 0 })
     const block = (file, { attempt }) => {
       console.log('began')
       while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
@@ -112,14 +131,16 @@ test('hub - a worker and a node recover after their release is removed', async (
     console.log('ready')`
   await using worker = program(code, scene.url, release)
   await worker.line(line => line === 'ready' || undefined)
-  for (const name of ['node_modules', 'tasks.mjs']) rmSync(join(release, name), { recursive: true })
+  for (const name of ['node_modules', ...Object.keys(files)]) rmSync(join(release, name), { recursive: true })
 
   const cluster = await scene.connect()
   const [modules, queue] = [cluster.queue('modules'), cluster.queue('q')]
   await expect((await modules.add('crash', null, { attempts: 1, maxLosses: 0 })).result()).rejects.toThrow()
-  const refused = await modules.add('refuse', null, { attempts: 5 })
-  await expect(refused.result()).rejects.toThrow('no way')
-  expect((await refused.info()).history).toHaveLength(1)
+  for (const name of ['refuse', 'refuseTyped', 'refuseCommon']) {
+    const refused = await modules.add(name, null, { attempts: 5 })
+    await expect(refused.result()).rejects.toThrow('no way')
+    expect((await refused.info()).history).toHaveLength(1)
+  }
 
   const file = join(scene.folder, 'go')
   const blocked = await queue.add('block', file)

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import {
   ClosedError,
   deferred,
@@ -24,7 +25,14 @@ import { RunMachine, type RunLimits } from './run-machine.ts'
 import { SessionPermits, type NodeSession } from './session-permits.ts'
 import { StopNotices } from './stop-notices.ts'
 import type { StopTerms } from './stop-terms.ts'
-import { describeCode, type LoadedCode, type TaskCode } from './task-code.ts'
+import {
+  describeCode,
+  isTypeScript,
+  type LoadedCode,
+  whileInstalled,
+  type StandIns,
+  type TaskCode,
+} from './task-code.ts'
 import type { TaskModuleError } from './task-module-error.ts'
 import {
   ThreadHandle,
@@ -92,7 +100,7 @@ export class TaskRunner {
   readonly #closed = deferred<void>()
   #program: URL | undefined
   #code: TaskCode | undefined
-  #library: TaskCode | undefined
+  #standIns: StandIns | undefined
   #loadError: string | undefined
   #nextId = 1
   /** See `LeaderContact`. */
@@ -240,12 +248,17 @@ export class TaskRunner {
       return this.#onReport(thread, { type: 'loaded', tasks: [], code: new Map() })
     }
     const program = this.#findProgram()
-    // While the installation exists, a thread need not copy and compare its megabytes.
-    const library = program.protocol === 'file:' ? undefined : this.#library
+    const standIns =
+      this.#standIns && (program.protocol === 'file:' ? whileInstalled(this.#standIns) : this.#standIns)
+    // The loader of TypeScript has gone with the installation.
+    const isCompiled = standIns?.isRemoved === true && [...standIns.modules.keys()].some(isTypeScript)
     const data = {
       modules: modules.map(String),
-      imports,
-      code: library === undefined ? this.#code : new Map([...library, ...this.#code!]),
+      imports: isCompiled
+        ? imports.filter(url => !url.startsWith('file:') || existsSync(new URL(url)))
+        : imports,
+      code: this.#code,
+      standIns,
       workerId,
       isShared,
       valuesFolder: values.folder,
@@ -307,7 +320,7 @@ export class TaskRunner {
     switch (report.type) {
       case 'loaded':
         this.#code ??= report.code!
-        this.#library ??= report.library
+        this.#standIns ??= report.standIns
         this.#loadError = undefined
         if (report.code !== undefined) this.#loaded.resolve(describeCode(report.tasks, report.code))
         return this.step({ type: 'threadLoaded', thread })

@@ -6,7 +6,7 @@ import type { ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
 import type { JobAnswer, JobQuestion } from './job-questions.ts'
 import type { AttemptSpec, Lane, ThreadOutcome } from './run-events.ts'
 import type { StopTerms } from './stop-terms.ts'
-import type { TaskCode } from './task-code.ts'
+import type { StandIns, TaskCode } from './task-code.ts'
 
 /** The data that a task thread starts with. */
 export interface ThreadData {
@@ -16,6 +16,7 @@ export interface ThreadData {
   readonly imports: readonly string[]
   /** What the node's first thread has loaded. Absent for that thread. */
   readonly code: TaskCode | undefined
+  readonly standIns?: StandIns | undefined
   readonly workerId: string
   readonly isShared: boolean
   /** The memory of a `ThreadMemory`. */
@@ -123,12 +124,12 @@ export interface Printed {
 }
 
 export type ThreadMessage =
-  /** `tasks` are the full names of the functions. Only the first thread sends `code` and `library`. */
+  /** `tasks` are the full names of the functions. Only the first thread sends `code` and `standIns`. */
   | {
       readonly type: 'loaded'
       readonly tasks: readonly string[]
       readonly code: TaskCode | undefined
-      readonly library?: TaskCode | undefined
+      readonly standIns?: StandIns | undefined
     }
   /** `module` is the URL of the module that cannot be loaded. */
   | { readonly type: 'unloadable'; readonly module: string; readonly error: TaskError }

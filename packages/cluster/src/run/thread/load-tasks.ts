@@ -2,7 +2,8 @@ import { describeThrown } from '../../tasks/task-error.ts'
 import { isTaskNamed, taskModuleName, type TaskContext } from '../../tasks/task.ts'
 import { UnrecoverableError } from '../../tasks/unrecoverable-error.ts'
 import type { ThreadData, ThreadMessage } from '../thread-messages.ts'
-import { pinCode, recordCode } from './pinned-code.ts'
+import { pinCode } from './pinned-code.ts'
+import { recordCode } from './record-code.ts'
 
 export type AnyTask = (input: unknown, context: TaskContext) => unknown
 
@@ -22,18 +23,18 @@ export class LoadedTasks {
   readonly #found = new Map<string, AnyTask>()
 
   /** Imports the modules. Returns the message for the node. */
-  async load({ imports, modules, code }: ThreadData): Promise<ThreadMessage> {
+  async load({ imports, modules, code, standIns }: ThreadData): Promise<ThreadMessage> {
     let module = modules[0]!
     try {
-      const unpin = code && pinCode(code)
+      const unpin = code && (await pinCode(code, standIns))
       for (module of imports) await import(module)
-      const readCode = code === undefined ? recordCode(modules) : undefined
+      const readCode = code === undefined ? await recordCode(modules) : undefined
       for (module of modules) {
         for (const [name, task] of functionsOf(await import(module)))
           this.#tasks.push({ ...task, name: `${taskModuleName(new URL(module))}#${name}` })
       }
       unpin?.()
-      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...(await readCode?.()) }
+      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...readCode?.() }
     } catch (error) {
       return { type: 'unloadable', module, error: describeThrown(error) }
     }

@@ -1,82 +1,66 @@
+// Makes a thread load the code that the node's first thread has recorded, even if the files have changed or gone.
+
 import fs from 'node:fs'
 import nodeModule from 'node:module'
-import { sep } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
-import { Script } from 'node:vm'
-import type { TaskCode } from '../task-code.ts'
+import { dirname, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { isTypeScript, LIBRARY_MARK, type StandIns, type TaskCode } from '../task-code.ts'
 
-/** The name of a script that does nothing. All scripts with a higher id belong to the user. */
-const MARK = 'conclave:tasks-begin'
-
-/** Each entry point of an installation imports this module. See scripts/assemble.mjs. */
-const LIBRARY_MARK = '/lib/shipped-files.js'
-
-export interface RecordedCode {
-  readonly code: TaskCode
-  /** The modules of Conclave's installation, if the task modules import it. */
-  readonly library: TaskCode
-}
+/** What `require` and the loader of TypeScript append to a name. */
+const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.ts', '/index.tsx']
 
 /** Module hooks that serve the given texts in place of the files. Node.js reads CommonJS modules without hooks. */
 const HOOKS = `
-let texts
-const textOf = url => texts.get(url.replace(/[?#].*/, ''))
+let texts, standIns
+const plain = url => url.replace(/([?#]|%3Ftsx-).*/, '')
 function entryOf(specifier) {
   const topic = /^conclave(?:$|\\/(.+))/.exec(specifier)
-  const mark = [...texts.keys()].find(url => url.endsWith('${LIBRARY_MARK}'))
+  const mark = [...standIns.keys()].find(url => url.endsWith('${LIBRARY_MARK}'))
   return topic && mark ? new URL('entries/' + (topic[1] ?? 'index') + '.js', mark).href : ''
 }
-export const initialize = data => void (texts = data)
+export const initialize = data => void ({ texts, standIns } = data)
 export async function resolve(specifier, context, next) {
   try {
     return await next(specifier, context)
   } catch (error) {
-    const url = entryOf(specifier) || (URL.canParse(specifier, context.parentURL) ? new URL(specifier, context.parentURL).href : '')
-    if (textOf(url) === undefined) throw error
-    return { url, format: 'module', shortCircuit: true }
+    const name = entryOf(specifier) || (URL.canParse(specifier, context.parentURL) ? new URL(specifier, context.parentURL).href : '')
+    const names = [name, name.replace(/js(x?)$/, 'ts$1'), ...${JSON.stringify(ENDINGS)}.map(ending => name + ending)]
+    const url = names.find(each => standIns.has(plain(each)) || texts.has(plain(each)))
+    if (url === undefined) throw error
+    return { url, format: url.endsWith('.json') ? 'json' : 'module', shortCircuit: true }
   }
 }
 export async function load(url, context, next) {
-  const source = textOf(url)
+  if (standIns.has(plain(url))) return { format: 'module', source: standIns.get(plain(url)), shortCircuit: true }
+  const source = texts.get(plain(url))
   if (source === undefined) return next(url, context)
   const { format } = await next(url, { ...context, source }).catch(() => ({ format: context.format ?? 'module' }))
   return format === 'commonjs' ? next(url, context) : { format, source, shortCircuit: true }
 }`
 
-/** Call this before the task modules load. The returned function reads the user's files that were loaded since. */
-export function recordCode(modules: readonly string[]): () => Promise<RecordedCode> {
-  const { cache } = nodeModule.createRequire(process.execPath)
-  const before = new Set(Object.keys(cache))
-  const mark = new Script('() => {}', { filename: MARK }).runInThisContext() as () => void
-  return async () => {
-    const scripts = await loadedScripts(mark)
-    const imported = [...scripts.afterMark, ...Object.keys(cache).filter(path => !before.has(path))]
-    const own = imported.map(pathOf).filter(path => !path.includes(`${sep}node_modules${sep}`))
-    const folder = scripts.all.find(url => url.endsWith(LIBRARY_MARK))?.replace(/[^/]*$/, '')
-    const library = scripts.all.filter(url => folder !== undefined && url.startsWith(folder))
-    return { code: readAll([...modules, ...own]), library: readAll(library) }
-  }
+/** The members of `node:module` through which each `require` passes. */
+interface CommonJsLoader {
+  _load(request: string, ...rest: unknown[]): unknown
+  _resolveFilename(
+    request: string,
+    parent: { filename?: string | null } | undefined,
+    ...rest: unknown[]
+  ): string
 }
 
-function readAll(names: readonly string[]): TaskCode {
-  const code = new Map<string, string>()
-  for (const path of names.map(pathOf).filter(isText)) {
-    const real = fs.existsSync(path) ? fs.realpathSync(path) : undefined
-    if (real !== undefined) code.set(real, fs.readFileSync(real, 'utf8'))
-  }
-  return code
-}
-
-/**
- * Makes this thread load the node's code, even if the files have changed. Call it before any loader is registered. Call the
- * returned function when the modules are loaded.
- */
-export function pinCode(code: TaskCode): () => void {
+/** Call this before any loader is registered. Call the returned function when the modules are loaded. */
+export async function pinCode(code: TaskCode, standIns?: StandIns): Promise<() => void> {
   const changed = new Map([...code].filter(([path, text]) => currentText(path) !== text))
+  const isRemoved = standIns?.isRemoved === true
+  const isNeeded = (path: string): boolean =>
+    isRemoved ? isTypeScript(path) || !fs.existsSync(path) : changed.has(path)
+  const needed = new Map([...(standIns?.modules ?? [])].filter(([path]) => isNeeded(path)))
   // Hooks cost a thread of their own.
-  if (changed.size === 0) return () => {}
-  const data = new Map([...changed].map(([path, text]) => [pathToFileURL(path).href, text]))
+  if (changed.size + needed.size === 0) return () => {}
+  const data = { texts: byUrl(changed), standIns: byUrl(needed) }
   nodeModule.register(`data:text/javascript,${encodeURIComponent(HOOKS)}`, { data })
+  for (const [path, text] of standIns?.commonJs ?? []) changed.set(path, text)
+  if (isRemoved) await serveRequire(changed, needed)
   const { readFileSync } = fs
   const readPinned: typeof readFileSync = (path, options) => {
     const text = typeof path === 'string' ? changed.get(path) : undefined
@@ -90,32 +74,36 @@ export function pinCode(code: TaskCode): () => void {
   }
 }
 
-/** Only the inspector lists the ES modules that a thread has loaded. Without it, the code is the task modules alone. */
-async function loadedScripts(mark: () => void): Promise<{ all: string[]; afterMark: string[] }> {
-  const scripts: { readonly url: string; readonly scriptId: string }[] = []
-  try {
-    const session = new (await import('node:inspector')).Session()
-    session.connect()
-    session.on('Debugger.scriptParsed', ({ params }) => scripts.push(params))
-    session.post('Debugger.enable')
-    session.disconnect()
-  } catch {
-    return { all: [], afterMark: [] }
+/** Lets `require` find Conclave and the user's files after their removal. */
+async function serveRequire(files: TaskCode, standIns: TaskCode): Promise<void> {
+  const entries = new Map<string, unknown>()
+  for (const path of standIns.keys()) {
+    const topic = /\/lib\/entries\/([^/]+)\.js$/.exec(path.replaceAll(sep, '/'))?.[1]
+    if (topic !== undefined && !files.has(path))
+      entries.set(
+        topic === 'index' ? 'conclave' : `conclave/${topic}`,
+        await import(pathToFileURL(path).href),
+      )
   }
-  // The inspector lists only scripts that are still in use.
-  mark()
-  const first = Number(scripts.find(({ url }) => url === MARK)?.scriptId)
-  const files = scripts.filter(({ url }) => url.startsWith('file:'))
-  const afterMark = files.filter(({ scriptId }) => Number(scriptId) > first)
-  return { all: files.map(({ url }) => url), afterMark: afterMark.map(({ url }) => url) }
+  const loader = nodeModule as unknown as CommonJsLoader
+  const [load, resolveFilename] = [loader._load.bind(loader), loader._resolveFilename.bind(loader)]
+  loader._load = (request, ...rest) => entries.get(request) ?? load(request, ...rest)
+  loader._resolveFilename = (request, parent, ...rest) => {
+    try {
+      return resolveFilename(request, parent, ...rest)
+    } catch (error) {
+      const names = [...ENDINGS.map(ending => request + ending), request.replace(/js(x?)$/, 'ts$1')]
+      const path = names
+        .map(name => resolve(dirname(parent?.filename ?? ''), name))
+        .find(each => files.has(each))
+      if (path === undefined) throw error
+      return path
+    }
+  }
 }
 
-function pathOf(name: string): string {
-  return name.startsWith('file:') ? fileURLToPath(name) : name
-}
-
-function isText(path: string): boolean {
-  return /\.([cm]?[jt]sx?|json)$/.test(path)
+function byUrl(code: TaskCode): TaskCode {
+  return new Map([...code].map(([path, text]) => [pathToFileURL(path).href, text]))
 }
 
 function currentText(path: string): string | undefined {
