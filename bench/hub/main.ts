@@ -11,11 +11,13 @@ import { format, takeTurns } from '../cluster/turns.ts'
 import { startRedis } from '../cluster/job-peers.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
 import { startHubProcess } from '../support/hub-process.ts'
+import { measureSchedules } from './schedules.ts'
 
-const { parts, rounds, workers } = readArguments('npm run bench -- hub', {
-  parts: new Choice(['application', 'crowd']),
+const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
+  parts: new Choice(['application', 'crowd', 'schedules']),
   rounds: 7,
   workers: 1_000,
+  schedules: 100_000,
 })
 
 const programOf = (name: string): string => fileURLToPath(new URL(`../../hub/${name}.mjs`, import.meta.url))
@@ -64,3 +66,4 @@ async function measureCrowd(): Promise<void> {
 
 if (parts.includes('application')) await compareApplications()
 if (parts.includes('crowd')) await measureCrowd()
+if (parts.includes('schedules')) await measureSchedules([10, 1_000, schedules])

@@ -67,6 +67,7 @@ export {
   type RateLimit,
   type Resource,
   RetryLaterError,
+  type ListSchedulesOptions,
   type ScheduleDefinition,
   type ScheduleInfo,
   type SpawnOptions,

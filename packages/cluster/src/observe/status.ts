@@ -90,7 +90,14 @@ export async function readStatus(
   return statusOf(
     cluster,
     layout,
-    { get: path => cache.current.get(path), childrenOf: path => cache.childrenOf(path) },
+    {
+      get: path => cache.current.get(path),
+      childrenOf: path => cache.childrenOf(path),
+      scheduleDamage: () =>
+        [...cache.childrenOf(layout.schedules)]
+          .map(name => layout.schedule(name))
+          .flatMap(path => scheduleDamage(path, cache.current.get(path)!.data)),
+    },
     logger,
   )
 }
@@ -102,7 +109,7 @@ const STATUS_DEPTH = 2
 export function statusOf(
   cluster: string,
   layout: ClusterLayout,
-  cache: Pick<StatusCache, 'get' | 'childrenOf'>,
+  cache: Pick<StatusCache, 'get' | 'childrenOf' | 'scheduleDamage'>,
   logger: Logger,
 ): ClusterStatus {
   const childrenOf = (folder: string): CachedZnode[] =>
@@ -131,7 +138,7 @@ export function statusOf(
   const unreachable = unreachableIn(cache.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
   const damage = [
     ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.get(path)?.data ?? null)),
-    ...childrenOf(layout.schedules).flatMap(({ path, data }) => scheduleDamage(path, data)),
+    ...cache.scheduleDamage(),
     ...fleetDamage(layout.fleet, cache.get(layout.fleet)?.data ?? null),
   ]
   const agents = childrenOf(layout.agents).flatMap(znode => {

@@ -29,6 +29,13 @@ export interface FormerRun {
   readonly isStalled: boolean
 }
 
+export interface RunListener {
+  /** The task of the schedule's last run has ended. */
+  onEnded(name: string): void
+  /** Nobody waits for that task any more, until the next call of `isActive`. */
+  onFailed(name: string): void
+}
+
 /** The leader is this process. If it serves no queues, the other schedules must not wait for long. */
 const ASK_MS = 500
 
@@ -36,37 +43,42 @@ const ASK_MS = 500
 export class QueueRuns {
   readonly #source: QueueSource
   readonly #connection: QueueConnection
-  readonly #onEnded: () => void
+  readonly #listener: RunListener
   /** By the name of the schedule. */
   readonly #lastRuns = new Map<string, LastRun>()
   #registration: Registration | undefined
 
-  constructor(source: QueueSource, onEnded: () => void) {
+  constructor(source: QueueSource, listener: RunListener) {
     this.#source = source
     this.#connection = new QueueConnection(source)
-    this.#onEnded = onEnded
+    this.#listener = listener
   }
 
-  /** Returns the operation that adds the task of a run, and the id that the task will have. */
+  /** Returns the operation that adds a task for each of these schedules with a queue, and the ids that the tasks will have. */
   async prepare(
-    queue: string,
-    { task, input, options, keys }: StoredSchedule,
+    schedules: readonly StoredSchedule[],
     signal: AbortSignal,
-  ): Promise<{ readonly taskId: string; readonly op: TransactionOp }> {
+  ): Promise<{ readonly taskIds: readonly string[]; readonly op: TransactionOp }> {
     if (this.#registration?.isUsable !== true) {
       this.#registration?.end()
       this.#registration = await Registration.take(new DirectRoute(this.#source), signal)
     }
-    const placing = placingOf({ ...keys, delayMs: options.delayMs })
     const frame: Frame = {
       ...this.#registration.nextFrame,
-      kinds: [kindOf(queue, task, options)],
-      items: [placing === undefined ? 0 : [0, placing]],
+      kinds: schedules.map(({ queue, task, options }) => kindOf(queue!, task, options)),
+      items: schedules.map(({ keys, options }, at) => {
+        const placing = placingOf({ ...keys, delayMs: options.delayMs })
+        return placing === undefined ? at : [at, placing]
+      }),
     }
     this.#registration.use(frame)
-    const data = encodeLines(frame, [encodeValue(input, 'input', options.encoding)])
+    const data = encodeLines(
+      frame,
+      schedules.map(({ input, options }) => encodeValue(input, 'input', options.encoding)),
+    )
     const path = `${this.#source.layout.queues.inbox}/${inboxNameOf(frame, data.length)}`
-    return { taskId: formatTaskId(frame.firstId), op: { op: 'create', path, data } }
+    const taskIds = schedules.map((_, at) => formatTaskId((frame.firstId + at) as TaskId))
+    return { taskIds, op: { op: 'create', path, data } }
   }
 
   /** Whether the task of a schedule's newest run may not have ended. If so, `onEnded` follows when it has. */
@@ -78,12 +90,12 @@ export class QueueRuns {
     const run: LastRun = { taskId, hasEnded: false }
     const end = (): void => {
       run.hasEnded = true
-      this.#onEnded()
+      this.#listener.onEnded(name)
     }
     this.#connection.result(id, undefined).then(end, (error: unknown) => {
-      // After any other error, the scheduler asks again in its next round.
-      if (isEnding(error)) end()
-      else this.#lastRuns.delete(name)
+      if (isEnding(error)) return end()
+      this.#lastRuns.delete(name)
+      this.#listener.onFailed(name)
     })
     this.#lastRuns.set(name, run)
     return true

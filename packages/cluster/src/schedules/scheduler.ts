@@ -1,19 +1,17 @@
-import { MultiError, type TransactionOp } from '@conclave/client'
-import { deferred, messageOf, orAborted, type Logger, type Platform } from '@conclave/core'
+import { MultiError, type Watcher } from '@conclave/client'
+import { deferred, messageOf, orAborted } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import { TreeCache, type CachedZnode } from '@conclave/recipes'
-import { JobUpload } from '../jobs/job-upload.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import type { Office } from '../znodes/office.ts'
 import { applyFenced } from '../znodes/apply-fenced.ts'
-import { examineLeaf, examineTree, replaceOps } from '../znodes/deletion.ts'
+import { examineTree, replaceOps } from '../znodes/deletion.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isOver } from '../jobs/job-record.ts'
-import { encodeInput } from '../tasks/job-input.ts'
-import type { ValueSource } from '../values/value-client.ts'
 import { ObsoleteRuns, STALL_MS } from './obsolete-runs.ts'
 import { QueueRuns } from './queue-runs.ts'
 import { planOf } from './redeclare.ts'
-import { decodeSchedule, encodeSchedule, type CronParser, type StoredSchedule } from './schedule-record.ts'
+import { rememberTimes, type TimesOf } from './remember-times.ts'
+import { batchesOf, startRuns, type DueRun, type StartOptions } from './run-starter.ts'
+import { ScheduleAgenda } from './schedule-agenda.ts'
+import { decodeSchedule, type CronParser, type StoredSchedule } from './schedule-record.ts'
 
 /** The wall clock can jump, so the scheduler wakes at least this often. */
 const MAX_SLEEP_MS = 30_000
@@ -21,27 +19,27 @@ const MAX_SLEEP_MS = 30_000
 /** The time before a schedule that has failed is tried again. */
 const RETRY_MS = 5_000
 
+/** The leader's other work goes on between two rounds. */
+const SCHEDULES_PER_ROUND = 100
+
 const GIVEN_UP = 'a schedule gives up its last run, because no node has its former task'
 
-export interface SchedulerOptions extends ValueSource {
-  readonly platform: Platform
-  readonly logger: Logger
-  /** Scheduling ends with this lease. */
-  readonly lease: Office
+export interface SchedulerOptions extends StartOptions {
   readonly parse: CronParser
   /** Whether no node can run the tasks of this job. */
   readonly isJobStalled?: (jobId: string) => boolean
 }
 
-/**
- * Starts the runs of the schedules while its node leads. The transaction that submits a job or adds a task also records its
- * time, and fails if the leader has been deposed. So each scheduled run starts once.
- */
+/** Starts the runs of the schedules while its node leads. */
 export class Scheduler {
   readonly #options: SchedulerOptions
   readonly #cache: TreeCache
+  readonly #agenda = new ScheduleAgenda()
+  readonly #timesOf: TimesOf
   readonly #queueRuns: QueueRuns
   readonly #obsolete: ObsoleteRuns
+  /** The names of the schedules, by the paths of the jobs that they wait for. */
+  readonly #awaitedJobs = new Map<string, string>()
   readonly #closing = new AbortController()
   #changed = deferred()
   #working: Promise<void> = Promise.resolve()
@@ -49,17 +47,27 @@ export class Scheduler {
   constructor(options: SchedulerOptions) {
     this.#options = options
     this.#cache = new TreeCache(options.zk, options.layout.schedules, { maxDepth: 1 })
-    this.#queueRuns = new QueueRuns(options, () => this.#wake())
+    this.#timesOf = rememberTimes(options.parse)
+    this.#queueRuns = new QueueRuns(options, {
+      onEnded: name => this.#wake(name),
+      onFailed: name => this.#wake(name, options.platform.clock.wallMs() + RETRY_MS),
+    })
     this.#obsolete = new ObsoleteRuns(options.platform.clock)
   }
 
+  /** Resolves at once, because no task should wait until many schedules are read. */
   async start(): Promise<void> {
-    for (const name of ['added', 'changed', 'removed'] as const) this.#cache.on(name, this.#wake)
+    const { layout, lease, logger } = this.#options
+    for (const name of ['added', 'changed'] as const)
+      this.#cache.on(name, ({ path }) => path === layout.schedules || this.#wake(baseName(path)))
     this.#cache.on('removed', ({ path }) => {
       for (const runs of [this.#queueRuns, this.#obsolete]) runs.forget(baseName(path))
     })
-    await this.#cache.start()
-    this.#working = this.#work(AbortSignal.any([this.#options.lease.signal, this.#closing.signal]))
+    const signal = AbortSignal.any([lease.signal, this.#closing.signal])
+    this.#cache.start().catch((error: unknown) => {
+      if (!signal.aborted) logger.log('error', 'the schedules cannot be read', { reason: messageOf(error) })
+    })
+    this.#working = this.#work(signal)
   }
 
   async close(): Promise<void> {
@@ -67,73 +75,80 @@ export class Scheduler {
     await Promise.all([this.#working, this.#cache.close(), this.#queueRuns.close()])
   }
 
-  readonly #wake = (): void => this.#changed.resolve()
+  #wake(name: string, atMs: number = -Infinity): void {
+    this.#agenda.lookAt(name, atMs)
+    this.#changed.resolve()
+  }
+
+  readonly #onJobChanged: Watcher = ({ path = '' }) => {
+    const name = this.#awaitedJobs.get(path)
+    if (this.#awaitedJobs.delete(path)) this.#wake(name!)
+  }
 
   async #work(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#options.platform
-    while (!signal.aborted) {
+    const { platform, layout } = this.#options
+    const { clock } = platform
+    for (let offsetMs = -Infinity; !signal.aborted;) {
+      // After the wall clock has jumped back, the times of retries are far away.
+      if (clock.wallMs() - clock.nowMs() < offsetMs - RETRY_MS)
+        for (const name of this.#cache.childrenOf(layout.schedules)) this.#wake(name)
+      offsetMs = clock.wallMs() - clock.nowMs()
+      await this.#runDue()
       this.#changed = deferred()
-      const untilMs = await this.#runDue()
-      const delayMs = Math.min(MAX_SLEEP_MS, Math.max(0, untilMs - clock.wallMs()))
-      const timer = clock.setTimer(delayMs, this.#wake)
+      const delayMs = Math.min(MAX_SLEEP_MS, Math.max(0, this.#agenda.nextAtMs - clock.wallMs()))
+      const timer = clock.setTimer(delayMs, () => this.#changed.resolve())
       await orAborted(this.#changed.promise, signal).catch(() => {})
       timer.cancel()
     }
   }
 
-  /** Submits every job that is due. Returns when to look again. */
-  async #runDue(): Promise<number> {
-    const { layout, logger, platform, lease } = this.#options
-    let untilMs = Infinity
-    for (const name of this.#cache.childrenOf(layout.schedules)) {
-      try {
-        untilMs = Math.min(untilMs, await this.#runIfDue(this.#cache.current.get(layout.schedule(name))!))
-      } catch (error) {
-        if (!lease.isHeld() || this.#closing.signal.aborted) return Infinity
-        logger.log('error', 'a schedule cannot run now', { schedule: name, reason: messageOf(error) })
-        untilMs = Math.min(untilMs, platform.clock.wallMs() + RETRY_MS)
-      }
+  async #runDue(): Promise<void> {
+    const { layout, platform } = this.#options
+    const runs: DueRun[] = []
+    for (const name of this.#agenda.takeDue(platform.clock.wallMs(), SCHEDULES_PER_ROUND)) {
+      const znode = this.#cache.current.get(layout.schedule(name))
+      const next = znode && (await this.#plan(znode).catch((error: unknown) => this.#onFailure(name, error)))
+      if (typeof next === 'number') this.#agenda.lookAt(name, next)
+      else if (next !== undefined) runs.push(next)
     }
-    return untilMs
+    for (const batch of batchesOf(runs)) await this.#start(batch)
   }
 
-  /** Returns when the schedule is due next. */
-  async #runIfDue(znode: CachedZnode): Promise<number> {
-    const { parse, platform } = this.#options
+  /** Returns the run that can start, or when to look again. */
+  async #plan(znode: CachedZnode): Promise<DueRun | number> {
     const schedule = decodeSchedule(znode.data, znode.path)
     if (schedule.isPaused) return Infinity
-    const { times, timeZone } = schedule
-    const plan = planOf(schedule, parse(times, { timeZone, isStored: true }), platform.clock.wallMs())
+    const plan = planOf(schedule, this.#timesOf(schedule), this.#options.platform.clock.wallMs())
     if (plan.type === 'wait') return plan.untilMs ?? Infinity
     const name = baseName(znode.path)
     const lookAtMs = (await this.#awaitJob(name, schedule)) ?? (await this.#awaitTask(name, schedule))
-    if (lookAtMs !== undefined) return lookAtMs
-    await this.#submit(znode, schedule, new Date(plan.timeMs)).catch((error: unknown) => {
-      if (!(error instanceof MultiError) || error.code !== 'BAD_VERSION') throw error
-    })
-    // The cache reports each change of the schedule or its folder, which wakes the scheduler.
-    return Infinity
+    return lookAtMs ?? { znode, schedule, time: new Date(plan.timeMs) }
   }
 
-  async #submit({ path, stat }: CachedZnode, schedule: StoredSchedule, time: Date): Promise<void> {
-    const { zk, layout, network, platform, lease, logger } = this.#options
-    const { task, input, options, queue } = schedule
-    const present = await examineLeaf(zk, path).catch(ignoring('NO_NODE'))
-    if (present?.stat.mzxid !== stat.mzxid) return
-    const apply = (run: readonly TransactionOp[], lastJobId?: string, lastTaskId?: string): Promise<void> => {
-      const data = encodeSchedule({ ...schedule, after: time.toISOString(), lastJobId, lastTaskId })
-      return applyFenced(zk, lease.check, [...replaceOps(present, data), ...run])
+  async #start(batch: readonly DueRun[]): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    const names = batch.map(({ znode }) => baseName(znode.path))
+    try {
+      await startRuns(this.#options, this.#queueRuns, batch, this.#closing.signal)
+      // After a lost reply, a failed transaction can pass for a success. Otherwise the cache reports each change sooner.
+      for (const name of names) this.#agenda.lookAt(name, this.#options.platform.clock.wallMs() + RETRY_MS)
+    } catch (error) {
+      // One schedule must not hold back the others.
+      if (batch.length > 1 && !this.#isOver) for (const run of batch) await this.#start([run])
+      else if (error instanceof MultiError && error.code === 'BAD_VERSION') this.#wake(names[0]!)
+      else for (const name of names) this.#onFailure(name, error)
     }
-    if (queue !== undefined) {
-      const { taskId, op } = await this.#queueRuns.prepare(queue, schedule, this.#closing.signal)
-      await apply([op], undefined, taskId)
-      return logger.log('info', 'a scheduled task is added', { schedule: baseName(path), queue, taskId })
-    }
-    const jobId = `${baseName(path)}-${time.toISOString().replace('.000', '')}`
-    const context = { zk, layout, network, platform, signal: undefined }
-    const inputs = [encodeInput(input, 0, options.encoding)]
-    await apply(new JobUpload(context, { task, ...options }, jobId).wholeOps(inputs), jobId)
-    logger.log('info', 'a scheduled job is submitted', { jobId })
+  }
+
+  #onFailure(name: string, error: unknown): undefined {
+    const { logger, platform } = this.#options
+    if (!this.#isOver)
+      logger.log('error', 'a schedule cannot run now', { schedule: name, reason: messageOf(error) })
+    this.#agenda.lookAt(name, platform.clock.wallMs() + RETRY_MS)
+  }
+
+  get #isOver(): boolean {
+    return !this.#options.lease.isHeld() || this.#closing.signal.aborted
   }
 
   /** Returns when to look again if the last run's job is still active. A watch wakes the scheduler when the job changes. */
@@ -142,7 +157,8 @@ export class Scheduler {
     const { zk, layout, platform, lease, logger, isJobStalled } = this.#options
     const path = layout.job(jobId)
     try {
-      const { data, stat } = await zk.getData(path, { watch: this.#wake })
+      this.#awaitedJobs.set(path, name)
+      const { data, stat } = await zk.getData(path, { watch: this.#onJobChanged })
       const record = decodeJobRecord(data, path)
       if (isOver(record.state)) return undefined
       if (record.task === task || record.state !== 'submitted') return Infinity
@@ -155,6 +171,7 @@ export class Scheduler {
       }
       return platform.clock.wallMs() + STALL_MS
     } catch (error) {
+      this.#awaitedJobs.delete(path)
       if (isAboutJob(error)) return undefined
       throw error
     }

@@ -9,6 +9,7 @@ import { encodeInput } from '../tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../tasks/queue-options.ts'
 import { ignoring } from '../znodes/ignoring.ts'
+import { inParallel } from '../znodes/in-parallel.ts'
 import { listPaths, isWritten } from '../znodes/requests.ts'
 import { deleteWithEntry } from '../znodes/roster.ts'
 import { MAX_VALUE_BYTES } from '../znodes/segment.ts'
@@ -20,6 +21,7 @@ import { untilAnswered } from '../znodes/until-answered.ts'
 import { MAX_INLINE_BYTES } from '../values/value-reference.ts'
 import { splitTarget, type ScheduleKeys } from './queue-target.ts'
 import { redeclare, skipUntil } from './redeclare.ts'
+import { rememberTimes, type TimesOf } from './remember-times.ts'
 import {
   CorruptScheduleError,
   decodeSchedule,
@@ -83,6 +85,20 @@ export interface ScheduleInfo extends StoredSchedule {
   readonly next?: string | undefined
 }
 
+/** The options of `Schedules.list`. */
+export interface ListSchedulesOptions {
+  /** Lists only the schedules whose names begin with this text. Default: all. */
+  readonly prefix?: string | undefined
+  /** Lists at most this many. Default: no limit. */
+  readonly limit?: number | undefined
+}
+
+const LIST_RULES: Rules<ListSchedulesOptions> = {
+  prefix: { isValid: value => typeof value === 'string', mustBe: 'a text' },
+  limit: { isValid: value => Number.isInteger(value) && Number(value) >= 1, mustBe: 'a whole number from 1' },
+}
+const READS_IN_FLIGHT = 256
+
 /** A run of `Schedules.runNow`. It has exactly one of the two ids. */
 export interface ScheduleRun {
   /** For `Cluster.task`, if the schedule has a queue. */
@@ -110,6 +126,7 @@ export class Schedules {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #parse: CronParser | undefined
+  readonly #timesOf: TimesOf | undefined
   /** Absent: that of this machine. */
   readonly #defaultZone: string | undefined
   readonly #trail: AuditTrail
@@ -129,6 +146,7 @@ export class Schedules {
     this.#zk = zk
     this.#layout = layout
     this.#parse = parse
+    this.#timesOf = parse && rememberTimes(parse)
     this.#trail = new AuditTrail(zk, layout, logger)
   }
 
@@ -177,13 +195,14 @@ export class Schedules {
     if (isChanged) await this.#trail.record('schedule.set', name, { times, task })
   }
 
-  /** All schedules, by name. `Cluster.status` names those that are damaged. */
-  async list(): Promise<readonly ScheduleInfo[]> {
-    const paths = (await listPaths(this.#zk, this.#layout.schedules)).sort()
-    const found = await Promise.all(
-      paths.map(path =>
-        this.#infoOf(baseName(path)).catch(ignoring('SCHEDULE_NOT_FOUND', 'CORRUPT_SCHEDULE')),
-      ),
+  /** The schedules, by name. `Cluster.status` names those that are damaged. */
+  async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
+    const select = selectionOf(options)
+    const paths = select(await listPaths(this.#zk, this.#layout.schedules), baseName)
+    const found = await inParallel(
+      paths,
+      path => this.#infoOf(baseName(path)).catch(ignoring('SCHEDULE_NOT_FOUND', 'CORRUPT_SCHEDULE')),
+      READS_IN_FLIGHT,
     )
     return found.filter(each => each !== undefined)
   }
@@ -270,7 +289,7 @@ export class Schedules {
   #nextOf({ isPaused, times, timeZone, after }: StoredSchedule): string | undefined {
     if (isPaused) return undefined
     const sinceMs = Math.max(Date.parse(after), this.#nowMs())
-    const nextMs = this.#parse?.(times, { timeZone, isStored: true }).next(sinceMs)
+    const nextMs = this.#timesOf?.({ times, timeZone }).next(sinceMs)
     return nextMs === undefined ? undefined : new Date(nextMs).toISOString()
   }
 
@@ -286,6 +305,21 @@ export class Schedules {
       return true
     })
   }
+}
+
+/** Returns a function that applies the options of `list`. Throws `UsageError`. @internal */
+export function selectionOf(
+  options: ListSchedulesOptions,
+): <Item>(items: readonly Item[], nameOf: (item: Item) => string) => Item[] {
+  checkByRules('list', options, LIST_RULES)
+  const { prefix = '', limit } = options
+  return (items, nameOf) =>
+    items
+      .map(item => ({ item, name: nameOf(item) }))
+      .filter(({ name }) => name.startsWith(prefix))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .slice(0, limit)
+      .map(({ item }) => item)
 }
 
 /** Throws `UsageError`. @internal */

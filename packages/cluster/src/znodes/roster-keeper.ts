@@ -12,11 +12,13 @@ import { isConfirmed, isLost, lossOf, readRoster, removeEntry, singlesOf } from 
 /** The entries of all jobs from this period share one write, so that short jobs cost nothing. */
 const GATHER_MS = 100
 const ENTRIES_PER_WRITE = 100
+/** Each look at the schedules lists all of them. So the next look waits this long for each 100, and their share of the time stays small. */
+const PAUSE_MS_PER_100_SCHEDULES = 100
 
 /** The leader's duty to the roster. It enters jobs and schedules, and logs and publishes those that are lost. No task waits for it. */
 export class RosterKeeper implements Duty {
   readonly #term: Term
-  readonly #onSettings: Watcher = () => this.#enqueue(() => this.#enterSettings())
+  readonly #onSettings: Watcher = () => this.#enterSettingsSoon()
   readonly #onSealed: Watcher = () => this.#enqueue(() => this.#checkSealed())
   /** The paths that have entries, and those of them whose records are missing. */
   readonly #entered = new Set<string>()
@@ -30,6 +32,8 @@ export class RosterKeeper implements Duty {
   readonly #leaving = new Set<string>()
   #work: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
+  #settingsTimer: Timer | undefined
+  #settingsPauseMs = 0
   #isClosed: boolean
 
   /** Pass `isWanted: false` while a node of release 0.3.0 may lead. It would remove jobs, and leave their entries. */
@@ -58,6 +62,7 @@ export class RosterKeeper implements Duty {
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#settingsTimer?.cancel()
     const { zk, layout } = this.#term
     for (const path of [layout.schedules, ...singlesOf(layout)]) zk.forgetWatcher(path, this.#onSettings)
     for (const path of [layout.secret, layout.values]) zk.forgetWatcher(path, this.#onSealed)
@@ -111,7 +116,16 @@ export class RosterKeeper implements Duty {
     await this.#enter(present.filter(([path]) => !this.#entered.has(path) && !this.#leaving.has(path)))
   }
 
-  /** Enters the schedules and the single records. They are few, and change rarely. */
+  #enterSettingsSoon(): void {
+    const enter = (): void => {
+      this.#settingsTimer = undefined
+      this.#enqueue(() => this.#enterSettings())
+    }
+    if (this.#settingsPauseMs === 0) return enter()
+    this.#settingsTimer ??= this.#term.platform.clock.setTimer(this.#settingsPauseMs, enter, { unref: true })
+  }
+
+  /** Enters the schedules and the single records. */
   async #enterSettings(): Promise<void> {
     const { zk, layout } = this.#term
     await zk.exists(layout.schedules, { watch: this.#onSettings })
@@ -122,6 +136,7 @@ export class RosterKeeper implements Duty {
       listPaths(zk, layout.schedules, this.#onSettings),
       listPaths(zk, layout.entryOf(layout.schedules)),
     ])
+    this.#settingsPauseMs = PAUSE_MS_PER_100_SCHEDULES * Math.floor(schedules.length / 100)
     const found = new Set([...schedules, ...singles.filter((_, at) => records[at] !== null)])
     const entered = new Set(entries.map(entry => layout.root + entry.slice(layout.roster.length)))
     for (const [at, path] of singles.entries()) if (singleEntries[at] !== null) entered.add(path)

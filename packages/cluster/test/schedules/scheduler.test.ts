@@ -3,6 +3,8 @@ import { UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { decodeJobRecord, encodeJobRecord } from '../../src/jobs/job-record.ts'
 import type { CronParser } from '../../src/schedules/schedule-record.ts'
+import { rememberTimes } from '../../src/schedules/remember-times.ts'
+import { ScheduleAgenda } from '../../src/schedules/schedule-agenda.ts'
 import { Scheduler } from '../../src/schedules/scheduler.ts'
 import { ScheduleNotFoundError, Schedules } from '../../src/schedules/schedules.ts'
 import { SimulatedCoordination, type SimulatedClient } from '../support/simulated-coordination.ts'
@@ -22,12 +24,12 @@ interface Term extends SimulatedClient {
 }
 
 /** Starts a scheduler on a new leader. */
-async function lead(coordination: SimulatedCoordination): Promise<Term> {
+async function lead(coordination: SimulatedCoordination, parser = parse): Promise<Term> {
   const { layout } = coordination
   const client = await coordination.connect()
   const { zk } = client
   const lease = await coordination.passing(new LeaderElection(zk, layout.election).campaign())
-  const scheduler = new Scheduler({ ...sourceOf(zk, layout), lease, parse })
+  const scheduler = new Scheduler({ ...sourceOf(zk, layout), lease, parse: parser })
   await coordination.passing(scheduler.start())
   return { ...client, lease, scheduler }
 }
@@ -131,4 +133,54 @@ test('schedules - a removal succeeds though its reply is lost', async () => {
   await coordination.passing(schedules.remove('backup'))
   expect(await schedules.list()).toEqual([])
   await expect(schedules.remove('backup')).rejects.toThrow(ScheduleNotFoundError)
+})
+
+test('schedules - a list can have a prefix and a limit', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const schedules = new Schedules((await coordination.connect()).zk, coordination.layout, parse)
+  for (const name of ['ab', 'b', 'a', 'ac']) await schedules.set(name, { times: 'minutely', task: 'work' })
+  const names = async options => (await schedules.list(options)).map(({ name }) => name)
+  expect(await names({ prefix: 'a' })).toEqual(['a', 'ab', 'ac'])
+  expect(await names({ prefix: 'a', limit: 1 })).toEqual(['a'])
+  await expect(names({ limit: 0 })).rejects.toThrow(UsageError)
+})
+
+test('scheduler - a change makes it look at no other schedule', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const { zk } = await coordination.connect()
+  const asked: string[] = []
+  const distant: CronParser = times => ({ next: () => void asked.push(times) })
+  const schedules = new Schedules(zk, coordination.layout, distant)
+  for (const name of ['a', 'b', 'c']) await schedules.set(name, { times: name, task: 'work' })
+  const { scheduler } = await lead(coordination, distant)
+  await coordination.advance(1_000)
+  expect(new Set(asked.splice(0))).toEqual(new Set('abc'))
+  await schedules.set('b', { times: 'other', task: 'work' })
+  await coordination.advance(MINUTE_MS)
+  expect(new Set(asked)).toEqual(new Set(['other']))
+  await coordination.passing(scheduler.close())
+})
+
+test('agenda - gives each name once, at the earliest of its times, also after many outdated entries', () => {
+  const agenda = new ScheduleAgenda()
+  for (let atMs = 5_000; atMs >= 10; atMs--) agenda.lookAt('often', atMs)
+  for (const [name, atMs] of [
+    ['late', 30],
+    ['early', 5],
+    ['early', 40],
+    ['never', Infinity],
+  ])
+    agenda.lookAt(name, atMs)
+  expect([agenda.takeDue(4, 9), agenda.takeDue(30, 2), agenda.takeDue(1e9, 9)]).toEqual([
+    [],
+    ['early', 'often'],
+    ['late'],
+  ])
+  expect(agenda.nextAtMs).toBe(Infinity)
+})
+
+test('times - the remembered answers are those of the expression', () => {
+  const times = rememberTimes(parse)({ times: 'minutely', timeZone: 'UTC' })
+  const moments = [30_000, 59_999, 60_000, 29_999, 0, -1, 300_000, 120_000, 119_999]
+  expect(moments.map(atMs => times.next(atMs))).toEqual(moments.map(atMs => parse('minutely', {}).next(atMs)))
 })

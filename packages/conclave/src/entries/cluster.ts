@@ -137,6 +137,7 @@ export {
   type RetryLaterOptions,
   type RetryTaskOptions,
   type RoleChange,
+  type ListSchedulesOptions,
   type ScheduleDefinition,
   type ScheduleInfo,
   type ScheduleKeys,

@@ -1,5 +1,6 @@
 import type { Schedule } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import { addressOf } from '../frame/address.ts'
 import { Failure } from '../frame/failure.tsx'
 import { url } from '../live/url.ts'
@@ -7,6 +8,9 @@ import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
 
 const TIME = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'short' })
+
+/** A cluster may have a schedule for each customer. */
+const MAX_SHOWN = 100
 
 interface ScheduleListProps {
   /** The list is read again when this number changes. */
@@ -16,12 +20,15 @@ interface ScheduleListProps {
 
 /** The tasks that run at certain times. */
 export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.Element | null {
-  const { result: schedules = [], failure } = useRead<readonly Schedule[]>('/schedules', {
+  const [prefix, setPrefix] = useState<string>()
+  const path = url`/schedules?limit=${MAX_SHOWN + 1}&prefix=${prefix ?? ''}`
+  const { result: schedules = [], failure } = useRead<readonly Schedule[]>(path, {
     everyMs: 5_000,
     revision: String(revision),
   })
   const action = useAction()
-  if (schedules.length === 0) return null
+  if (schedules.length === 0 && prefix === undefined) return null
+  const hasMore = schedules.length > MAX_SHOWN
   const act = (method: string, { name }: Schedule, operation = ''): void =>
     action.act(method, url`/schedules/${name}` + operation, {
       onDone: onWritten,
@@ -35,9 +42,18 @@ export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.El
     <section aria-labelledby="h-schedules">
       <div class="section-head sub">
         <h2 id="h-schedules">Schedules</h2>
+        {(hasMore || prefix !== undefined) && (
+          <input
+            class="field"
+            type="search"
+            placeholder="Start of the name"
+            aria-label="Start of a schedule's name"
+            onChange={event => setPrefix(event.currentTarget.value)}
+          />
+        )}
       </div>
       <ul class="schedules">
-        {schedules.map(each => (
+        {schedules.slice(0, MAX_SHOWN).map(each => (
           <li key={each.name}>
             <div>
               <b>{each.name}</b>
@@ -77,6 +93,7 @@ export function ScheduleList({ revision, onWritten }: ScheduleListProps): JSX.El
           </li>
         ))}
       </ul>
+      {hasMore && <p class="note">These are the first {MAX_SHOWN} schedules.</p>}
       <Failure reason={action.failure ?? failure} />
     </section>
   )

@@ -55,3 +55,8 @@ export const Schedule = z
   })
   .meta({ id: 'Schedule' })
 export type Schedule = z.infer<typeof Schedule>
+
+export const ScheduleQuery = z.object({
+  prefix: z.string().optional().describe('What the names begin with. Default: all schedules.'),
+  limit: z.coerce.number().int().min(1).optional().describe('How many schedules at most. Default: no limit.'),
+})

@@ -1,6 +1,6 @@
 import { toPlainData, type Schedules } from '@conclave/cluster'
 import { z } from 'zod'
-import { NewSchedule, Schedule, ScheduleName } from '../contract/schedules.ts'
+import { NewSchedule, Schedule, ScheduleName, ScheduleQuery } from '../contract/schedules.ts'
 import { route, type Route } from '../http/route.ts'
 import { jobOptionsOf } from './job-options.ts'
 
@@ -12,8 +12,10 @@ export function scheduleRoutes(schedules: Schedules): readonly Route[] {
       method: 'GET',
       path: '/schedules',
       summary: 'List the schedules',
+      request: { query: ScheduleQuery },
       result: z.array(Schedule),
-      handle: async () => (await schedules.list()).map(each => ({ ...each, input: toPlainData(each.input) })),
+      handle: async ({ query: { prefix, limit } }) =>
+        (await schedules.list({ prefix, limit })).map(each => ({ ...each, input: toPlainData(each.input) })),
     }),
     route({
       method: 'PUT',

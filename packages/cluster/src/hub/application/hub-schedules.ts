@@ -2,6 +2,8 @@ import {
   checkSchedule,
   checkScheduleName,
   Schedules,
+  selectionOf,
+  type ListSchedulesOptions,
   type ScheduleDefinition,
   type ScheduleInfo,
   type ScheduleRun,
@@ -27,8 +29,10 @@ export class HubSchedules extends Schedules {
     await this.#requests.ask('schedules.set', [name, { ...definition, input }, timeZone])
   }
 
-  override list(): Promise<readonly ScheduleInfo[]> {
-    return this.#requests.ask('schedules.list', [])
+  override async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
+    const select = selectionOf(options)
+    // A hub of 0.5.0 ignores the options.
+    return select(await this.#requests.ask('schedules.list', [options]), ({ name }) => name)
   }
 
   override async runNow(name: string): Promise<ScheduleRun> {

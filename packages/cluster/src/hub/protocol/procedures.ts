@@ -17,7 +17,7 @@ import type { SubmittedJob } from '../../jobs/job-submission.ts'
 import type { WorkerPayload } from '../../members/worker-payload.ts'
 import type { ClusterStatus } from '../../observe/status.ts'
 import type { ChildJob, JobAnswer } from '../../run/job-questions.ts'
-import type { ScheduleDefinition, ScheduleInfo } from '../../schedules/schedules.ts'
+import type { ListSchedulesOptions, ScheduleDefinition, ScheduleInfo } from '../../schedules/schedules.ts'
 import type { SingleCopies } from '../../values/single-copies.ts'
 import type { ValueReference } from '../../values/value-reference.ts'
 import type { Damage } from '../../znodes/damage.ts'
@@ -74,7 +74,7 @@ export interface Procedures {
   call(request: Pick<CallRequest, 'task' | 'input' | 'attempts' | 'usedAttempts' | 'timeoutMs'>): unknown
   /** Answers like the `call` that has begun this attempt, and begins no other. */
   'call.adopt'(task: string, place: CallPlace, timeoutMs: number): unknown
-  'schedules.list'(): readonly ScheduleInfo[]
+  'schedules.list'(options?: ListSchedulesOptions): readonly ScheduleInfo[]
   'schedules.set'(name: string, definition: ScheduleDefinition, localZone: string): void
   'schedules.change'(command: (typeof SCHEDULE_COMMANDS)[number], name: string): unknown
   status(): ClusterStatus

@@ -63,7 +63,7 @@ export function workHandlers(
         makeRoom,
         adopts: { callId, nodeId, attempt },
       }),
-    'schedules.list': () => cluster.schedules.list(),
+    'schedules.list': (_call, options) => cluster.schedules.list(options),
     async 'schedules.set'(_call, name, definition, localZone) {
       await ensureWholeCluster(zk, layout)
       await new Schedules(zk, layout, cron, logger, localZone).set(name, definition)

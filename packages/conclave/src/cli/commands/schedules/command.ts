@@ -159,7 +159,7 @@ async function set(
       maxLosses: options.maxLosses,
       deadLetterMs: options.deadLetterTime,
     })
-    const { next } = (await schedules.list()).find(each => each.name === name) ?? {}
+    const { next } = (await schedules.list({ prefix: name, limit: 1 })).find(each => each.name === name) ?? {}
     say(`Schedule ${name} runs next at ${next}.`)
   })
 }
