@@ -116,6 +116,8 @@ export type {
   StepOptions,
   WaitForOptions,
 } from './tasks/step-functions.ts'
+export { batched, type BatchOptions } from './node/handlers/batched.ts'
+export type { Batch } from './node/handlers/batcher.ts'
 export { defineMiddleware, type TaskMiddleware } from './tasks/middleware.ts'
 export type {
   AttemptEvent,

@@ -10,6 +10,8 @@ import {
   type WantedTask,
 } from '../../tasks/task-names.ts'
 import { functionNameOf } from '../../tasks/task.ts'
+import { batchTermsOf } from './batched.ts'
+import type { Batcher, BatchTerms } from './batcher.ts'
 
 /** The handlers of a worker, by name. */
 export class HandlerTable implements HostedHandlers {
@@ -33,6 +35,27 @@ export class HandlerTable implements HostedHandlers {
         'work takes a function, or an object whose own properties are functions: { send: mail => mailer.send(mail) }',
       )
     this.#names = { queue, handlers: [...this.#handlers.keys()] }
+    const isBatched = ([, handler]: [string, unknown]): boolean =>
+      batchTermsOf(handler as object) !== undefined
+    const [withBatches, without] = [true, false].map(
+      wanted => [...this.functions].find(each => isBatched(each) === wanted)?.[0],
+    )
+    // The slots for a batch would let as many single tasks run at once.
+    if (withBatches !== undefined && without !== undefined)
+      throw new UsageError(
+        `the handler '${withBatches}' takes batches, and '${without}' does not: call work once for each kind`,
+      )
+  }
+
+  /** Sends the attempts of each handler from `batched` to a batcher of its own, and returns those. */
+  useBatchers(create: (terms: BatchTerms) => Batcher): readonly Batcher[] {
+    return [...this.functions].flatMap(([name, given]) => {
+      const terms = batchTermsOf(given as object)
+      if (terms === undefined) return []
+      const batcher = create(terms)
+      this.#handlers.set(name, { given, run: (input, context) => batcher.add(input, context) })
+      return batcher
+    })
   }
 
   get names(): readonly string[] {

@@ -18,6 +18,7 @@ import { attemptScope } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../tasks/queue-worker.ts'
 import { AttemptEvents } from './attempt-events.ts'
+import { Batcher } from './batcher.ts'
 import type { HandlerTable } from './handler-table.ts'
 import { withoutOwnAttempt } from './inner-close.ts'
 import { channelFor } from './local-port.ts'
@@ -58,6 +59,7 @@ export class HandlerWorker implements QueueWorker {
   readonly #guards = new Map<string, WeakMap<object, (event: never) => void>>(
     EVENTS.map(name => [name, new WeakMap()]),
   )
+  readonly #batchers: readonly Batcher[]
   #host: AttemptHost | undefined
   #port: Port | undefined
   #concurrency: number
@@ -70,16 +72,25 @@ export class HandlerWorker implements QueueWorker {
     this.queue = options.queue
     this.#options = options
     this.#concurrency = options.concurrency
+    const { clock } = options.connection.platform
+    this.#batchers = options.handlers.useBatchers(terms => new Batcher(terms, clock, () => this.#concurrency))
+  }
+
+  /** Each task of a batch has a slot. */
+  get #slots(): number {
+    return this.#concurrency * (this.#batchers.reduce((sum, { size }) => sum + size, 0) || 1)
   }
 
   get concurrency(): number {
     return this.#concurrency
   }
 
-  set concurrency(slots: number) {
-    checkConcurrency(slots)
-    this.#concurrency = slots
-    if (this.#closing === undefined) this.#options.node.tell('change', this.#options.name, { slots })
+  set concurrency(count: number) {
+    checkConcurrency(count)
+    this.#concurrency = count
+    for (const batcher of this.#batchers) batcher.review()
+    if (this.#closing === undefined)
+      this.#options.node.tell('change', this.#options.name, { slots: this.#slots })
   }
 
   get isPaused(): boolean {
@@ -102,7 +113,7 @@ export class HandlerWorker implements QueueWorker {
       queue,
       labels,
       codeVersion: this.#options.codeVersion,
-      slots: this.#concurrency,
+      slots: this.#slots,
       handlers: { names: handlers.names, host: { port, memory } },
     }
     sendToAgent({ type: 'mayBlock', forMs: Math.min(maxBlockedMs, Number.MAX_SAFE_INTEGER) })
@@ -173,6 +184,7 @@ export class HandlerWorker implements QueueWorker {
   async stop(timeoutMs: number): Promise<void> {
     const { node, name, onClosed } = this.#options
     this.#forgetWork?.()
+    for (const batcher of this.#batchers) batcher.hurry()
     // Another worker may have the name of a closed pool by now.
     if (this.#port === undefined) return this.#closing
     // A node that has failed has no pools left.
