@@ -39,6 +39,7 @@ export {
 export * from './platform/agent/agent-link.ts'
 export * from './platform/agent/process-family.ts'
 export * from './platform/agent/process-groups.ts'
+export { membersOfGroup } from './platform/agent/process-list.ts'
 export * from './platform/agent/working-folder.ts'
 export { mapPacked } from './map-packed.ts'
 export { BufferPool } from './buffer-pool.ts'

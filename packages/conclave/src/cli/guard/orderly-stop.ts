@@ -1,5 +1,9 @@
 import { readlinkSync } from 'node:fs'
-import { processGroups, signalProcess } from '@conclave/core'
+import { membersOfGroup, nodeClock, processGroups, signalProcess, sleep } from '@conclave/core'
+
+/** After the end of the first process, a parent delays the SIGTERM for its children by at most this time. */
+const MAX_DELAY_MS = 5_000
+const POLL_MS = 50
 
 /** Passes a request to stop on to a program. Its helpers get SIGTERM only after its end, because it may need them to finish. */
 export class OrderlyStop {
@@ -20,9 +24,33 @@ export class OrderlyStop {
     signalProcess(this.#groupId, name)
   }
 
-  onProgramEnded(): void {
-    if (this.#state === 'asked') processGroups().signal(this.#groupId, 'SIGTERM')
+  /** Resolves when the request has reached all other processes. */
+  async onProgramEnded(): Promise<void> {
+    const wasAsked = this.#state === 'asked'
     this.#state = 'ended'
+    if (wasAsked) await this.#askParentsFirst()
+  }
+
+  /** The first process may have been a wrapper such as `npm start`, which ends before the real program. */
+  async #askParentsFirst(): Promise<void> {
+    const asked = new Set<number>()
+    const deadlineMs = nodeClock.nowMs() + MAX_DELAY_MS
+    for (;;) {
+      const members = membersOfGroup(this.#groupId)
+      if (members === undefined) return void processGroups().signal(this.#groupId, 'SIGTERM')
+      const parents = new Map(members.map(({ pid, parent }) => [pid, parent]))
+      const isLate = nodeClock.nowMs() >= deadlineMs
+      const shells = new Set<number>()
+      for (const [pid, parent] of parents) {
+        const mustWait = parents.has(parent) && !shells.has(parent) && !isLate
+        if (asked.has(pid) || mustWait) continue
+        if (!endsByItself(pid)) shells.add(pid)
+        asked.add(pid)
+        signalProcess(pid, 'SIGTERM')
+      }
+      if (members.every(({ pid }) => asked.has(pid))) return
+      await sleep(nodeClock, POLL_MS)
+    }
   }
 }
 

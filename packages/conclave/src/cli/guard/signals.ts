@@ -47,7 +47,7 @@ export class SignalRelay {
   }
 
   onProgramEnded(): void {
-    this.#stop?.onProgramEnded()
+    void this.#stop?.onProgramEnded()
   }
 
   detach(): void {

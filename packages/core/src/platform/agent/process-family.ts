@@ -1,11 +1,10 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { readdirSync, readFileSync } from 'node:fs'
 import { sleep } from '../../clock.ts'
 import { nodeClock } from '../node-clock.ts'
-import { pidScope } from '../pid-scope.ts'
 import { AGENT_LINK_VARIABLE } from './agent-link.ts'
 import { processGroups, signalProcess } from './process-groups.ts'
+import { canListProcesses, listProcesses, readOrEmpty, readStat, type Stat } from './process-list.ts'
 
 /** Lists the families of a process. There are several if an agent runs an agent. An empty value leaves them all. */
 const FAMILY_VARIABLE = 'CONCLAVE_FAMILY'
@@ -41,7 +40,7 @@ export class ProcessFamily {
   /** The first process of the family. */
   readonly child: ChildProcess
   readonly #mark = randomUUID()
-  readonly #canSearch = process.platform === 'linux' && pidScope() !== undefined
+  readonly #canSearch = canListProcesses()
   readonly #groups = processGroups()
   /** Absent on Windows, whose kernel ends a group with its owner. */
   readonly #deputy: ChildProcess | undefined
@@ -128,7 +127,7 @@ export class ProcessFamily {
     const all = this.#canSearch ? listProcesses() : undefined
     if (all === undefined) return this.#send(-pid, 0) ? [{ pid: -pid, parent: 0 }] : []
     const younger = all
-      .filter(({ state, startTicks }) => !'ZX'.includes(state) && startTicks >= this.#startTicks)
+      .filter(({ startTicks }) => startTicks >= this.#startTicks)
       .map(stat => ({ ...stat, marks: readMarks(stat.pid) }))
     const members = new Set(younger.filter(each => each.session === pid || each.marks?.includes(this.#mark)))
     // A program may clear the environment of its children. The loop also visits what it adds.
@@ -138,42 +137,7 @@ export class ProcessFamily {
   }
 }
 
-interface Stat {
-  readonly pid: number
-  readonly state: string
-  readonly parent: number
-  readonly session: number
-  readonly startTicks: number
-}
-
-/** Returns `undefined` if this process has run out of file descriptors. */
-function listProcesses(): readonly Stat[] | undefined {
-  try {
-    return readdirSync('/proc').flatMap(name => (/^\d+$/.test(name) ? (readStat(name) ?? []) : []))
-  } catch {
-    return undefined
-  }
-}
-
-function readStat(pid: string): Stat | undefined {
-  const text = readOrEmpty(`/proc/${pid}/stat`)
-  if (text === '') return undefined
-  // See proc(5). The name is in parentheses and may contain anything.
-  const [state = '', ...fields] = text.slice(text.lastIndexOf(')') + 2).split(' ')
-  const numbers = fields.map(Number)
-  return { pid: Number(pid), state, parent: numbers[0]!, session: numbers[2]!, startTicks: numbers[18]! }
-}
-
 function readMarks(pid: number): string | undefined {
   const pairs = readOrEmpty(`/proc/${pid}/environ`).split('\0')
   return pairs.find(pair => pair.startsWith(`${FAMILY_VARIABLE}=`))?.slice(FAMILY_VARIABLE.length + 1)
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    // The process has ended, or belongs to another user.
-    return ''
-  }
 }

@@ -105,8 +105,8 @@ async function register(
     const over = new AbortController()
     const stop = new OrderlyStop(groupId)
     const exitCode = started.exitCode.finally(() => {
-      stop.onProgramEnded()
       over.abort()
+      return stop.onProgramEnded()
     })
     const registering = new ServiceRegistry(zk, options.path, { format: options.format }).register(
       { serviceName, id, address, port, tags, zone, weight, health },
