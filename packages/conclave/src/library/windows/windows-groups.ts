@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { messageOf, useProcessGroups, type ProcessGroups } from '@conclave/core'
-import { findProgram, launchOf } from './command-line.ts'
+import { findProgram, launchOf, problemOfLaunch } from './command-line.ts'
 import { loadJobObjects, type CreateJob, type JobObject } from './job-objects.ts'
 
 /** Each program of Conclave that starts other programs calls this first. It does nothing on other systems. */
@@ -27,8 +27,8 @@ export class WindowsGroups implements ProcessGroups {
     return loaded instanceof Error ? loaded.message : undefined
   }
 
-  problemOf(command: string): 'ENOENT' | undefined {
-    return find(command, {}) === undefined ? 'ENOENT' : undefined
+  problemOf(command: string, args: readonly string[]): string | undefined {
+    return problemOfLaunch(find(command, {}), args)
   }
 
   spawn(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { findProgram, launchOf } from '../../../src/library/windows/command-line.ts'
+import { findProgram, launchOf, problemOfLaunch } from '../../../src/library/windows/command-line.ts'
 
 const FILES = [
   'C:\\node\\node.exe',
@@ -7,6 +7,9 @@ const FILES = [
   'C:\\node\\npm.cmd',
   'C:\\my tools\\a.b.bat',
   'C:\\shop\\go.cmd',
+  'C:\\shop\\app.js',
+  'C:\\node\\lint.js',
+  'C:\\node\\lint.js.cmd',
 ]
 const place = {
   cwd: 'C:\\shop',
@@ -22,6 +25,8 @@ test.for([
   ['go', 'C:\\shop\\go.cmd'],
   ['../node/npm', 'C:\\node\\npm.cmd'],
   ['.\\node', undefined],
+  ['lint.js', 'C:\\node\\lint.js.cmd'],
+  ['app.js', 'C:\\shop\\app.js'],
   ['missing', undefined],
 ])('windows - the command %s is the file %s', ([command, file]) => {
   expect(findProgram(command!, place)).toBe(file)
@@ -39,4 +44,12 @@ test('windows - only a batch file goes through cmd.exe, with its arguments in qu
 
 test.for(['%PATH%', '50%', 'a\nb', 'a\rb'])('windows - a batch file does not get the argument %j', text => {
   expect(() => launchOf('a.cmd', [text], {})).toThrow('cannot pass a % or a line break')
+})
+
+test('windows - a program that cannot start is known before its start', () => {
+  expect(problemOfLaunch(undefined, [])).toBe('ENOENT')
+  expect(problemOfLaunch('C:\\app.js', [])).toContain('put a program such as node before it')
+  expect(problemOfLaunch('C:\\a.CMD', ['50%'])).toContain('cannot pass a %')
+  expect(problemOfLaunch('C:\\a.CMD', ['50'])).toBeUndefined()
+  expect(problemOfLaunch('C:\\a.EXE', ['50%'])).toBeUndefined()
 })

@@ -9,8 +9,8 @@ export interface ProcessGroups {
   readonly hasSignals: boolean
   /** Says why `signal` would miss the descendants of a program, if it would. */
   whyIncomplete(): string | undefined
-  /** Returns the code of the error with which this program would fail to start. */
-  problemOf(command: string): 'ENOENT' | 'EACCES' | undefined
+  /** Says why this program would fail to start: with the code of the system, or else with a sentence. */
+  problemOf(command: string, args: readonly string[]): string | undefined
   /** Like `spawn` of Node.js. The arguments reach the program as they are. */
   spawn(command: string, args: readonly string[], options: SpawnOptions): ChildProcess
   /** Makes the child that `start` returns the first process of a new group. */

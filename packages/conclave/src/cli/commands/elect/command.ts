@@ -32,7 +32,7 @@ async function elect(
   const { LeaderElection } = await import('@conclave/recipes')
   const { runProgram } = await import('../../guard/run-program.ts')
   const { checkGuardedProgram } = await import('../../guard/check-program.ts')
-  checkGuardedProgram(program[0]!)
+  checkGuardedProgram(program)
   await withSession(options, command, async (zk, signals) => {
     const election = new LeaderElection(zk, path, { data: `${processName()} ${program[0]}` })
     for (;;) {

@@ -58,7 +58,7 @@ async function lock(
   const { timeout } = options
   const { runProgram } = await import('../../guard/run-program.ts')
   const { checkGuardedProgram } = await import('../../guard/check-program.ts')
-  checkGuardedProgram(program[0]!)
+  checkGuardedProgram(program)
   const late = new AbortController()
   // 0 means to wait only for the replies of the servers.
   const timer = timeout ? setTimeout(() => late.abort(), timeout) : undefined

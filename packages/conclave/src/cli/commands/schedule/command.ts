@@ -58,7 +58,7 @@ async function schedule(
   const { Schedule, readSchedule } = await import('@conclave/recipes')
   const { runProgram } = await import('../../guard/run-program.ts')
   const { checkGuardedProgram } = await import('../../guard/check-program.ts')
-  checkGuardedProgram(program[0]!)
+  checkGuardedProgram(program)
   await withSession(options, command, async (zk, signals) => {
     const last = await readSchedule(zk, path)
     if (last !== null) say(describe(last))
