@@ -11,6 +11,8 @@ export interface ServerAddress extends ProcessIdentity {
   readonly isSecure?: true
   /** Whether clients must authenticate. */
   readonly needsAuthentication?: true
+  /** Whether the server ends after its last session. Absent up to 0.5.0. */
+  readonly endsWhenIdle?: true
 }
 
 /** The name of the address file in a data folder. @internal */

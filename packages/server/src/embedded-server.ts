@@ -118,7 +118,15 @@ export class EmbeddedServer {
     this.#lifecycle.start()
     const isSecure = this.#ports.plainEndpoint === undefined ? { isSecure: true as const } : {}
     const access = this.#settings.requiredSchemes === undefined ? {} : { needsAuthentication: true as const }
-    const address = { ...ownIdentity(), lockId: this.#lock!.id, ...this.endpoint, ...isSecure, ...access }
+    const idle = this.#settings.idleExitMs === undefined ? {} : { endsWhenIdle: true as const }
+    const address = {
+      ...ownIdentity(),
+      lockId: this.#lock!.id,
+      ...this.endpoint,
+      ...isSecure,
+      ...access,
+      ...idle,
+    }
     await writeAddressFile(this.#platform.disk, this.#folder.path, address)
     this.#lock!.onLost(() => this.#stopIfLockIsLost())
     this.#expireInTime()

@@ -129,7 +129,8 @@ export class EmbeddedEngine implements HostProvider {
   /** Whether the folder certainly has a server. It may be too busy to answer, and a second server would only add load. */
   async #isOwned(): Promise<boolean> {
     if (readServers(this.folder) !== undefined) return true
-    return (await this.#findReachable())?.identity.incarnation !== undefined
+    const found = await this.#findReachable()
+    return found?.folder !== undefined || found?.identity.incarnation !== undefined
   }
 
   async #findReachable(): Promise<FoundServer | undefined> {

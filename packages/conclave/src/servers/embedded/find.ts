@@ -22,6 +22,8 @@ export interface FoundServer {
   readonly address?: ServerAddress
   /** Present if the server runs in another container or on another machine. Its pid then means nothing here. */
   readonly remote?: FolderOwner
+  /** The folder whose lock the server holds. */
+  readonly folder?: string
 }
 
 /**
@@ -42,6 +44,7 @@ export async function findServer(folder: string): Promise<FoundServer | undefine
   }
   return {
     identity: owner,
+    folder,
     ...(address !== undefined && isAddressOf(owner, address) ? { address } : {}),
     ...(owner.verdict === 'elsewhere' ? { remote: owner } : {}),
   }

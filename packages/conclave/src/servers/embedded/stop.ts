@@ -1,6 +1,16 @@
-import { codeOf, ConclaveError, isStillRunning, nodeClock, placeOfOwner, sleep } from '@conclave/core'
+import { rmSync } from 'node:fs'
+import {
+  codeOf,
+  ConclaveError,
+  isStillRunning,
+  nodeClock,
+  placeOfOwner,
+  processGroups,
+  sleep,
+} from '@conclave/core'
 import { askServer } from './ask.ts'
 import type { FoundServer } from './find.ts'
+import { serverFile } from './folder.ts'
 
 /** A server only has to finish its writes and close its files. If that takes longer, the server is stuck. */
 const END_TIMEOUT_MS = 30_000
@@ -20,9 +30,11 @@ export async function stopServer(
   signal?: AbortSignal,
   timeoutMs: number = END_TIMEOUT_MS,
 ): Promise<void> {
-  const { identity } = server
+  const { identity, folder } = server
   const { pid } = identity
   if (!(await sendSignal(server, 'SIGTERM'))) return
+  // Windows kills the server, which leaves its address. `embedded:` would take that for a crash, and open the same port again.
+  if (!processGroups().hasSignals && folder !== undefined) rmSync(serverFile(folder, 'json'), { force: true })
   const deadlineMs = nodeClock.nowMs() + timeoutMs
   while (isStillRunning(identity)) {
     if (nodeClock.nowMs() > deadlineMs) {

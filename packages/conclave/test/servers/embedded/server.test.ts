@@ -46,7 +46,10 @@ describe('address of a server', () => {
   test('find - one that does not listen yet, by its lock', async () => {
     await using folder = temporaryFolder()
     writeFileSync(join(folder.path, 'conclave-server.lock.1'), JSON.stringify({ ...own, id: '1' }))
-    expect(await findServer(folder.path)).toEqual({ identity: expect.objectContaining({ pid: own.pid }) })
+    expect(await findServer(folder.path)).toEqual({
+      identity: expect.objectContaining({ pid: own.pid }),
+      folder: folder.path,
+    })
   })
 
   test('find - a folder that is new, a disk of its own, or of Apache ZooKeeper, has none; one of something else is refused', async () => {

@@ -41,6 +41,9 @@ function settingsFor(folder: string, found: FoundServer | undefined, given: Star
   // A server that was started for `embedded:` has no settings.
   if (found?.address !== undefined && isUnixSocket(found.address)) return given
   const saved = savedSettings(folder, found?.address)
+  // On Windows, such a server has a port.
+  if (process.platform === 'win32' && saved === undefined && found?.address?.endsWhenIdle === true)
+    return given
   if (found !== undefined && (found.address === undefined || saved === undefined)) {
     throw new UsageError(
       `it is not known how the server on ${folder} was started (${describeServer(found)}): stop it, and start it as it should be`,
