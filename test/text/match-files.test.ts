@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { matchFiles } from '../../packages/conclave/dist/cli/input/match-files.js'
 import { AWKWARD_NAMES } from '../support/awkward-names.ts'
 
@@ -37,4 +37,13 @@ test.each([
   expect(await matchFiles([`${folder.path}/${pattern}`])).toEqual(
     expected.map(name => `${folder.path}/${name}`),
   )
+})
+
+test('files - only on Windows, a pattern may have backslashes and any letter case', async () => {
+  await using folder = folderWith(['Photos/a.JPG'])
+  await expect(matchFiles([`${folder.path}/p*/*.jpg`])).rejects.toThrow('no file matches')
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'win32' })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+  expect(await matchFiles([`${folder.path}\\p*\\*.jpg`])).toEqual([`${folder.path}/Photos/a.JPG`])
 })

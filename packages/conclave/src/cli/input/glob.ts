@@ -26,7 +26,12 @@ const FILE_SYSTEM = {
 
 /** The files that a pattern matches, relative to a folder. A pattern such as `{/a,/b}/*` gives absolute paths. */
 export async function glob(pattern: string, folder: string): Promise<string[]> {
-  const options = { cwd: disguise(resolve(folder)), fs: FILE_SYSTEM, absolute: pattern.startsWith('{/') }
+  const options = {
+    cwd: disguise(resolve(folder)),
+    fs: FILE_SYSTEM,
+    absolute: pattern.startsWith('{/'),
+    caseSensitiveMatch: process.platform !== 'win32',
+  }
   return (await search(pattern, options)).map(reveal)
 }
 
