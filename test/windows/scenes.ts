@@ -50,7 +50,7 @@ await test('the programs of the README', async context => {
   }
   mkdirSync('texts/old', { recursive: true })
   write([['texts/old/a.txt', 'two words']])
-  for (const pattern of ['texts\\*\\*.txt', '.\\texts\\', join(process.cwd(), 'texts', '**', '*.txt')])
+  for (const pattern of ['texts\\O*\\*.TXT', '.\\texts\\', join(process.cwd(), 'texts', '**', '*.txt')])
     assert.match(await run(['conclave', 'run', '.\\tasks.ts#countWords', '--input', pattern]), /"words":2/)
   assert.match(await run(['conclave', 'doctor']), /no problem/i)
 })
@@ -131,6 +131,9 @@ await test('lock', async context => {
   for (const program of [['node', 'arguments.js'], ['arguments'], ['.\\arguments.cmd']])
     assert.ok((await run([...lock, ...program, ...texts])).includes(JSON.stringify(texts)))
   assert.match(await run([...lock, 'arguments', '%OS%'], { code: 126 }), /cannot pass a %/)
+  const nightly = ['conclave', 'schedule', '0 3 * * *', '/nightly', '--']
+  assert.match(await run([...nightly, 'arguments', '50%'], { code: 126 }), /cannot pass a %/)
+  assert.match(await run([...nightly, 'stay.js'], { code: 126 }), /Windows starts only/)
   assert.match(await run([...lock, 'missing'], { code: 127 }), /no such program/)
 
   const first = start([...lock, 'stay'])
@@ -161,5 +164,10 @@ await test('one folder has one server', async context => {
     () => 'the server lives',
   )
   write(files.map((name, i) => [join(folder, name), JSON.stringify({ ...records[i], pid: process.pid })]))
-  assert.match(await run(['conclave', 'server', 'start', '--port', '0']), /127\.0\.0\.1/)
+  assert.match(await run(['conclave', 'server', 'start', '--port', '21999']), /127\.0\.0\.1/)
+
+  await run(['conclave', 'server', 'stop'])
+  await run(['conclave', 'zk', 'ls', '/'])
+  assert.doesNotMatch(await run(['conclave', 'server', 'status']), /:21999/)
+  await run(['conclave', 'server', 'restart'])
 })

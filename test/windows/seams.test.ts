@@ -76,26 +76,37 @@ test('without signals - the agent kills a program without a link, and warns', as
   expect(log).toContainEqual(expect.stringContaining('a copy was killed, because Windows'))
 })
 
-test('lock - SIGTERM lets the program finish before its helper ends', async () => {
-  const { connect, path, lines } = await scene({ 'app.mjs': PROGRAM })
-  await using lock = start([
-    'lock',
-    '/orderly',
-    '--connect',
-    connect,
-    '--',
-    process.execPath,
-    path('app.mjs'),
-  ])
-  const [helper] = await eventually(() => lines('notes').length > 0 && lines('notes'))
-  expect(await lock.terminate()).toMatchObject({ code: 0 })
-  expect(lines('notes')).toEqual([helper, 'finished'])
-  expect(isStillRunning({ pid: Number(helper) })).toBe(false)
-})
+/** Like npm, it passes SIGTERM on to a shell only, and then ends. */
+const WRAPPER = `import { spawn } from 'node:child_process'
+const shell = spawn('sh', ['-c', '"$@"; exit', 'sh', process.execPath, process.argv[2]], { stdio: 'inherit' })
+process.on('SIGTERM', () => shell.kill())`
 
-test.for(['darwin', 'win32'])(
-  '%s - a stranger with the pid of a killed server blocks nothing',
-  async system => {
+test.for([[['app.mjs']], [['wrapper.mjs', 'app.mjs']]])(
+  'lock - SIGTERM lets %j finish before its helper ends',
+  async ([files]) => {
+    const { connect, path, lines } = await scene({ 'app.mjs': PROGRAM, 'wrapper.mjs': WRAPPER })
+    await using lock = start([
+      'lock',
+      '/orderly',
+      '--connect',
+      connect,
+      '--',
+      process.execPath,
+      ...files!.map(file => path(file)),
+    ])
+    const [helper] = await eventually(() => lines('notes').length > 0 && lines('notes'))
+    expect(await lock.terminate()).toMatchObject({ code: 0 })
+    expect(lines('notes')).toEqual([helper, 'finished'])
+    expect(isStillRunning({ pid: Number(helper) })).toBe(false)
+  },
+)
+
+test.for([
+  ['darwin', { kernelLock: 'flock' }],
+  ['win32', { hasPipe: true }],
+] as const)(
+  '%s - a live server holds a lock of the kernel, and a stranger with its pid blocks nothing',
+  async ([system, lock]) => {
     await using folder = temporaryFolder()
     const data = join(folder.path, 'data')
     // Linux takes the name of a pipe for a relative path.
@@ -103,7 +114,10 @@ test.for(['darwin', 'win32'])(
     expect((await run('server', 'start', '--port', '0')).code).toBe(0)
     const files = readdirSync(data).filter(file => /\.lock\.|server\.json$/.test(file))
     const records = files.map(file => JSON.parse(readFileSync(join(data, file), 'utf8')))
+    const second = await run('server', 'start', '--port', '0')
     process.kill(records[0].pid, 'SIGKILL')
+    expect(records).toContainEqual(expect.objectContaining(lock))
+    expect(second.stderr).toContain('a server already runs')
     await eventually(() => !isStillRunning(records[0]))
     for (const [i, file] of files.entries())
       writeFileSync(join(data, file), JSON.stringify({ ...records[i], pid: process.pid }))
@@ -112,6 +126,18 @@ test.for(['darwin', 'win32'])(
     expect(code, output).toBe(0)
   },
 )
+
+test('win32 - the server of embedded: can be restarted, and a stop does not look like a crash', async () => {
+  await using folder = temporaryFolder()
+  const data = join(folder.path, 'data')
+  const run = (...args: string[]) => conclave(args, as('win32'), folder.path)
+  const server = (...args: string[]) => run('server', ...args, '--data-dir', data)
+  await run('zk', 'ls', '/', '--connect', `embedded:${data}`)
+  const restarted = await server('restart', '--port', '0')
+  await server('stop')
+  expect(restarted.code, restarted.output).toBe(0)
+  expect(readdirSync(data)).not.toContain('conclave-server.json')
+})
 
 test('hub - a port in use names the flag', async () => {
   await using folder = temporaryFolder()
