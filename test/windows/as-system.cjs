@@ -23,9 +23,7 @@ if (process.platform === 'darwin') {
     const args = [flags & O_EXLOCK ? '-x' : '-s', ...(flags & fs.constants.O_NONBLOCK ? ['-n'] : []), '0']
     if (spawnSync('flock', args, { stdio: [descriptor] }).status === 0) return descriptor
     fs.closeSync(descriptor)
-    throw Object.assign(new Error(`EAGAIN: resource temporarily unavailable, open '${path}'`), {
-      code: 'EAGAIN',
-    })
+    throw Object.assign(new Error('the file is locked'), { code: 'EAGAIN' })
   }
 }
 require('node:module').syncBuiltinESMExports()

@@ -104,9 +104,10 @@ async function register(
     })
     const over = new AbortController()
     const stop = new OrderlyStop(groupId)
-    const exitCode = started.exitCode.finally(() => {
+    const exitCode = started.exitCode.then(async code => {
       over.abort()
-      return stop.onProgramEnded()
+      await stop.onProgramEnded()
+      return code
     })
     const registering = new ServiceRegistry(zk, options.path, { format: options.format }).register(
       { serviceName, id, address, port, tags, zone, weight, health },
