@@ -5,6 +5,8 @@ import { promisify } from 'node:util'
 import type { Disk, DiskFile } from '../disk.ts'
 import { codeOf } from '../errors.ts'
 import { BlockingFile } from './blocking-file.ts'
+import { nodeClock } from './node-clock.ts'
+import { repeatWhileInUse } from './while-in-use.ts'
 
 /** Yarn's Plug'n'Play replaces the file handles of Node.js with its own, which cannot sync. */
 const HANDLES_CAN_SYNC = process.versions['pnp'] === undefined
@@ -117,7 +119,8 @@ export const nodeDisk: Disk = {
   open: async (path, mode) => new HandleFile(await open(path, FLAGS[mode], 0o600)),
   list: folder => readdir(folder),
   makeFolder,
-  rename: (from, to) => rename(from, to),
+  rename: (from, to) =>
+    process.platform === 'win32' ? repeatWhileInUse(nodeClock, () => rename(from, to)) : rename(from, to),
   remove: path => rm(path),
   async syncFolder(path) {
     const handle = await open(path, 'r')
