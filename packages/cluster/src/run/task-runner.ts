@@ -250,13 +250,9 @@ export class TaskRunner {
     const program = this.#findProgram()
     const standIns =
       this.#standIns && (program.protocol === 'file:' ? whileInstalled(this.#standIns) : this.#standIns)
-    // The loader of TypeScript has gone with the installation.
-    const isCompiled = standIns?.isRemoved === true && [...standIns.modules.keys()].some(isTypeScript)
     const data = {
       modules: modules.map(String),
-      imports: isCompiled
-        ? imports.filter(url => !url.startsWith('file:') || existsSync(new URL(url)))
-        : imports,
+      imports,
       code: this.#code,
       standIns,
       workerId,

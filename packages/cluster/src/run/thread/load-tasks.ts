@@ -2,7 +2,7 @@ import { describeThrown } from '../../tasks/task-error.ts'
 import { isTaskNamed, taskModuleName, type TaskContext } from '../../tasks/task.ts'
 import { UnrecoverableError } from '../../tasks/unrecoverable-error.ts'
 import type { ThreadData, ThreadMessage } from '../thread-messages.ts'
-import { pinCode } from './pinned-code.ts'
+import { neededImports, pinCode } from './pinned-code.ts'
 import { recordCode } from './record-code.ts'
 
 export type AnyTask = (input: unknown, context: TaskContext) => unknown
@@ -27,7 +27,7 @@ export class LoadedTasks {
     let module = modules[0]!
     try {
       const unpin = code && (await pinCode(code, standIns))
-      for (module of imports) await import(module)
+      for (module of neededImports(imports, standIns)) await import(module)
       const readCode = code === undefined ? await recordCode(modules) : undefined
       for (module of modules) {
         for (const [name, task] of functionsOf(await import(module)))

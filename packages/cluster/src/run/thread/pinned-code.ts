@@ -74,6 +74,12 @@ export async function pinCode(code: TaskCode, standIns?: StandIns): Promise<() =
   }
 }
 
+/** Leaves out the loader of TypeScript if it has gone with the installation. */
+export function neededImports(imports: readonly string[], standIns: StandIns | undefined): readonly string[] {
+  const isCompiled = standIns?.isRemoved === true && [...standIns.modules.keys()].some(isTypeScript)
+  return isCompiled ? imports.filter(url => !url.startsWith('file:') || fs.existsSync(new URL(url))) : imports
+}
+
 /** Lets `require` find Conclave and the user's files after their removal. */
 async function serveRequire(files: TaskCode, standIns: TaskCode): Promise<void> {
   const entries = new Map<string, unknown>()
