@@ -25,14 +25,7 @@ import { RunMachine, type RunLimits } from './run-machine.ts'
 import { SessionPermits, type NodeSession } from './session-permits.ts'
 import { StopNotices } from './stop-notices.ts'
 import type { StopTerms } from './stop-terms.ts'
-import {
-  describeCode,
-  isTypeScript,
-  type LoadedCode,
-  whileInstalled,
-  type StandIns,
-  type TaskCode,
-} from './task-code.ts'
+import { describeCode, type LoadedCode, whileInstalled, type StandIns, type TaskCode } from './task-code.ts'
 import type { TaskModuleError } from './task-module-error.ts'
 import {
   ThreadHandle,
