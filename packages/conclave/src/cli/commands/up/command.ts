@@ -161,7 +161,8 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
 function checkProgramUse([file = '']: readonly string[], command: Command): void {
   if (!process.argv.includes('--'))
     throw new UsageError(
-      `unexpected argument '${file}': put -- before a program, or --tasks before a task module`,
+      `unexpected argument '${file}': put -- before a program, or --tasks before a task module` +
+        (process.platform === 'win32' ? " (in PowerShell, write '--')" : ''),
     )
   const misplaced = command.options.find(
     option => NODE_FLAGS.test(option.long!) && command.getOptionValueSource(option.attributeName()) === 'cli',
