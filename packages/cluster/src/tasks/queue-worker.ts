@@ -23,7 +23,7 @@ export type Handler<Tasks = AnyTaskModule> = (
  * Later workers may repeat them or leave them out.
  */
 export interface WorkOptions {
-  /** How many handlers of this worker run at a time, or how many batches of each `batched` handler. Plain calls have as many slots of their own, and at least 4. Default 1. */
+  /** How many handlers of this worker run at a time, or how many full batches. Plain calls have as many slots of their own, and at least 4. Default 1. */
   readonly concurrency?: number | undefined
   /** Runs around each handler. The first one is the outermost. Default none. */
   readonly middleware?: TaskMiddleware<HandlerContext> | readonly TaskMiddleware<HandlerContext>[] | undefined

@@ -9,7 +9,7 @@ import { TaskAbortedError } from '../../src/tasks/task-abort.ts'
 
 const storage = new AsyncLocalStorage()
 
-/** Batches of three, one at a time. */
+/** Batches of three. */
 function scene() {
   const clock = new VirtualClock()
   const batches = []
@@ -18,7 +18,7 @@ function scene() {
     batches.push({ inputs, ...batch, ...end, stored: storage.getStore() })
     return end.promise
   }
-  const batcher = new Batcher({ run, size: 3, waitMs: 50 }, clock, () => 1)
+  const batcher = new Batcher({ run, size: 3, waitMs: 50 }, clock)
   const [controllers, ends] = [{}, {}]
   const add = (names: string) => {
     for (const name of names) {
@@ -41,18 +41,12 @@ function scene() {
 }
 
 test('batches - begin when they are full, or after their wait', async () => {
-  const { batches, add, after } = scene()
+  const { add, after } = scene()
   add('ab')
   expect(await after(49)).toEqual([])
   expect(await after(1)).toEqual(['ab'])
   add('cdef')
-  expect(await after(500)).toEqual(['ab'])
-  batches[0].resolve()
-  expect(await after(0)).toEqual(['ab', 'cde'])
-  await after(500)
-  // The tasks that take the freed slots join the next batch.
-  batches[1].resolve()
-  await after(49)
+  expect(await after(49)).toEqual(['ab', 'cde'])
   add('g')
   expect(await after(1)).toEqual(['ab', 'cde', 'fg'])
 })
@@ -92,10 +86,8 @@ test('batches - a cancelled task leaves before the start, and aborts no neighbou
   expect(batches[0].signal.aborted).toBe(false)
   abort('c', 'unneeded')
   expect(batches[0].signal.aborted).toBe(true)
-  // The batch ignores its signal.
   add('def')
-  expect(await after(999)).toEqual(['bc'])
-  expect(await after(1)).toEqual(['bc', 'def'])
+  await after(0)
   abort('e', 'cutOff')
   expect(batches[1].signal.reason.abortCode).toBe('WORKER_CUT_OFF')
 })
@@ -113,6 +105,6 @@ test('batched - refuses wrong options, and plain handlers beside it', () => {
     expect(() => batched(() => {}, options)).toThrow(UsageError)
   expect(() => batched({ size: 3 })).toThrow(UsageError)
   expect(() => new HandlerTable('q', { save: batched(() => {}), send() {} })).toThrow(
-    "'save' takes batches, and 'send' does not",
+    "'save' takes batches, so it needs a worker of its own",
   )
 })

@@ -7,7 +7,7 @@ import { Batcher, type Batch, type BatchTerms } from './batcher.ts'
 export interface BatchOptions {
   /** The most tasks in one batch, up to 10,000. Default 100. */
   readonly size?: number | undefined
-  /** How long a batch that could begin waits for further tasks. A task waits for at most half of its `timeoutMs`. Default 50. */
+  /** How long a batch waits for further tasks. A task waits for at most half of its `timeoutMs`. Default 50. */
   readonly waitMs?: number | undefined
 }
 
@@ -22,27 +22,27 @@ const RULES: Rules<BatchOptions> = {
 const TERMS = new WeakMap<object, BatchTerms>()
 
 /**
- * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker's `concurrency` then counts batches.
+ * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker runs `size` times `concurrency` tasks.
  * `run` returns nothing, or a list with the result of each task, in which an `Error` fails that task. If `run` throws, all tasks of
  * the batch fail. Each task has its own attempts. Throws `UsageError`.
  *
  * @example
  * await cluster.queue('clicks').work({ save: batched(clicks => database.insert(clicks), { size: 500 }) })
  */
-export function batched<Input, Output = void>(
-  run: (
-    inputs: Input[],
-    batch: Batch,
-  ) => void | readonly (Output | Error)[] | PromiseLike<void | readonly (Output | Error)[]>,
+export function batched<Input, Results>(
+  run: (inputs: Input[], batch: Batch) => Results,
   options: BatchOptions = {},
-): (input: Input, context: TaskContext) => Promise<Output> {
+): (
+  input: Input,
+  context: TaskContext,
+) => Promise<Awaited<Results> extends readonly (infer Item)[] ? Exclude<Item, Error> : void> {
   if (typeof run !== 'function') throw new UsageError('batched takes a function that gets a list of inputs')
   checkByRules('batched', options, RULES)
   const terms = { run: run as BatchTerms['run'], size: options.size ?? 100, waitMs: options.waitMs ?? 50 }
   // A worker uses a batcher of its own. This one serves task modules, and handlers that wrap the function.
-  const shared = new Batcher(terms, realClock, () => Infinity)
-  const handler = (input: Input, context: TaskContext): Promise<Output> =>
-    shared.add(input, context) as Promise<Output>
+  const shared = new Batcher(terms, realClock)
+  const handler = (input: Input, context: TaskContext): Promise<never> =>
+    shared.add(input, context) as Promise<never>
   TERMS.set(handler, terms)
   return handler
 }

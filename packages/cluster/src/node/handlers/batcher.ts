@@ -23,37 +23,30 @@ interface Member {
   readonly input: unknown
   readonly context: TaskContext
   readonly result: Deferred<unknown>
-  readonly addedAtMs: number
-  /** Half of the task's timeout is over then. */
-  readonly latestAtMs: number
   /** Depends on whether the batch has begun. */
   onAbort: () => void
 }
 
-/** A batch that ignores its signal gives up its place after this long, as a handler does. */
-const ABORT_GRACE_MS = 1_000
 /** These aborts concern only their own task. */
 const OWN_ABORTS: readonly unknown[] = ['TASK_CANCELLED', 'TASK_TIMEOUT']
 
-/** Collects the attempts of one handler into batches. To the leader, each attempt is a task in a slot of its own. */
+/**
+ * Collects the attempts of one handler into batches. Each attempt has a slot of its own, and its timeout runs. So only the slots limit
+ * the batches, and no batch waits for another.
+ */
 export class Batcher {
   readonly #terms: BatchTerms
   readonly #clock: Clock
-  readonly #concurrency: () => number
   /** A batch belongs to none of its tasks, so it must not see their traces or transactions. */
   readonly #scope = attemptScope.run(undefined, () => new AsyncResource('ConclaveBatch'))
   readonly #waiting = new Set<Member>()
-  #running = 0
-  /** When a place became free after all were taken. The tasks that follow the ended batch need time to arrive. */
-  #freedAtMs = -Infinity
   #timer: Timer | undefined
-  #wakeAtMs = Infinity
+  #dueAtMs = Infinity
   #isHurried = false
 
-  constructor(terms: BatchTerms, clock: Clock, concurrency: () => number) {
+  constructor(terms: BatchTerms, clock: Clock) {
     this.#terms = terms
     this.#clock = clock
-    this.#concurrency = concurrency
   }
 
   get size(): number {
@@ -63,82 +56,61 @@ export class Batcher {
   add(input: unknown, context: TaskContext): Promise<unknown> {
     const { signal } = context
     if (signal.aborted) return Promise.reject(signal.reason as Error)
-    const addedAtMs = this.#clock.nowMs()
-    const latestAtMs = addedAtMs + (currentAttempt()?.spec.timeoutMs ?? Infinity) / 2
-    const onAbort = (): void => {
+    const leave = (): void => {
       this.#waiting.delete(member)
       member.result.reject(signal.reason)
-      this.review()
+      if (this.#waiting.size === 0) this.#begin()
     }
-    const member: Member = { input, context, result: deferred(), addedAtMs, latestAtMs, onAbort }
+    const member: Member = { input, context, result: deferred(), onAbort: leave }
     const listener = (): void => member.onAbort()
     signal.addEventListener('abort', listener)
     this.#waiting.add(member)
-    if (this.#waiting.size === 1 || this.#waiting.size >= this.size || latestAtMs < this.#wakeAtMs)
-      this.review()
+    if (this.#isHurried || this.#waiting.size === this.size) this.#begin()
+    else this.#beginWithin(Math.min(this.#terms.waitMs, (currentAttempt()?.spec.timeoutMs ?? Infinity) / 2))
     return member.result.promise.finally(() => signal.removeEventListener('abort', listener))
   }
 
   /** No further tasks will come, so no batch waits for them. */
   hurry(): void {
     this.#isHurried = true
-    this.review()
+    this.#begin()
   }
 
-  /** Begins the batches that are full or due. Call it when the concurrency has changed. */
-  review(): void {
+  #beginWithin(delayMs: number): void {
+    const atMs = this.#clock.nowMs() + delayMs
+    if (atMs >= this.#dueAtMs) return
+    this.#dueAtMs = atMs
     this.#timer?.cancel()
-    this.#wakeAtMs = -Infinity
-    while (this.#waiting.size > 0 && this.#running < this.#concurrency()) {
-      const delayMs = this.#dueAtMs() - this.#clock.nowMs()
-      if (delayMs > 0) {
-        this.#wakeAtMs = this.#clock.nowMs() + delayMs
-        this.#timer = this.#clock.setTimer(delayMs, () => this.review())
-        return
-      }
-      const members: Member[] = []
-      for (const member of this.#waiting) {
-        this.#waiting.delete(member)
-        if (members.push(member) === this.size) break
-      }
-      this.#scope.runInAsyncScope(() => void this.#run(members))
-    }
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#begin())
   }
 
-  #dueAtMs(): number {
-    if (this.#isHurried || this.#waiting.size >= this.size) return -Infinity
+  #begin(): void {
+    this.#timer?.cancel()
+    this.#dueAtMs = Infinity
     const members = [...this.#waiting]
-    const sinceMs = Math.max(members[0]!.addedAtMs, this.#freedAtMs)
-    return Math.min(sinceMs + this.#terms.waitMs, ...members.map(({ latestAtMs }) => latestAtMs))
+    this.#waiting.clear()
+    if (members.length > 0) this.#scope.runInAsyncScope(() => this.#run(members))
   }
 
-  async #run(members: readonly Member[]): Promise<void> {
+  #run(members: readonly Member[]): void {
     const controller = new AbortController()
-    const over = deferred<void>()
-    let grace: Timer | undefined
     let live = members.length
     for (const member of members)
       member.onAbort = () => {
         const reason = member.context.signal.reason as { readonly abortCode?: unknown } | undefined
         if (--live === 0 || !OWN_ABORTS.includes(reason?.abortCode)) controller.abort(reason)
-        if (live === 0) grace = this.#clock.setTimer(ABORT_GRACE_MS, over.resolve, { unref: true })
       }
-    this.#running++
-    // The function may block, or add to this batcher, so it runs after the caller's loop.
-    void Promise.resolve()
+    const batch = { tasks: members.map(withoutSteps), signal: controller.signal }
+    // The function may block, so it runs outside of the attempt that has filled the batch.
+    Promise.resolve()
       .then(() =>
         this.#terms.run(
           members.map(({ input }) => input),
-          { tasks: members.map(withoutSteps), signal: controller.signal },
+          batch,
         ),
       )
       .then(results => settle(members, results))
       .catch((error: unknown) => members.forEach(({ result }) => result.reject(error)))
-      .then(over.resolve)
-    await over.promise
-    grace?.cancel()
-    if (this.#running-- >= this.#concurrency()) this.#freedAtMs = this.#clock.nowMs()
-    this.review()
   }
 }
 

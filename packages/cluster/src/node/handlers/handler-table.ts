@@ -1,4 +1,4 @@
-import { UsageError } from '@conclave/core'
+import { UsageError, type Clock } from '@conclave/core'
 import type { HostedHandlers } from '../../run/thread/attempt-host.ts'
 import type { AnyTask } from '../../run/thread/load-tasks.ts'
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../tasks/task-names.ts'
 import { functionNameOf } from '../../tasks/task.ts'
 import { batchTermsOf } from './batched.ts'
-import type { Batcher, BatchTerms } from './batcher.ts'
+import { Batcher, type BatchTerms } from './batcher.ts'
 
 /** The handlers of a worker, by name. */
 export class HandlerTable implements HostedHandlers {
@@ -35,27 +35,32 @@ export class HandlerTable implements HostedHandlers {
         'work takes a function, or an object whose own properties are functions: { send: mail => mailer.send(mail) }',
       )
     this.#names = { queue, handlers: [...this.#handlers.keys()] }
-    const isBatched = ([, handler]: [string, unknown]): boolean =>
-      batchTermsOf(handler as object) !== undefined
-    const [withBatches, without] = [true, false].map(
-      wanted => [...this.functions].find(each => isBatched(each) === wanted)?.[0],
-    )
-    // The slots for a batch would let as many single tasks run at once.
-    if (withBatches !== undefined && without !== undefined)
+    const [name, terms] = this.#findBatched() ?? []
+    // Handlers share their slots, so the others could run as many tasks at once as a batch has.
+    if (terms !== undefined && this.#handlers.size > 1)
       throw new UsageError(
-        `the handler '${withBatches}' takes batches, and '${without}' does not: call work once for each kind`,
+        `the handler '${name}' takes batches, so it needs a worker of its own: call work again for the other handlers`,
       )
   }
 
-  /** Sends the attempts of each handler from `batched` to a batcher of its own, and returns those. */
-  useBatchers(create: (terms: BatchTerms) => Batcher): readonly Batcher[] {
-    return [...this.functions].flatMap(([name, given]) => {
-      const terms = batchTermsOf(given as object)
-      if (terms === undefined) return []
-      const batcher = create(terms)
-      this.#handlers.set(name, { given, run: (input, context) => batcher.add(input, context) })
-      return batcher
+  /** If the handler is from `batched`, this sends its attempts to a batcher of their own. */
+  useBatcher(clock: Clock): Batcher | undefined {
+    const [name, terms] = this.#findBatched() ?? []
+    if (terms === undefined) return undefined
+    const batcher = new Batcher(terms, clock)
+    this.#handlers.set(name!, {
+      given: this.functions.get(name!),
+      run: (input, context) => batcher.add(input, context),
     })
+    return batcher
+  }
+
+  #findBatched(): readonly [name: string, terms: BatchTerms] | undefined {
+    for (const [name, given] of this.functions) {
+      const terms = batchTermsOf(given as object)
+      if (terms !== undefined) return [name, terms]
+    }
+    return undefined
   }
 
   get names(): readonly string[] {

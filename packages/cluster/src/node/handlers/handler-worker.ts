@@ -18,7 +18,7 @@ import { attemptScope } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../tasks/queue-worker.ts'
 import { AttemptEvents } from './attempt-events.ts'
-import { Batcher } from './batcher.ts'
+import type { Batcher } from './batcher.ts'
 import type { HandlerTable } from './handler-table.ts'
 import { withoutOwnAttempt } from './inner-close.ts'
 import { channelFor } from './local-port.ts'
@@ -59,7 +59,7 @@ export class HandlerWorker implements QueueWorker {
   readonly #guards = new Map<string, WeakMap<object, (event: never) => void>>(
     EVENTS.map(name => [name, new WeakMap()]),
   )
-  readonly #batchers: readonly Batcher[]
+  readonly #batcher: Batcher | undefined
   #host: AttemptHost | undefined
   #port: Port | undefined
   #concurrency: number
@@ -72,13 +72,12 @@ export class HandlerWorker implements QueueWorker {
     this.queue = options.queue
     this.#options = options
     this.#concurrency = options.concurrency
-    const { clock } = options.connection.platform
-    this.#batchers = options.handlers.useBatchers(terms => new Batcher(terms, clock, () => this.#concurrency))
+    this.#batcher = options.handlers.useBatcher(options.connection.platform.clock)
   }
 
   /** Each task of a batch has a slot. */
   get #slots(): number {
-    return this.#concurrency * (this.#batchers.reduce((sum, { size }) => sum + size, 0) || 1)
+    return this.#concurrency * (this.#batcher?.size ?? 1)
   }
 
   get concurrency(): number {
@@ -88,7 +87,6 @@ export class HandlerWorker implements QueueWorker {
   set concurrency(count: number) {
     checkConcurrency(count)
     this.#concurrency = count
-    for (const batcher of this.#batchers) batcher.review()
     if (this.#closing === undefined)
       this.#options.node.tell('change', this.#options.name, { slots: this.#slots })
   }
@@ -184,7 +182,7 @@ export class HandlerWorker implements QueueWorker {
   async stop(timeoutMs: number): Promise<void> {
     const { node, name, onClosed } = this.#options
     this.#forgetWork?.()
-    for (const batcher of this.#batchers) batcher.hurry()
+    this.#batcher?.hurry()
     // Another worker may have the name of a closed pool by now.
     if (this.#port === undefined) return this.#closing
     // A node that has failed has no pools left.
