@@ -103,7 +103,7 @@ test('hub - a worker and a node recover after their release is removed', async (
     'typed.ts': `
       import { UnrecoverableError } from 'conclave'
       import { Answer } from './answer.js'
-      import { end } from './parts'
+      import { end } from './parts/'
       export function refuseTyped(): never { throw new UnrecoverableError(Answer.No + end) }`,
     'answer.ts': "export enum Answer { No = 'no' }",
     'parts/index.ts': "export { end } from '../end.cjs'",

@@ -3,6 +3,7 @@ import { codeOf, deferred, messageOf, nodeClock, shippedFile } from '@conclave/c
 import { describeThrown, failureOf, type TaskError } from '../tasks/task-error.ts'
 import { startThread } from './heap-limit.ts'
 import { HostChannel } from './host-channel.ts'
+import { preloadsWithoutTsx } from './preloads.ts'
 import type { Printer } from './printer.ts'
 import type { Attempt, Crash, ThreadNews, ThreadOutcome } from './run-events.ts'
 import { TaskModuleError } from './task-module-error.ts'
@@ -91,7 +92,13 @@ export class ThreadHandle implements RunningThread {
     this.#options = options
     this.#handler = handler
     const workerData: ThreadData = { ...options.data, memory: this.memory.shared }
-    this.#worker = startThread(options.program, { workerData, stdin: false }, options.maxTaskHeapMb)
+    const execArgv =
+      workerData.standIns?.isRemoved === true ? preloadsWithoutTsx(process.execArgv) : undefined
+    this.#worker = startThread(
+      options.program,
+      { workerData, stdin: false, ...(execArgv && { execArgv }) },
+      options.maxTaskHeapMb,
+    )
       .on('message', (message: ThreadMessage) => this.#onMessage(message))
       .on('error', error => (this.#cause.error = error))
       .on('exit', code => this.#finish(this.#isEnding ? undefined : this.#crashOf(code)))

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { isTypeScript, LIBRARY_MARK, type StandIns, type TaskCode } from '../task-code.ts'
 
 /** What `require` and the loader of TypeScript append to a name. */
-const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.ts', '/index.tsx']
+const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.json', '/index.ts', '/index.tsx']
 
 /** Module hooks that serve the given texts in place of the files. Node.js reads CommonJS modules without hooks. */
 const HOOKS = `
@@ -24,7 +24,7 @@ export async function resolve(specifier, context, next) {
     return await next(specifier, context)
   } catch (error) {
     const name = entryOf(specifier) || (URL.canParse(specifier, context.parentURL) ? new URL(specifier, context.parentURL).href : '')
-    const names = [name, name.replace(/js(x?)$/, 'ts$1'), ...${JSON.stringify(ENDINGS)}.map(ending => name + ending)]
+    const names = [name, name.replace(/js(x?)$/, 'ts$1'), ...${JSON.stringify(ENDINGS)}.map(ending => name.replace(/[/]$/, '') + ending)]
     const url = names.find(each => standIns.has(plain(each)) || texts.has(plain(each)))
     if (url === undefined) throw error
     return { url, format: url.endsWith('.json') ? 'json' : 'module', shortCircuit: true }
@@ -53,7 +53,7 @@ export async function pinCode(code: TaskCode, standIns?: StandIns): Promise<() =
   const changed = new Map([...code].filter(([path, text]) => currentText(path) !== text))
   const isRemoved = standIns?.isRemoved === true
   const isNeeded = (path: string): boolean =>
-    isRemoved ? isTypeScript(path) || !fs.existsSync(path) : changed.has(path)
+    isRemoved ? !/\.[cm]?js$/.test(path) || !fs.existsSync(path) : changed.has(path)
   const needed = new Map([...(standIns?.modules ?? [])].filter(([path]) => isNeeded(path)))
   // Hooks cost a thread of their own.
   if (changed.size + needed.size === 0) return () => {}

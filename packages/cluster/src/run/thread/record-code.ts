@@ -102,7 +102,8 @@ async function watchScripts(): Promise<() => LoadedScripts> {
     const compiled = { modules: new Map<string, string>(), commonJs: new Map<string, string>() }
     for (const { url, scriptId, isModule } of scripts.slice(known)) {
       const path = pathOf(url)
-      if (isTypeScript(path) && isOwn(path))
+      // The loader also compiles imported JSON to a module.
+      if ((isTypeScript(path) || path.endsWith('.json')) && isOwn(path))
         session.post('Debugger.getScriptSource', { scriptId }, (error, answer) => {
           if (error === null)
             compiled[isModule === true ? 'modules' : 'commonJs'].set(path, answer.scriptSource)
