@@ -3,11 +3,11 @@ import { seededRandom } from '@conclave/testing'
 
 /** `npm run test:faults` sets other seeds. */
 const FIRST_SEED = Number(process.env['CONCLAVE_SEED'] ?? 0)
-const SEEDS = Number(process.env['CONCLAVE_SEEDS'] ?? 100)
 
 /** Calls `run` with the random numbers of each seed. An error names its seed. */
-export function forEachSeed(run: (random: () => number) => void): void {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+export function forEachSeed(run: (random: () => number) => void, count = 100): void {
+  const seeds = Number(process.env['CONCLAVE_SEEDS'] ?? count)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
     const random = seededRandom(seed)
     try {
       run(() => random.float())

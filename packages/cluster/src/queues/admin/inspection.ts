@@ -15,6 +15,7 @@ import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
 import { countsOf } from './search/row-source.ts'
 import { fullViewOf, STATES } from './search/task-views.ts'
 import { waitsOfQueue } from './search/waits.ts'
+import { usableSlotsOf } from './usable-slots.ts'
 
 /** Finding the oldest tasks visits every row. With many rows, the result is cached for this long. */
 const AGES_MS = 1_000
@@ -60,12 +61,25 @@ export class Inspection {
         rememberedKeys: (queue?.rememberedKeys ?? 0) + rememberedOn(shelves).keys,
         ...(shelves.length > 0 && { stored: storedOf(shelves) }),
         waitingForRoom: (queue && roomless.get(queue)) ?? 0,
+        usableSlots: usableSlotsOf(
+          this.#state,
+          [...(queue?.totals.values() ?? [])].flatMap(totals => byTotals.get(totals) ?? []),
+        ),
         settings: queue?.settings ?? DEFAULT_SETTINGS,
         tasks,
       }
       const waits = queue === undefined ? [] : waitsOfQueue(this.#state, queue, stats)
       return waits.length === 0 ? stats : { ...stats, waits }
     })
+  }
+
+  /** For some backlogs of one queue. */
+  usableSlots(backlogIds: readonly string[]): number {
+    const { catalogue } = this.#state.ledger
+    return usableSlotsOf(
+      this.#state,
+      backlogIds.flatMap(id => catalogue.findKind(id) ?? []),
+    )
   }
 
   /** Finds a row, or an outcome that no fold has packed. `packed` is the outcome that the caller has read. */

@@ -24,6 +24,8 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly priority: number
   /** How many key queues have tasks here. Releases have stored this field, so its name must stay. */
   readonly lines: number
+  /** Set if only some waiting tasks have an order key: the number of the others. Absent up to 0.5.0. */
+  readonly unordered?: number | undefined
   /** How many entries the indexes of the leader need. */
   readonly entries: number
   /** Set if the object has tasks that have left the shelf. The shelf returns by then, which erases them. */

@@ -104,7 +104,9 @@ export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): S
     names: Array.from(names.keys(), (fingerprint): KeyEntry => [fingerprint, firstPlace]),
   }
   const entries = orders.size + keyPlaces.size + names.size + new Set(ids.map(rangeFingerprint)).size
-  const counts = { lines: keyPlaces.size, entries }
+  const isMixed = orders.size > 0 && keyPlaces.size > 0
+  const unordered = isMixed && { unordered: tasks.filter(({ orderKey }) => orderKey === undefined).length }
+  const counts = { lines: keyPlaces.size, entries, ...unordered }
   return {
     summary: { ...where, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
     header: encodeShelfHeader(ids, keys, firstPlace),

@@ -79,6 +79,11 @@ export interface QueueStats extends TaskCounts {
   readonly stored?: StoredTasks | undefined
   /** How many of the waiting tasks are flows that wait for room. Absent under a leader of 0.3.0. */
   readonly waitingForRoom?: number | undefined
+  /**
+   * The slots that the queue could use now: its running tasks, and those that lack only a slot. Tasks that wait for a key, a
+   * limit, a pause or their time do not count. Absent under a leader before 0.6.0.
+   */
+  readonly usableSlots?: number | undefined
   /** What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason. Absent if nothing does. */
   readonly waits?: readonly QueueWait[] | undefined
   /** How long the oldest waiting task has been due. 0 if none waits. */

@@ -54,6 +54,8 @@ export interface Track {
   readonly suspects: Set<Row>
   /** How many ready tasks must not begin twice. */
   atMostOnce: number
+  /** How many tasks without an order key wait only because a shelf has earlier tasks. */
+  behindShelves: number
   /** Some tasks wait for the first read of their loan. */
   awaitsInputs: boolean
 }
@@ -80,6 +82,8 @@ export class ReadyTasks {
   #sharing: Uint8Array = new Uint8Array(0)
   /** 1 for each row that `Track.atMostOnce` counts. */
   #atMostOnce: Uint8Array = new Uint8Array(0)
+  /** 1 for each row that `Track.behindShelves` counts. */
+  #behindShelves: Uint8Array = new Uint8Array(0)
   /** Grows on demand, because most rows of a large backlog have never run. */
   #startedAtMs: Float64Array = new Float64Array(0)
   /** The turn that each held task has used up. */
@@ -203,6 +207,7 @@ export class ReadyTasks {
       phases: new Int32Array(Phase.shelved + 1),
       suspects: new Set<Row>(),
       atMostOnce: 0,
+      behindShelves: 0,
       awaitsInputs: false,
     }
     this.tracks.set(kind, track)
@@ -348,7 +353,11 @@ export class ReadyTasks {
       suspects.add(row)
       return void this.turns.changed.add(kindQueue)
     }
-    if (this.shelfWaits.holdsForKey(row)) return this.#wait(row, Phase.behind, Infinity)
+    if (this.shelfWaits.holdsForKey(row)) {
+      this.#wait(row, Phase.behind, Infinity)
+      this.#behindShelves[row] = 1
+      return void this.#trackOf(row).behindShelves++
+    }
     this.turns.positions.set(row, this.#positionOf(row))
     this.#wait(row, Phase.ready, this.order.replacementOf(row) === NONE ? Infinity : this.reportedAtMs)
     this.turns.push(kindQueue, this.keyOf(row), row)
@@ -474,6 +483,7 @@ export class ReadyTasks {
     this.#phases = grown(this.#phases, capacity)
     this.#sharing = grown(this.#sharing, capacity)
     this.#atMostOnce = grown(this.#atMostOnce, capacity)
+    this.#behindShelves = grown(this.#behindShelves, capacity)
     for (const part of [this.turns, this.order, this.timers]) part.grow(capacity)
   }
 
@@ -500,6 +510,10 @@ export class ReadyTasks {
     const { phases } = track
     if (hasOneAttempt(track.kindQueue.kind.kind)) this.#countAtMostOnce(track, row, phase)
     const before = this.#phases[row]!
+    if (before === Phase.behind) {
+      track.behindShelves -= this.#behindShelves[row]!
+      this.#behindShelves[row] = 0
+    }
     if (before !== Phase.none) phases[before]!--
     if (phase !== Phase.none) phases[phase]!++
     this.#phases[row] = phase
