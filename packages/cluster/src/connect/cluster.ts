@@ -97,7 +97,8 @@ export interface Cluster<Tasks = AnyTaskModule> {
   job<Output = unknown>(id: string): Promise<Job<Output>>
   status(): Promise<ClusterStatus>
   /**
-   * Sets how many nodes all agents together keep alive. With a minimum and a maximum, the number scales with the load.
+   * Sets how many nodes all agents together keep alive. With a minimum and a maximum, the number follows the slots that
+   * queues and jobs could use. Surplus nodes finish their tasks first. With a hub, the minimum can be 0.
    * `null`: each agent keeps its own number. Nodes without an agent are not counted.
    */
   scale(target: number | FleetTarget | null): Promise<void>

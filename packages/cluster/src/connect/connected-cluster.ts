@@ -132,7 +132,7 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
   }
 
   scale(target: number | FleetTarget | null): Promise<void> {
-    return this.#fleet.scale(target)
+    return this.#fleet.scale(target, this.ownHub.exists)
   }
 
   async drain(name: string, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {

@@ -173,6 +173,8 @@ export interface Backlog extends Supply {
   lose(item: Item, workerId: string, loss: Loss, codeVersion?: string, isLapse?: boolean): void
   /** Fails all tasks that have no result. */
   refuse(error: TaskError): void
+  /** The tasks that workers have, plus those that lack only a slot. A queue counts its backlogs together, so they lack this. */
+  usableSlots?(nowMs: number): number
   progress(): { readonly pending: number; readonly recorded: number; readonly failed: number }
   validate(isInFlight: (index: number) => boolean): void
 }

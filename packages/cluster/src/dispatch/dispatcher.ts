@@ -225,6 +225,10 @@ export class Dispatcher<Write> {
     return this.#options.leases.holders.wasGivenUp(nodeId) && !this.#machine.holdings.isAbsentee(nodeId)
   }
 
+  get holdings(): DispatchMachine<Write>['holdings'] {
+    return this.#machine.holdings
+  }
+
   get isFindingWorkers(): boolean {
     return this.#inherited.isFinding
   }

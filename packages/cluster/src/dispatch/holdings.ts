@@ -4,6 +4,7 @@ import { mayHaveTasksOf, type Absences } from './absences.ts'
 import type { Agenda } from './agenda.ts'
 import type { Backlog, Holder, Item } from './backlog.ts'
 import { holdsQueued } from './held-tasks.ts'
+import type { WorkerLoad } from './worker-load.ts'
 import type { WorkerTable } from './worker-table.ts'
 
 /** What decides how long a task stays with an absent worker. Without a queue, the task belongs to a job. */
@@ -31,6 +32,14 @@ export class Holdings {
   /** Whether the leader knows the tasks of all workers. */
   get areKnown(): boolean {
     return !this.#table.isFinding && this.#absences.absentees.size === 0
+  }
+
+  get workers(): WorkerLoad[] {
+    return [...this.#table.workers.values()]
+  }
+
+  get backlogs(): Backlog[] {
+    return this.#agenda.all().map(({ backlog }) => backlog)
   }
 
   /** The workers that may have begun queued tasks since their last report. */

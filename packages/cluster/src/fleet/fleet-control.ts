@@ -19,7 +19,8 @@ const MAX_NODES = 10_000
 export function limitsOfTarget(target: number | FleetTarget | null): FleetTarget | null {
   if (target === null) return null
   const { min, max } = typeof target === 'object' ? target : { min: target, max: target }
-  for (const count of [min, max]) {
+  // Only the minimum can be 0.
+  for (const count of min === 0 ? [max] : [min, max]) {
     if (!Number.isInteger(count) || count < 1 || count > MAX_NODES)
       throw new UsageError(`a cluster has 1 to ${MAX_NODES} nodes, not ${String(count)}`)
   }
@@ -49,8 +50,12 @@ export class FleetControl {
     this.#trail = new AuditTrail(zk, layout, logger)
   }
 
-  async scale(target: number | FleetTarget | null): Promise<void> {
+  async scale(target: number | FleetTarget | null, isHub: boolean): Promise<void> {
     const limits = limitsOfTarget(target)
+    if (limits?.min === 0 && !isHub)
+      throw new UsageError(
+        'a minimum of 0 needs the URL of a hub, because otherwise a node must stay to lead',
+      )
     await this.#update(settings => ({ ...settings, target: limits }))
     await this.#trail.record('nodes.scale', this.#layout.cluster, { min: limits?.min, max: limits?.max })
   }

@@ -1,45 +1,55 @@
 import { assert, type Machine } from '@conclave/core'
-import { NO_SETTINGS, type FleetPlan, type FleetSettings, type FleetTarget } from '../znodes/fleet-records.ts'
+import type { CopyInfo } from '../members/agent-record.ts'
+import { NO_SETTINGS, type FleetPlan, type FleetSettings } from '../znodes/fleet-records.ts'
+import { missingCopies } from './shares.ts'
+import { Sizing } from './sizing.ts'
 import { spread, type FleetAgent } from './spread.ts'
+
+type PlannedCopy = Pick<CopyInfo, 'name' | 'place' | 'state' | 'isNode'>
+
+export interface PlannedAgent extends FleetAgent {
+  readonly copies?: readonly PlannedCopy[] | undefined
+}
 
 export type FleetEvent =
   | { readonly type: 'settings'; readonly settings: FleetSettings }
   /** The live agents. */
-  | { readonly type: 'agents'; readonly agents: readonly FleetAgent[] }
+  | { readonly type: 'agents'; readonly agents: readonly PlannedAgent[] }
   /** The leader's load sample, taken once per second while the fleet has a target or a drained node. */
   | {
       readonly type: 'load'
-      /** Tasks are queued because every worker is at capacity. */
-      readonly isWaiting: boolean
-      /** There is no task at all. */
-      readonly isIdle: boolean
+      /** See `neededNodes`. */
+      readonly needed: number
       /** The ids and hosts of all nodes that have tasks, or that lead. */
       readonly occupied: ReadonlySet<string>
     }
 
-export type FleetEffect = { readonly type: 'publish'; readonly plan: FleetPlan | undefined }
+export type FleetEffect =
+  | { readonly type: 'publish'; readonly plan: FleetPlan | undefined }
+  /** These nodes are surplus, and must get no more tasks. */
+  | { readonly type: 'retire'; readonly nodeIds: ReadonlySet<string> }
 
-/** While tasks wait for this long, the number of nodes doubles. */
-export const GROW_AFTER_MS = 2_000
-/** After this time without any work, the number of nodes returns to the minimum. */
-export const SHRINK_AFTER_MS = 60_000
+/** An agent that keeps a node for this long has not followed the plan. An agent of 0.5.0 may derive another share. */
+export const RELEASE_MS = 30_000
 
 /**
  * Decides how many nodes each agent keeps alive. The leader has one. A dead agent leaves the list of agents, so the others start
- * its nodes.
+ * its nodes. An agent stops its highest places first, so their nodes retire before the plan gives them up.
  */
 export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   /** No timer is needed, because `load` events arrive periodically. */
   readonly wakeAtMs = undefined
   #settings: FleetSettings = NO_SETTINGS
-  #agents: readonly FleetAgent[] = []
+  #agents: readonly PlannedAgent[] = []
   #occupied: ReadonlySet<string> = new Set()
-  /** The names that were drained when `#occupied` was sampled. Nodes drained since then may still have work. */
-  #examined: readonly string[] = []
-  /** How many nodes there should be. Set while there is a target. */
+  /** The names that were drained or retiring when `#occupied` was sampled. Other nodes may have got work since then. */
+  #examined: ReadonlySet<string> = new Set()
+  #retiring: ReadonlySet<string> = new Set()
+  /** The retiring nodes that a plan has given up. Their agents may stop them at any moment, so they must not work again. */
+  #released = new Map<string, { readonly atMs: number }>()
+  /** Set while there is a target. */
+  #sizing: Sizing | undefined
   #size: number | undefined
-  #waitingSinceMs: number | undefined
-  #idleSinceMs: number | undefined
   /** Settings and agents are known before the first `load`. Until then, the plan of the last leader holds. */
   #isReady = false
   #published: FleetPlan | undefined
@@ -47,8 +57,6 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   step(event: FleetEvent & { readonly nowMs: number }): readonly FleetEffect[] {
     switch (event.type) {
       case 'settings':
-        // Without a target, there have been no samples.
-        if (this.#settings.target === null) this.#waitingSinceMs = this.#idleSinceMs = undefined
         this.#settings = event.settings
         break
       case 'agents':
@@ -56,53 +64,75 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
         break
       case 'load':
         this.#occupied = event.occupied
-        this.#examined = this.#settings.drained
-        this.#waitingSinceMs = event.isWaiting ? (this.#waitingSinceMs ?? event.nowMs) : undefined
-        this.#idleSinceMs = event.isIdle ? (this.#idleSinceMs ?? event.nowMs) : undefined
+        this.#examined = new Set([...this.#settings.drained, ...this.#retiring])
         this.#isReady = true
         break
     }
     if (!this.#isReady) return []
-    this.#resize(event.nowMs)
-    const plan = this.#plan()
-    if (JSON.stringify(plan) === JSON.stringify(this.#published)) return []
+    this.#resize(event)
+    const effects: FleetEffect[] = []
+    const before = this.#retiring
+    const plan = this.#plan(event.nowMs)
+    if (before.size !== this.#retiring.size || [...before].some(name => !this.#retiring.has(name)))
+      effects.push({ type: 'retire', nodeIds: this.#retiring })
+    if (JSON.stringify(plan) !== JSON.stringify(this.#published)) effects.push({ type: 'publish', plan })
     this.#published = plan
-    return [{ type: 'publish', plan }]
+    return effects
   }
 
-  #resize(nowMs: number): void {
+  #resize(event: FleetEvent & { readonly nowMs: number }): void {
     const { target } = this.#settings
-    if (target === null) {
-      this.#size = undefined
-      return
-    }
-    const running = this.#agents.reduce((sum, { nodes }) => sum + nodes, 0)
+    if (target === null) return (this.#sizing = this.#size = undefined)
     // A new leader continues with the nodes that it finds.
-    let size = within(this.#size ?? running, target)
-    if (this.#waitingSinceMs !== undefined && nowMs - this.#waitingSinceMs >= GROW_AFTER_MS) {
-      this.#waitingSinceMs = nowMs
-      // The last nodes may still be starting.
-      if (running >= size) size = within(Math.max(1, 2 * size), target)
-    }
-    if (this.#idleSinceMs !== undefined && nowMs - this.#idleSinceMs >= SHRINK_AFTER_MS) size = target.min
-    this.#size = size
+    this.#sizing ??= new Sizing(this.#agents.reduce((sum, { nodes }) => sum + nodes, 0))
+    if (event.type === 'load') this.#sizing.follow(event.needed, target, event.nowMs)
+    this.#size = this.#sizing.within(target)
   }
 
-  #plan(): FleetPlan {
+  #plan(nowMs: number): FleetPlan {
+    for (const [name, { atMs }] of this.#released) if (nowMs - atMs >= RELEASE_MS) this.#released.delete(name)
     const { drained } = this.#settings
-    const empty = drained.filter(name => this.#examined.includes(name) && !this.#occupied.has(name))
-    if (this.#size === undefined) return { agents: {}, empty }
-    const agents: Record<string, number> = {
-      ...spread(
-        this.#size,
-        this.#agents.filter(({ host }) => !drained.includes(host)),
-      ),
+    const empty = drained.filter(name => this.#isEmpty(name))
+    const usable = this.#agents.filter(({ host }) => !drained.includes(host))
+    const shares = spread(this.#size ?? 0, usable)
+    const missing = missingCopies(shares, usable)
+    const retiring = new Set<string>()
+    const agents: Record<string, number> = {}
+    for (const { agentId, host, nodes, copies = [] } of this.#size === undefined ? [] : this.#agents) {
+      if (drained.includes(host)) {
+        // The nodes of a drained host end after their last task.
+        agents[agentId] = empty.includes(host) ? 0 : nodes
+        continue
+      }
+      const members = copies.filter(({ isNode }) => isNode)
+      // A node that moves to another host works until its successor is up.
+      const kept = shares[agentId]! + missing(agentId)
+      for (const { name, place } of members) if (place >= kept || this.#released.has(name)) retiring.add(name)
+      const count = this.#placesOf(members, shares[agentId]!, retiring)
+      for (const { name, place } of members)
+        if (place >= count && retiring.has(name) && !this.#released.has(name))
+          this.#released.set(name, { atMs: nowMs })
+      agents[agentId] = count
     }
-    for (const { agentId, host, nodes } of this.#agents) {
-      // The nodes of a drained host end after their last task.
-      if (drained.includes(host)) agents[agentId] = empty.includes(host) ? 0 : nodes
-    }
+    this.#retiring = retiring
+    this.#examined = new Set([...this.#examined].filter(name => retiring.has(name) || drained.includes(name)))
     return { agents, empty }
+  }
+
+  /** Returns the share of an agent, plus the places up to its last node that may have a task. */
+  #placesOf(members: readonly PlannedCopy[], share: number, retiring: ReadonlySet<string>): number {
+    let [least, most] = [share, Infinity]
+    for (const { name, place, state } of members) {
+      if (state === 'stopping') continue
+      // An agent that missed the lower number would keep a node that gets no tasks.
+      if (this.#released.has(name)) most = Math.min(most, place)
+      else if (!retiring.has(name) || !this.#isEmpty(name)) least = Math.max(least, place + 1)
+    }
+    return Math.min(least, most)
+  }
+
+  #isEmpty(name: string): boolean {
+    return this.#examined.has(name) && !this.#occupied.has(name)
   }
 
   validate(): void {
@@ -114,8 +144,4 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   inspect(): { readonly size: number | undefined; readonly plan: FleetPlan | undefined } {
     return { size: this.#size, plan: this.#published }
   }
-}
-
-function within(size: number, { min, max }: FleetTarget): number {
-  return Math.min(max, Math.max(min, size))
 }

@@ -5,21 +5,13 @@ import { NodeCache, TreeCache } from '@conclave/recipes'
 import type { ClusterSource } from '../members/cluster-nodes.ts'
 import { failsChecksum } from '../znodes/checksum.ts'
 import { FencedValue } from '../znodes/fenced-value.ts'
-import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
+import { FleetMachine, type FleetEffect, type FleetEvent, type PlannedAgent } from './fleet-machine.ts'
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../znodes/fleet-records.ts'
 import { agentsIn } from './fleet-view.ts'
 import { HandOvers, type HandOver } from './hand-overs.ts'
-import type { FleetAgent } from './spread.ts'
+import { neededNodes, type FleetWork } from './needed-nodes.ts'
 
 const SAMPLE_MS = 1_000
-
-/** What the leader knows about the work of the nodes. */
-export interface FleetWork {
-  /** The number of unassigned tasks in jobs that could use another worker. Delayed and paused jobs do not count. */
-  readonly pending: number
-  /** The number of tasks in flight, by worker id. */
-  readonly inFlight: ReadonlyMap<string, number>
-}
 
 export interface FleetOptions extends ClusterSource {
   readonly clock: Clock
@@ -27,6 +19,8 @@ export interface FleetOptions extends ClusterSource {
   readonly fence: TransactionOp
   /** The leader's own node. */
   readonly nodeId: string
+  /** Otherwise the fleet keeps a node, which can lead. */
+  readonly isHub: boolean
   readonly work: () => FleetWork
   readonly isLinked: (workerId: string) => boolean
   /** A worker counts as occupied while its tasks are unknown. */
@@ -48,7 +42,11 @@ export class Fleet {
   /** The host of each registered worker. */
   readonly #hosts = new Map<string, string>()
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
-  #hasTarget = false
+  #retiring: ReadonlySet<string> = new Set()
+  #target: FleetSettings['target'] = null
+  /** The ids of the agents' nodes. */
+  #members: ReadonlySet<string> = new Set()
+  #sampledAtMs = Infinity
   #sampling: Timer | undefined
   #isClosed = false
 
@@ -57,7 +55,11 @@ export class Fleet {
     this.#options = options
     const plan = new FencedValue({ zk, logger, path: layout.plan, fence })
     this.#runner = new MachineRunner<FleetEvent, FleetEffect>(new FleetMachine(), clock, {
-      run: effect => plan.publish(effect.plan),
+      run: effect => {
+        if (effect.type === 'publish') return plan.publish(effect.plan)
+        this.#retiring = effect.nodeIds
+        this.#tellDrained()
+      },
       // Unused: the machine never sets a wake-up time.
       wakeEvent: () => ({ type: 'agents', agents: this.#readAgents() }),
     })
@@ -116,9 +118,10 @@ export class Fleet {
         path: layout.fleet,
       })
     this.#drained = settings.drained
-    this.#hasTarget = settings.target !== null
+    const { target } = settings
+    this.#target = target?.min === 0 && !this.#options.isHub ? { ...target, min: 1 } : target
     this.#tellDrained()
-    this.#runner.step({ type: 'settings', settings })
+    this.#runner.step({ type: 'settings', settings: { ...settings, target: this.#target } })
   }
 
   #tellDrained(): void {
@@ -128,36 +131,52 @@ export class Fleet {
 
   #isDrained(nodeId: string): boolean {
     const host = nodeId === this.#options.nodeId ? hostname() : this.#hosts.get(nodeId)
-    return this.#drained.some(name => name === nodeId || name === host)
+    return this.#retiring.has(nodeId) || this.#drained.some(name => name === nodeId || name === host)
   }
 
   #onAgents(): void {
-    this.#runner.step({ type: 'agents', agents: this.#readAgents() })
+    const agents = this.#readAgents()
+    this.#members = new Set(agents.flatMap(({ copies = [] }) => copies.map(({ name }) => name)))
+    this.#runner.step({ type: 'agents', agents })
   }
 
-  #readAgents(): readonly FleetAgent[] {
-    return agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
+  #readAgents(): readonly PlannedAgent[] {
+    return agentsIn(this.#agents).map(({ nodes, copies, ...agent }) => ({
+      ...agent,
+      nodes: nodes.length,
+      // Agents up to 0.4.0 list only their nodes, in the order of their places.
+      copies: copies ?? nodes.map((name, place) => ({ name, place, state: 'up', isNode: true })),
+    }))
   }
 
   #sampleLoad(): void {
-    const { nodeId, work, isLinked, knowsTasksOf, onResign } = this.#options
+    const { nodeId, isLinked, knowsTasksOf, onResign } = this.#options
     this.#sampling?.cancel()
     this.#sampling = undefined
-    const { pending, inFlight } = work()
+    const work = this.#options.work()
+    const busy = new Set(work.workers.flatMap(worker => (worker.inFlightCount > 0 ? worker.nodeId : [])))
     const occupied = new Set([nodeId, hostname()])
     for (const [workerId, host] of this.#hosts) {
-      if (knowsTasksOf(workerId) && (inFlight.get(workerId) ?? 0) === 0) continue
+      if (knowsTasksOf(workerId) && !busy.has(workerId)) continue
       occupied.add(workerId).add(host)
     }
     // Agents stop the nodes of an empty host, so it counts as occupied until its values are safe.
     const unoccupied = this.#drained.filter(name => !occupied.has(name))
     for (const name of this.#handOvers.update(unoccupied)) occupied.add(name)
-    const isIdle = pending === 0 && [...inFlight.values()].every(count => count === 0)
-    this.#runner.step({ type: 'load', isWaiting: pending > 0, isIdle, occupied })
+    this.#runner.step({ type: 'load', needed: this.#neededFor(work), occupied })
     const canOtherLead = [...this.#hosts.keys()].some(each => isLinked(each) && !this.#isDrained(each))
     if (this.#isDrained(nodeId) && canOtherLead) return onResign()
     // Otherwise no decision depends on the load, and an idle leader can sleep.
-    if (this.#hasTarget || this.#drained.length > 0) this.#sampleLater()
+    if (this.#target !== null || this.#drained.length > 0) this.#sampleLater()
+  }
+
+  #neededFor(work: FleetWork): number {
+    if (this.#target?.min === this.#target?.max) return 0
+    const sinceMs = this.#sampledAtMs
+    this.#sampledAtMs = this.#options.clock.nowMs()
+    // A short task begins and ends between two samples.
+    const hasWorked = work.workers.some(each => each.assignedAtMs > sinceMs && this.#members.has(each.nodeId))
+    return Math.max(Number(hasWorked), neededNodes(work, this.#members))
   }
 
   #sampleLater(): void {

@@ -204,6 +204,11 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     )
   }
 
+  usableSlots(nowMs: number): number {
+    if (this.#isCancelled) return 0
+    return this.states.count(TaskState.assigned) + Math.max(0, this.readyCount(nowMs))
+  }
+
   next(): number | undefined {
     const again = this.#retries.shift()
     if (again !== undefined) return again

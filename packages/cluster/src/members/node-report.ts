@@ -86,6 +86,8 @@ export interface NodeReport {
   readonly jobs: readonly JobProgress[]
   /** How many jobs have results, but did not fit into `jobs`. If this is absent, the missing jobs have no results. */
   readonly omittedJobs?: number | undefined
+  /** Only from the leader, from 0.6.0: the running tasks of all jobs, plus those that lack only a slot. */
+  readonly usableJobSlots?: number | undefined
   /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
   readonly sickWorkers: readonly string[]
   /** Only from the leader, beside a node of 0.3.0 or after `conclave downgrade`: why such a node could not serve the queues. */
@@ -107,6 +109,7 @@ export type RoleReport = Pick<
   | 'fencingToken'
   | 'jobs'
   | 'omittedJobs'
+  | 'usableJobSlots'
   | 'sickWorkers'
   | 'stored'
   | 'downgradeObstacles'

@@ -1,12 +1,13 @@
-import { isRecord, withFields, type Endpoint, type Network } from '@conclave/core'
+import { isRecord, withFields, type Clock, type Endpoint, type Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../death/death-watch.ts'
 import { ClaimStore } from '../dispatch/claim-store.ts'
 import { Dispatcher } from '../dispatch/dispatcher.ts'
 import type { LeaseMemory } from '../dispatch/lease-machine.ts'
 import { Leases } from '../dispatch/leases.ts'
-import { Fleet, type FleetWork } from '../fleet/fleet.ts'
+import { Fleet } from '../fleet/fleet.ts'
 import type { HandOver } from '../fleet/hand-overs.ts'
+import type { FleetWork } from '../fleet/needed-nodes.ts'
 import { JobKeeper } from '../jobs/job-keeper.ts'
 import type { JobWrite } from '../jobs/job-write.ts'
 import { nodeIdOf } from '../link/messages.ts'
@@ -56,6 +57,7 @@ export interface LeaderOptions
 /** One term of a leader: a dispatcher, and the list of duties around it. */
 export class Leader {
   readonly #nodeId: string
+  readonly #clock: Clock
   readonly #dispatcher: Dispatcher<JobWrite>
   readonly #queues: QueueLeader
   readonly #leases: Leases
@@ -143,12 +145,14 @@ export class Leader {
       clock: platform.clock,
       logger,
       fence,
+      isHub: options.seatTimeoutMs !== undefined,
       work: () => this.#work(),
       isLinked: workerId => dispatcher.isLinked(workerId),
       knowsTasksOf: workerId => dispatcher.knowsTasksOf(workerId),
       onDrained: workerIds => dispatcher.step({ type: 'workersDrained', workerIds }),
     })
     this.#nodeId = nodeId
+    this.#clock = platform.clock
     this.#dispatcher = dispatcher
     this.#queues = queues
     this.#leases = leases
@@ -214,14 +218,22 @@ export class Leader {
   }
 
   /** What the node's reports say about its term. */
-  report(): Pick<NodeReport, 'jobs' | 'omittedJobs' | 'sickWorkers' | 'stored' | 'downgradeObstacles'> {
+  report(): Pick<
+    NodeReport,
+    'jobs' | 'omittedJobs' | 'usableJobSlots' | 'sickWorkers' | 'stored' | 'downgradeObstacles'
+  > {
     const { backlogs, sickWorkers } = this.#dispatcher.inspect()
     const jobs = backlogs.flatMap(({ backlogId, queue, ...progress }) =>
       queue === undefined ? [{ jobId: backlogId, ...progress }] : [],
     )
     const ready = this.#dispatcher.inspect('ready').backlogs.map(({ backlogId }) => backlogId)
+    const nowMs = this.#clock.nowMs()
     return {
       ...reportedJobs(jobs, new Set(ready)),
+      usableJobSlots: this.#dispatcher.holdings.backlogs.reduce(
+        (sum, backlog) => sum + (backlog.usableSlots?.(nowMs) ?? 0),
+        0,
+      ),
       sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
       downgradeObstacles: this.queues?.machine.wayBack.obstacles,
       stored: this.queues && storeContentsOf(this.queues.ledger),
@@ -229,13 +241,15 @@ export class Leader {
   }
 
   #work(): FleetWork {
-    const { backlogs, workers } = this.#dispatcher.inspect('ready')
-    const byNode = new Map<string, number>()
-    for (const { workerId, inFlight } of workers)
-      byNode.set(nodeIdOf(workerId), (byNode.get(nodeIdOf(workerId)) ?? 0) + inFlight)
+    const { workers, backlogs } = this.#dispatcher.holdings
+    const byId = new Map(backlogs.map(backlog => [backlog.spec.id, backlog]))
     return {
-      pending: backlogs.reduce((sum, { pending }) => sum + pending, 0),
-      inFlight: byNode,
+      workers,
+      backlogs: backlogs.map(({ spec }) => spec),
+      usableSlots: specs =>
+        byId.get(specs[0]!.id)!.usableSlots?.(this.#clock.nowMs()) ??
+        this.queues?.machine.inspection.usableSlots(specs.map(({ id }) => id)) ??
+        0,
     }
   }
 }

@@ -5,6 +5,8 @@ import type { HubsHealth } from '../members/hub-health.ts'
 /** What the hub in this process knows about all hubs. It needs neither the servers nor a link, which may both be down. */
 export class OwnHub {
   readonly events = new TypedEmitter<{ changed: undefined }>()
+  /** Whether this connection belongs to a hub. */
+  exists = false
   #view: HubsHealth | undefined
 
   /** Absent outside a hub. */

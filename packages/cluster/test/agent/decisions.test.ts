@@ -60,6 +60,11 @@ function fleet(size: number | null, drained: string[], ...agents: ListedAgent[])
   return { settings: { target, drained }, plan: { agents: {}, empty: [] }, agents, hasCandidates: false }
 }
 
+function planned(shares: Record<string, number>, ...agents: ListedAgent[]): FleetState {
+  const settings = { target: { min: 0, max: 2 }, drained: [] }
+  return { settings, plan: { agents: shares, empty: [] }, agents, hasCandidates: true }
+}
+
 const withTasks = { ...fleet(null, ['a'], agent('a', 2, true)), hasCandidates: true }
 
 test.each<[string, FleetState, (number | undefined)[]]>([
@@ -71,6 +76,14 @@ test.each<[string, FleetState, (number | undefined)[]]>([
   ['the only host drained', fleet(4, ['a'], agent('a', 4)), [0]],
   ['a drained host with tasks', withTasks, [2]],
   ['a drained host after its tasks', { ...withTasks, plan: { agents: {}, empty: ['a'] } }, [0]],
+  ['nodes above a new target, without a plan', fleet(1, [], agent('a', 3, true)), [3]],
+  [
+    'nodes that finish their tasks',
+    planned({ a: 3, b: 1 }, agent('a', 3, true), agent('b', 2, true)),
+    [3, 1],
+  ],
+  ['a plan without nodes', planned({ a: 0 }, agent('a', 0)), [0]],
+  ['that plan without a leader', { ...planned({ a: 0 }, agent('a', 0)), hasCandidates: false }, [1]],
 ])('shares - %s', (_, state, shares) => {
   expect(state.agents.map(each => shareOf(each, each.nodes.length, state))).toEqual(shares)
 })

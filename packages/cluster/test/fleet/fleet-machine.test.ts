@@ -1,28 +1,41 @@
 import { describe, expect, it } from 'vitest'
 import {
   FleetMachine,
-  GROW_AFTER_MS,
-  SHRINK_AFTER_MS,
+  RELEASE_MS,
   type FleetEvent,
+  type PlannedAgent,
 } from '../../src/fleet/fleet-machine.ts'
 import type { FleetPlan } from '../../src/znodes/fleet-records.ts'
-import { spread, type FleetAgent } from '../../src/fleet/spread.ts'
+import { spread } from '../../src/fleet/spread.ts'
 
-const agent = (agentId: string, nodes: number, capacity = 4): FleetAgent => ({
+const agent = (agentId: string, nodes: number, capacity = 4): PlannedAgent => ({
   agentId,
   host: `host-${agentId}`,
   capacity,
   nodes,
 })
 
+const withCopies = (agentId: string, nodes: number): PlannedAgent => ({
+  ...agent(agentId, nodes),
+  copies: Array.from({ length: nodes }, (_, place) => ({
+    name: agentId + place,
+    place,
+    state: 'up',
+    isNode: true,
+  })),
+})
+
 class Scene {
   readonly machine = new FleetMachine()
   nowMs = 0
   plan: FleetPlan | undefined
-  agents: readonly FleetAgent[] = []
+  retiring: readonly string[] = []
+  agents: readonly PlannedAgent[] = []
 
   step(event: FleetEvent): void {
-    for (const { plan } of this.machine.step({ ...event, nowMs: this.nowMs })) this.plan = plan
+    for (const effect of this.machine.step({ ...event, nowMs: this.nowMs }))
+      if (effect.type === 'publish') this.plan = effect.plan
+      else this.retiring = [...effect.nodeIds]
     this.machine.validate()
   }
 
@@ -30,25 +43,23 @@ class Scene {
     this.step({ type: 'settings', settings: { target: { min, max }, drained } })
   }
 
-  live(...agents: readonly FleetAgent[]): void {
+  live(...agents: readonly PlannedAgent[]): void {
     this.agents = agents
     this.step({ type: 'agents', agents })
   }
 
+  load(...occupied: readonly string[]): void {
+    this.step({ type: 'load', needed: 0, occupied: new Set(occupied) })
+  }
+
   /** Lets time pass, and starts the nodes of each plan. */
-  pass(ms: number, load: { readonly pending?: boolean; readonly occupied?: readonly string[] } = {}): void {
-    const { pending = false, occupied = [] } = load
+  pass(ms: number, { occupied = [] }: { readonly occupied?: readonly string[] } = {}): void {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 1_000) {
-      const isIdle = !pending && occupied.length === 0
-      this.step({ type: 'load', isWaiting: pending, isIdle, occupied: new Set(occupied) })
+      this.load(...occupied)
       this.live(
         ...this.agents.map(each => ({ ...each, nodes: this.plan?.agents[each.agentId] ?? each.nodes })),
       )
     }
-  }
-
-  get size(): number {
-    return this.agents.reduce((sum, { nodes }) => sum + nodes, 0)
   }
 }
 
@@ -96,21 +107,44 @@ describe('fleet machine', () => {
     expect(scene.plan?.agents).toEqual({ a: 3, c: 3 })
   })
 
-  it('the number of nodes - doubles while tasks wait, and returns to the minimum after a minute without work', () => {
+  it('surplus nodes - get no more tasks, and end from the highest place once they have none', () => {
     const scene = new Scene()
-    scene.want(2, 12)
-    scene.live(agent('a', 0), agent('b', 0))
-    scene.pass(2_000)
-    const sizes = [scene.size]
-    for (let i = 0; i < 4; i++) {
-      scene.pass(GROW_AFTER_MS + 1_000, { pending: true })
-      sizes.push(scene.size)
-    }
-    expect(sizes).toEqual([2, 4, 8, 12, 12])
-    scene.pass(SHRINK_AFTER_MS, { occupied: ['n1'] })
-    expect(scene.size).toBe(12)
-    scene.pass(SHRINK_AFTER_MS + 2_000)
-    expect(scene.size).toBe(2)
+    scene.want(4, 4)
+    scene.live(withCopies('a', 4))
+    scene.load()
+    scene.want(1, 1)
+    // The last load was measured while they got tasks.
+    expect([scene.retiring, scene.plan?.agents]).toEqual([['a1', 'a2', 'a3'], { a: 4 }])
+    scene.load('a2')
+    expect(scene.plan?.agents).toEqual({ a: 3 })
+    scene.load()
+    expect(scene.plan?.agents).toEqual({ a: 1 })
+  })
+
+  it('a node that the plan has given up - works again only if its agent keeps it for 30 s', () => {
+    const scene = new Scene()
+    scene.want(1, 1)
+    scene.live(withCopies('a', 3))
+    scene.load()
+    scene.load('a1')
+    scene.want(4, 4)
+    scene.nowMs += RELEASE_MS - 1
+    scene.load()
+    expect([scene.retiring, scene.plan?.agents]).toEqual([['a2'], { a: 2 }])
+    scene.nowMs++
+    scene.load()
+    expect([scene.retiring, scene.plan?.agents]).toEqual([[], { a: 4 }])
+  })
+
+  it('a node that moves to another host - works until its successor is up', () => {
+    const scene = new Scene()
+    scene.want(2, 2)
+    scene.live(withCopies('a', 2), withCopies('b', 0))
+    scene.load()
+    expect([scene.retiring, scene.plan?.agents]).toEqual([[], { a: 2, b: 1 }])
+    scene.live(withCopies('a', 2), withCopies('b', 1))
+    scene.load()
+    expect([scene.retiring, scene.plan?.agents]).toEqual([['a1'], { a: 1, b: 1 }])
   })
 
   it('a drained host - keeps its nodes until their tasks have ended, and others take over', () => {

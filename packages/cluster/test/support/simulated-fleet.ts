@@ -43,7 +43,7 @@ export class SimulatedFleet {
     }))
     this.#step({ type: 'settings', settings: { target: this.target, drained: [] } })
     this.#step({ type: 'agents', agents })
-    this.#step({ type: 'load', isWaiting: this.isBusy, isIdle: !this.isBusy, occupied: new Set() })
+    this.#step({ type: 'load', needed: this.isBusy ? this.target.max : 0, occupied: new Set() })
   }
 
   /** Causes a random fault. */
@@ -74,7 +74,8 @@ export class SimulatedFleet {
   }
 
   #step(event: FleetEvent): void {
-    for (const { plan } of this.#leader.step({ ...event, nowMs: this.nowMs })) this.#plan = plan ?? NO_PLAN
+    for (const effect of this.#leader.step({ ...event, nowMs: this.nowMs }))
+      if (effect.type === 'publish') this.#plan = effect.plan ?? NO_PLAN
     this.#leader.validate()
   }
 }

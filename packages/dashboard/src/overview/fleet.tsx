@@ -126,7 +126,7 @@ function Target({ fleet: { target, agents }, onWritten }: FleetProps): JSX.Eleme
     <input
       class="field"
       type="number"
-      min={1}
+      min={0}
       max={10_000}
       aria-label={name}
       value={value}

@@ -94,6 +94,7 @@ export class HubService {
     this.closed = node.closed
     this.#node = node
     this.#options = options
+    node.cluster.ownHub.exists = true
     this.#seats = new Seats(options, options.seatTimeoutMs)
     this.#resumable = new ResumableRequests(options.platform.clock)
     this.#budget = new RequestBudget(SHARES.requests * (options.memoryBytes ?? Infinity))

@@ -19,8 +19,8 @@ export function scaleCommand(): Command {
     .argument('[nodes]', 'the number of nodes', wholeNumber(1, 10_000))
     .addOption(clusterOption())
     .addOption(
-      new Option('--min <nodes>', 'follow the work, with at least this number').argParser(
-        wholeNumber(1, 10_000),
+      new Option('--min <nodes>', 'follow the work, with at least this number; 0 needs a hub').argParser(
+        wholeNumber(0, 10_000),
       ),
     )
     .addOption(

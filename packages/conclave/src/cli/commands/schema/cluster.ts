@@ -94,6 +94,9 @@ export const Reports = z.array(
       )
       .describe('Only from the leader: at most 256 jobs.'),
     omittedJobs: Count.optional().describe('How many jobs have results, but did not fit into `jobs`.'),
+    usableJobSlots: Count.optional().describe(
+      'Only from the leader: the tasks of all jobs that run, or lack only a slot.',
+    ),
     isStandIn: contract.Node.shape.isStandIn,
     worksWhileLeading: contract.Node.shape.worksWhileLeading,
     downgradeObstacles,
