@@ -54,6 +54,7 @@ import { partitionRoutes } from './routes/partitions.ts'
 import { secretRoutes } from './routes/secret.ts'
 import { scheduleRoutes } from './routes/schedules.ts'
 import { serviceRoutes } from './routes/services.ts'
+import { usableSlotRoutes } from './routes/usable-slots.ts'
 import { znodeRoutes } from './routes/znodes.ts'
 import { ServerMonitor } from './servers/server-monitor.ts'
 import type { TreeHistory } from './znodes/tree-history.ts'
@@ -171,6 +172,7 @@ export class Gateway {
       ...taskControlRoutes(cluster),
       ...queueFailureRoutes(cluster, this.#clock),
       ...queueTrendRoutes(this.#trends),
+      ...usableSlotRoutes(cluster, this.#monitor, this.#clock),
       ...callRoutes(cluster),
       ...partitionRoutes(cluster),
       ...secretRoutes(cluster),

@@ -3,7 +3,7 @@ import { z } from 'zod'
 /** How many nodes a cluster has. */
 export const FleetTarget = z
   .object({
-    min: z.int().min(1).max(10_000).describe('At least this many nodes.'),
+    min: z.int().min(0).max(10_000).describe('At least this many nodes. 0 needs a hub.'),
     max: z.int().min(1).max(10_000).describe('At most this many nodes. The number follows the work.'),
   })
   .refine(({ min, max }) => min <= max, 'the minimum is above the maximum')

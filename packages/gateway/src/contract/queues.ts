@@ -7,6 +7,11 @@ const Count = z.int().min(0)
 
 export const QueueName = z.object({ name: z.string().describe('The name of the queue.') })
 
+export const QueueNames = z
+  .string()
+  .optional()
+  .describe('Names with slashes between them, such as `mail/sms`. Default: all queues.')
+
 const RateLimit = z.object({ max: Count, durationMs: Count })
 
 const SETTINGS = {
@@ -118,6 +123,9 @@ export const QueueDetails = z
       'Dedup keys that have outlasted their tasks. They count towards `bytes`.',
     ),
     waitingForRoom: Count.optional().describe('The waiting tasks that are flows, and wait for room.'),
+    usableSlots: Count.optional().describe(
+      'Its running tasks, plus those that lack only a slot. Absent under a leader before 0.6.0.',
+    ),
     waits: Waits.describe(
       'What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason.',
     ),
@@ -137,6 +145,13 @@ export const QueueDetails = z
   })
   .meta({ id: 'Queue' })
 export type QueueDetails = z.infer<typeof QueueDetails>
+
+/** The running tasks, plus those that lack only a slot. */
+export const UsableSlots = z.object({
+  total: Count.describe('The sum of `jobs` and `queues`.'),
+  jobs: Count.optional().describe('For all jobs together. Absent if the request names queues.'),
+  queues: z.record(z.string(), Count).describe('By the name of the queue.'),
+})
 
 /** The answer to retrying or discarding all dead letters. */
 export const SweptDeadLetters = z.object({ count: Count.describe('The number of dead letters.') })

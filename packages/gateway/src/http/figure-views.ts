@@ -258,4 +258,5 @@ export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<st
   ['/schedules', schedule],
   ['/servers', numbersAnd<Servers>([], { servers: server })],
   ['/tasks/{id}', task],
+  ['/usable-slots', numbers],
 ])

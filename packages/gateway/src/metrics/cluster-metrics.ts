@@ -23,6 +23,11 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
     ...storeMetrics(view, figures),
     ...hubMetrics(view.hubs),
     ...jobMetrics(view.jobs),
+    gauge(
+      'conclave_jobs_usable_slots',
+      'Tasks of all jobs that run, or lack only a slot.',
+      figures.usableJobSlots === undefined ? [] : [[{}, figures.usableJobSlots]],
+    ),
   ]
 }
 

@@ -43,6 +43,13 @@ export function queueMetrics(queues: readonly QueueStats[] | undefined): readonl
       'The size at which the queue is full.',
       perQueue(({ settings }) => settings.maxBytes),
     ),
+    gauge(
+      'conclave_queue_usable_slots',
+      'Tasks that run, or lack only a slot.',
+      queues.some(({ usableSlots }) => usableSlots === undefined)
+        ? []
+        : perQueue(({ usableSlots }) => usableSlots!),
+    ),
     ...taskMetrics(seriesOf(queues, queueOf)),
   ]
 }

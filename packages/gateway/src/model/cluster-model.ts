@@ -279,6 +279,7 @@ export class ClusterModel {
       tasksPerSecond: this.#sum(node => node.tasksPerSecond),
       medianRunMs: runTimes[runTimes.length >> 1] ?? null,
       queuedTasks: this.#jobs.pendingTasks + this.#sum(({ report }) => report.queuedTasks),
+      usableJobSlots: this.#inOffice()?.report.usableJobSlots,
     }
   }
 }

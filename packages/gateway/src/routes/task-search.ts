@@ -3,7 +3,7 @@ import type { WaitOptions } from '@conclave/recipes'
 import { z } from 'zod'
 import { whole } from '../contract/quantities.ts'
 import { LeaderQuery, ListQuery, QueuedTaskPage } from '../contract/queued-tasks.ts'
-import { QueueName } from '../contract/queues.ts'
+import { QueueName, QueueNames } from '../contract/queues.ts'
 import {
   FailureGroupDetails,
   KeyBacklogDetails,
@@ -16,11 +16,6 @@ import { HttpError } from '../http/problem.ts'
 import { route, type Route } from '../http/route.ts'
 import { taskDetailsOf, withPlainResults } from '../queues/task-details.ts'
 import { filterOf } from '../queues/task-filter.ts'
-
-const QueueNames = z
-  .string()
-  .optional()
-  .describe('Names with slashes between them, such as `mail/sms`. Default: all queues.')
 
 /** Finds, counts and groups the tasks of queues. Reading creates nothing in a cluster without queues. */
 export function taskSearchRoutes(cluster: Cluster): readonly Route[] {
