@@ -16,7 +16,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * `debian`, `conda` and `npm` name packages of Debian, conda-forge and npm. `npm run test:long` provides the programs with
+ * `debian`, `conda`, `npm` and `go` name packages of Debian, conda-forge and npm, and modules of Go. `npm run test:long` provides the programs with
  * `isForTests`, and their names are tags for tests.
  */
 export const PROGRAMS = {
@@ -26,6 +26,8 @@ export const PROGRAMS = {
   deno: { conda: ['deno'], isForTests: true },
   dig: { debian: ['bind9-dnsutils'], isForTests: true },
   haproxy: { debian: ['haproxy'], isForTests: true },
+  // Only its source, which has its schemas.
+  keda: { go: ['github.com/kedacore/keda/v2@v2.20.2'], isForTests: true },
   kubernetes: {
     conda: ['kubernetes-helm', 'kubernetes-client', 'kubernetes-server', 'etcd'],
     isForTests: true,
@@ -58,6 +60,7 @@ export function isProvided(name) {
 /** The tool that fetches a program. */
 export function toolOf(name) {
   if (PROGRAMS[name].npm !== undefined) return 'npm'
+  if (PROGRAMS[name].go !== undefined) return 'go'
   return PROGRAMS[name].conda === undefined ? 'apt-get' : 'micromamba'
 }
 
@@ -65,7 +68,7 @@ export function toolOf(name) {
 export function provide(name) {
   if (isProvided(name)) return true
   const [folder, tool] = [folderOf(name), toolOf(name)]
-  if (spawnSync(tool, ['--version']).status !== 0) {
+  if (spawnSync(tool, [tool === 'go' ? 'version' : '--version']).status !== 0) {
     console.error(`${name} is left out, because this machine has no ${tool}.`)
     return false
   }
@@ -79,7 +82,8 @@ export function provide(name) {
   return status === 0
 }
 
-function fetchCommand({ debian, conda, npm }, folder) {
+function fetchCommand({ debian, conda, npm, go }, folder) {
+  if (go !== undefined) return ['env', `GOMODCACHE=${folder}`, 'go', 'mod', 'download', '-modcacherw', ...go]
   if (debian !== undefined)
     return [fileURLToPath(new URL('unpack-debian.sh', import.meta.url)), folder, ...debian]
   if (npm !== undefined)

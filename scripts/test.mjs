@@ -60,8 +60,8 @@ const NEEDS = {
         isAvailable: isProvided(name),
         name,
         advice: `run \`node scripts/programs.mjs ${name}\` on a machine with ${toolOf(name)}`,
-        // Few machines have micromamba.
-        isOptionalInCi: toolOf(name) === 'micromamba',
+        // Few machines have micromamba or Go.
+        isOptionalInCi: ['micromamba', 'go'].includes(toolOf(name)),
       },
     ]),
   ),

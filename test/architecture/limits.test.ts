@@ -82,6 +82,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'calls in flight from one connection': ['cluster/calls/caller MAX_CALLS'],
   'the input of a schedule': [SEGMENT, INLINE],
   partitions: ['cluster/partitions/node-partitions MAX_PARTITIONS'],
+  'the keys in a count of usable slots': ['cluster/queues/admin/usable-slots MAX_COUNTED_KEYS'],
   'the target of `scale`': ['cluster/fleet/fleet-control MAX_NODES'],
 
   'an input or a result on the servers': [INLINE, SEGMENT],

@@ -55,7 +55,8 @@ test('chart - three hubs fit a quota of 6 GiB and 1.5 cores, and refuse what wou
     'hub.size=40Gi': 'hub.size must stay 20Gi',
     'cluster=other': "cluster must stay 'default'",
     'store.enabled=false': 'Hubs need a store',
-    'autoscaling.enabled=true': 'does not apply to hubs',
+    'autoscaling.enabled=true': 'Name the Deployment of your workers',
+    'restore.backup=any': 'does not apply to hubs',
     'hub.image=,image=shop:1,secrets.create=false': 'are in shop-hub',
   })
 })

@@ -1,8 +1,10 @@
 // @module-tag kubernetes
 
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { eventually, temporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { folderOf, PROGRAMS } from '../../scripts/programs.mjs'
+import { readText } from '../architecture/repository.ts'
 import { CONCLAVE } from '../cluster/support/hosts.ts'
 import { ApiServer } from './support/api-server.ts'
 import { blockOf } from './support/guides.ts'
@@ -50,6 +52,54 @@ test("chart - hubs take S3 and the user's own Secret, and open each port only to
     ...[7010, 7011, 7012, 7013].map(port => [port, ['shop,conclave']]),
   ])
 })
+
+test(
+  "chart - the guide's objects for KEDA fit its schemas, and the chart makes the same",
+  { tags: ['keda'] },
+  async () => {
+    const keda = `${folderOf('keda')}/${PROGRAMS.keda.go[0]}`
+    const namespace = await server.namespace('scaling')
+    const crds = ['scaledobjects', 'triggerauthentications'].map(
+      kind => `-f '${keda}/config/crd/bases/keda.sh_${kind}.yaml'`,
+    )
+    await namespace.run(`kubectl delete crd scaledobjects.keda.sh
+    kubectl create ${crds.join(' ')}
+    kubectl wait --for=condition=Established --timeout=120s crd --all`)
+    const create = (text: string) => namespace.run('kubectl create --validate=strict -f -', text)
+    const specs = async () =>
+      Object.values(await namespace.objects('scaledobjects,triggerauthentications')).map(({ spec }) => spec)
+    const objects = guide('ScaledObject').replace('.default.', '.scaling.')
+    await create(objects)
+    await expect(create(objects.replace('minReplicaCount', 'minReplicas'))).rejects.toThrow('unknown field')
+    const [scaled, authentication] = await specs()
+
+    // The definition allows any metadata. Each scaler has a schema of its own, which lacks the shared fields of authentication.
+    const { scalers } = JSON.parse(readFileSync(`${keda}/schema/generated/scalers-schema.json`, 'utf8'))
+    const [
+      {
+        type,
+        metadata: { authMode, ...metadata },
+      },
+    ] = scaled.triggers
+    const { parameters } = scalers.find(scaler => scaler.type === type)
+    expect(parameters.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(metadata)))
+    expect(parameters.filter(each => !each.optional && !each.default && !(each.name in metadata))).toEqual([])
+    const fields = readFileSync(`${keda}/pkg/scalers/authentication/authentication_types.go`, 'utf8')
+    expect(fields).toMatch(new RegExp(`name=[\\w;]*\\bauthMode\\b.*enum=[\\w;]*\\b${authMode}\\b`))
+    expect(fields).toMatch(
+      new RegExp(`BearerToken .*name=[\\w;]*\\b${authentication.secretTargetRef[0].parameter}\\b`),
+    )
+
+    const [upgrade] = /^helm upgrade[^`]*/m.exec(readText('docs/reference/rules/scaling.md'))!
+    await namespace.run(
+      `kubectl delete scaledobjects,triggerauthentications --all\n${guide('storageClass=nfs')}\n${upgrade}`,
+    )
+    expect(await specs()).toEqual([scaled, authentication])
+    expect(await namespace.run('kubectl get networkpolicy shop-hub -o yaml')).toContain('metadata.name: keda')
+    await namespace.run(`helm template other deploy/helm/conclave --show-only templates/autoscaling.yaml \\
+    --set image=shop:1,secrets.create=false,autoscaling.enabled=true,autoscaling.prometheus=any | kubectl create --validate=strict -f -`)
+  },
+)
 
 test(
   'chart - its hubs serve an application that has only the Secret, restore a backup, and change their secret',

@@ -193,6 +193,9 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     await expect(render('nodes.memory=3G')).rejects.toThrow('/nodes/memory')
     await expect(render('zookeeper.replicas=2')).rejects.toThrow('/zookeeper/replicas')
     await expect(render('autoscaling.enabled=true')).rejects.toThrow('Name your Prometheus')
+    await expect(render('autoscaling.enabled=true,autoscaling.minReplicas=0')).rejects.toThrow(
+      'only with hubs',
+    )
     await expect(render('user=1', 'x'.repeat(41))).rejects.toThrow('at most 40 characters')
     const rendered = await render('zookeeper.replicas=5', 'x'.repeat(40))
     expect(rendered).not.toContain('kind: Secret')

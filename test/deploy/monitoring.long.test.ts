@@ -1,6 +1,7 @@
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ValueStore } from '@conclave/cluster'
+import { deferred } from '@conclave/core'
 import { eventually, freePort, TestProcess } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
 import { readText, root } from '../architecture/repository.ts'
@@ -79,18 +80,21 @@ describe('monitoring', { tags: ['promtool'] }, () => {
       }, SLOWLY)
     const chart = await shell(
       `'${program('kubernetes', 'helm')}' template shop deploy/helm/conclave --show-only templates/autoscaling.yaml ` +
-        '--set image=shop:1,secrets.create=false,autoscaling.enabled=true,autoscaling.prometheus=any,autoscaling.job=shop',
+        '--set image=shop:1,secrets.create=false,autoscaling.enabled=true,autoscaling.prometheus=any,autoscaling.job=shop,autoscaling.targetAgeSeconds=30',
     )
-    const ages = async () => (await query(chart.split('query: >-')[1]!)).map(({ value }) => Number(value[1]))
+    const scaling = () => query(chart.split('query: >-')[1]!)
+    /** The query adds the two slots of the leader. */
+    const slotsAre = (slots: number) =>
+      eventually(async () => Number((await scaling())[0]?.value[1]) === slots + 2, SLOWLY)
     await alertsAre()
-    await eventually(async () => String(await ages()) === '0', SLOWLY)
+    await slotsAre(0)
 
     await cluster.queue('paused').configure({ maxBytes: 100_000 })
     await cluster.queue('paused').pause()
     await cluster.queue('paused').add('length', 'x'.repeat(90_000))
     const stalled = await cluster.queue('typos').add('lenght', '')
     await alertsAre('TaskStalled', 'QueueNearLimit')
-    await eventually(async () => String(await ages()) === '0', SLOWLY)
+    await slotsAre(0)
 
     await cluster.queue('slow').configure({ rateLimit: { max: 1, durationMs: 3_600_000 } })
     await cluster.queue('slow').addMany(['a', 'b'].map(input => ({ task: 'length', input })))
@@ -101,7 +105,11 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     await cluster.submit('length', ['a'], { delayMs: 3_600_000 })
     const troubles = ['OldTasks', 'NewDeadLetters', 'TaskStalled', 'QueueNearLimit', 'StoreFailing']
     await alertsAre(...troubles)
-    await eventually(async () => (await ages())[0] > 0, SLOWLY)
+    const release = deferred()
+    await using _worker = await cluster.queue('held').work({ hold: () => release.promise })
+    await cluster.queue('held').addMany([1, 2, 3].map(input => ({ task: 'hold', input })))
+    await slotsAre(3).finally(release.resolve)
+    await slotsAre(0)
 
     const { panels, templating } = JSON.parse(readText('deploy/monitoring/dashboard.json'))
     const filled = (text: string) =>
@@ -137,7 +145,7 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     const holds = async (name: string) =>
       (await query(rules.find(rule => rule.name === `Conclave${name}`).query)).length > 0
     await eventually(() => holds('NoLeader'), SLOWLY)
-    expect(await ages()).toEqual([])
+    expect(await scaling()).toEqual([])
     await scene.wipeServer('data', () =>
       eventually(async () => (await holds('NoQuorum')) && !(await holds('NoLeader')), SLOWLY),
     )

@@ -24,7 +24,7 @@ hub:
   tolerations: []
 
 # In the place of hub.image: your image from deploy/Dockerfile. The chart then runs it as nodes on an ensemble, without hubs.
-# Only then do `nodes`, `autoscaling`, `zookeeper`, `gateway` and `restore` apply. See docs/guides/kubernetes-nodes.md.
+# Only then do `nodes`, `zookeeper`, `gateway` and `restore` apply. See docs/guides/kubernetes-nodes.md.
 image: ''
 imagePullSecrets: []
 # Conclave's command, from the working folder of the image.
@@ -61,16 +61,24 @@ nodes:
   nodeSelector: {}
   tolerations: []
 
-# Scales the nodes by the age of the oldest waiting task. Needs KEDA, and a Prometheus that scrapes the gateway.
+# Scales by the slots that the work could use. Needs KEDA. See docs/reference/rules/scaling.md.
 autoscaling:
   enabled: false
-  # Such as http://prometheus-operated.monitoring:9090.
+  # The slots of one pod. With nodes, the default is `nodes.slots`.
+  slots: null
+  # With hubs: the Deployment of your workers, in this namespace.
+  deployment: ''
+  # With hubs: the queues of those workers. Default: all queues, and jobs.
+  queues: []
+  # With hubs: KEDA's namespace, for the network policy.
+  namespace: keda
+  # With nodes: a Prometheus that scrapes the gateway, such as http://prometheus-operated.monitoring:9090.
   prometheus: ''
   # The gateway's label `job` in Prometheus. Default: the one that `monitoring.podMonitor` gives it.
   job: ''
+  # 0 needs hubs.
   minReplicas: 3
   maxReplicas: 20
-  targetAgeSeconds: 30
 
 zookeeper:
   image: zookeeper:3.9.6

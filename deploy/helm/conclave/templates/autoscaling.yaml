@@ -1,8 +1,37 @@
-{{- if and (not (include "conclave.hasHubs" .)) .Values.autoscaling.enabled }}
+{{- if .Values.autoscaling.enabled }}
 {{- $own := .Values.autoscaling }}
-{{- $job := $own.job | default (printf "%s/%s-gateway" .Release.Namespace .Release.Name) | printf "{job=%q}" }}
 {{- if gt (int $own.minReplicas) (int $own.maxReplicas) }}
   {{- fail "autoscaling.minReplicas must not be above autoscaling.maxReplicas" }}
+{{- end }}
+{{- if include "conclave.hasHubs" . }}
+{{- $query := "" }}
+{{- with $own.queues }}{{ $query = print "?queues=" (join "/" . | urlquery) }}{{ end }}
+apiVersion: keda.sh/v1alpha1
+kind: TriggerAuthentication
+metadata: {{- include "conclave.metadata" (list $ "figures") | nindent 2 }}
+spec:
+  secretTargetRef: [{ parameter: token, name: {{ .Release.Name }}-prometheus, key: token }]
+---
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+metadata: {{- include "conclave.metadata" (list $ "workers") | nindent 2 }}
+spec:
+  scaleTargetRef: { name: {{ required "Name the Deployment of your workers: --set autoscaling.deployment=NAME" $own.deployment | quote }} }
+  minReplicaCount: {{ $own.minReplicas }}
+  maxReplicaCount: {{ $own.maxReplicas }}
+  triggers:
+    - type: metrics-api
+      authenticationRef: { name: {{ .Release.Name }}-figures }
+      metadata:
+        url: {{ printf "http://%s-hub.%s.svc:7001/api/v1/usable-slots%s" .Release.Name .Release.Namespace $query | quote }}
+        authMode: bearer
+        valueLocation: total
+        targetValue: {{ required "Name the concurrency of one pod: --set autoscaling.slots=NUMBER" $own.slots | int | quote }}
+{{- else }}
+{{- $job := $own.job | default (printf "%s/%s-gateway" .Release.Namespace .Release.Name) | printf "job=%q" }}
+{{- $slots := $own.slots | default .Values.nodes.slots | default (ceil .Values.nodes.cpu) | int }}
+{{- if eq (int $own.minReplicas) 0 }}
+  {{- fail "autoscaling.minReplicas can be 0 only with hubs, because otherwise a node must stay to lead" }}
 {{- end }}
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -11,29 +40,22 @@ spec:
   scaleTargetRef: { name: {{ .Release.Name }}-nodes }
   minReplicaCount: {{ $own.minReplicas }}
   maxReplicaCount: {{ $own.maxReplicas }}
-  advanced:
-    horizontalPodAutoscalerConfig:
-      # The age falls only some time after new nodes have come, and is 0 while they keep up. So both directions go in steps.
-      behavior:
-        scaleUp:
-          policies: [{ type: Percent, value: 100, periodSeconds: 60 }]
-        scaleDown:
-          stabilizationWindowSeconds: 300
-          policies: [{ type: Pods, value: 1, periodSeconds: 60 }]
   triggers:
     - type: prometheus
-      metricType: Value
       metadata:
         serverAddress: {{ required "Name your Prometheus: --set autoscaling.prometheus=URL" $own.prometheus | quote }}
-        threshold: {{ int $own.targetAgeSeconds | quote }}
+        threshold: {{ $slots | quote }}
         # Without a leader there is no result, and the number of nodes stays.
         ignoreNullValues: "false"
-        # More nodes do not help a paused queue, or tasks that no node can run.
+        # More nodes do not help tasks that no node can run. The last term stands for the leader, which leaves the work to others.
         query: >-
-          max(
-          (conclave_queue_oldest_waiting_seconds{{ $job }}
-          unless on (queue) conclave_queue_paused{{ $job }} > 0
-          unless on (queue, task) conclave_queue_stalled{{ $job }} > 0)
-          or 0 * (conclave_queues_up{{ $job }} == 1)
-          )
+          (sum(clamp_min(
+          max by (queue) (conclave_queue_usable_slots{ {{- $job -}} })
+          - (sum by (queue) (max by (queue, task) (conclave_queue_tasks{ {{- $job }}, state="waiting"}
+          and on (queue, task) conclave_queue_stalled{ {{- $job -}} } > 0))
+          or 0 * max by (queue) (conclave_queue_usable_slots{ {{- $job -}} })), 0))
+          or 0 * max(conclave_queues_up{ {{- $job -}} } == 1))
+          + max(conclave_jobs_usable_slots{ {{- $job -}} })
+          + {{ $slots }}
+{{- end }}
 {{- end }}

@@ -14,7 +14,7 @@
   {{- if not (.Values.hub).image }}
     {{- fail "Name the image of deploy/hub/Dockerfile: --set hub.image=REPOSITORY:TAG" }}
   {{- end }}
-  {{- range $name, $isSet := dict "autoscaling.enabled" .Values.autoscaling.enabled "secrets.authority" .Values.secrets.authority "restore.backup" .Values.restore.backup "gateway.tokens" .Values.gateway.tokens "nodes.command" .Values.nodes.command "backup.schedule" (ne .Values.backup.schedule "17 * * * *") }}
+  {{- range $name, $isSet := dict "secrets.authority" .Values.secrets.authority "restore.backup" .Values.restore.backup "gateway.tokens" .Values.gateway.tokens "nodes.command" .Values.nodes.command "backup.schedule" (ne .Values.backup.schedule "17 * * * *") }}
     {{- if $isSet }}{{ fail (printf "%s does not apply to hubs: see docs/guides/kubernetes.md" $name) }}{{ end }}
   {{- end }}
 {{- end }}

@@ -15,6 +15,10 @@
   "gateway" (dict "8443" $gatewayClients)
 }}
 {{- if include "conclave.hasHubs" . }}
+  {{- if .Values.autoscaling.enabled }}
+    {{- $keda := dict "kubernetes.io/metadata.name" (.Values.autoscaling.namespace | default "keda") }}
+    {{- $gatewayClients = append $gatewayClients (dict "namespaceSelector" (dict "matchLabels" $keda)) }}
+  {{- end }}
   {{- /* The URL's secret protects port 7000, so applications of this namespace need no label. */}}
   {{- $ports := dict "7000" (prepend $own.clients (dict "podSelector" dict)) "7001" $gatewayClients }}
   {{- range list "7010" "7011" "7012" "7013" }}{{ $_ := set $ports . (list $release) }}{{ end }}
