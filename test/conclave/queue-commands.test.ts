@@ -70,6 +70,15 @@ describe('conclave queues', () => {
     expect(await queues('result', id)).toEqual({ code: 0, stdout: '{"a":1}\n', stderr: '' })
   })
 
+  test('configure names a failure task, and resets it', async () => {
+    await queues('configure', 'watched', '--failure-task', 'echo', '--failure-queue', 'alerts')
+    expect((await queues('show', 'watched')).stdout).toMatch(/failure task +echo in alerts/)
+    const alone = await queues('configure', 'watched', '--failure-queue', 'alerts')
+    expect(alone.stderr).toContain('--failure-queue needs --failure-task')
+    await queues('configure', 'watched', '--reset', 'failure-task')
+    expect((await queues('show', 'watched')).stdout).not.toContain('failure task')
+  })
+
   test('add takes inputs and keys from a table, and tasks pages through them', async () => {
     const rows = Array.from({ length: 1_002 }, (_, i) => `c${i},${i}`)
     await queues('pause', 'table')

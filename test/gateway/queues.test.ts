@@ -76,6 +76,16 @@ test('the options of a task arrive, and a delayed task can be cancelled', async 
   expect(await read(`/tasks/${id}`)).toMatchObject({ options: { attempts: 8, maxLosses: 2 } })
 })
 
+test('a queue gets a failure task', async () => {
+  const failureTask = { task: 'echo', queue: 'alerts' }
+  await ask('PATCH', '/queues/watched/settings', { failureTask })
+  expect(await read('/queues/watched')).toMatchObject({ settings: { failureTask } })
+  const bad = await ask('PATCH', '/queues/watched/settings', { failureTask: { task: 'echo', queue: 'a/b' } })
+  expect(bad.status).toBe(400)
+  await ask('PATCH', '/queues/watched/settings', { failureTask: null })
+  expect((await read('/queues/watched')).settings.failureTask).toBeUndefined()
+})
+
 test('a paused queue lists its tasks in pages, and null restores a setting', async () => {
   const path = `/queues/${encodeURIComponent('100% <b>?#')}`
   await ask('POST', `${path}/pause`)

@@ -37,6 +37,7 @@ export {
   defineMiddleware,
   defineResource,
   EventTimeoutError,
+  type FailedTask,
   type Handler,
   type HandlerContext,
   type Handlers,

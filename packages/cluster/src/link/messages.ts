@@ -182,8 +182,13 @@ export type GreetingAnswer =
       readonly credentials?: SharedSession
     }
   | { readonly type: 'testimony'; readonly testimony: Testimony }
-  /** The service is open. From 0.6.0 on, a node names each link for calls. */
-  | { readonly type: 'ready'; readonly tasks: readonly string[]; readonly linkId?: string | undefined }
+  /** The service is open. From 0.6.0 on, a node names its release, and each link for calls. */
+  | {
+      readonly type: 'ready'
+      readonly tasks: readonly string[]
+      readonly linkId?: string | undefined
+      readonly release?: string | undefined
+    }
   /** One of many answers to `observe`. */
   | { readonly type: 'report'; readonly report: NodeReport }
   /** The report of a node without a port. */

@@ -17,7 +17,7 @@ export interface ServiceLinkOptions {
 
 export interface ServiceLinkHandler {
   /** `tasks` are the full names of the tasks that the node can run. */
-  onOpen(tasks: readonly string[], linkId: string | undefined): void
+  onOpen(tasks: readonly string[], linkId: string | undefined, release: string | undefined): void
   onMessage(message: unknown, lines: readonly string[]): void
   /** Called once, even if the link never opened. */
   onClose(error?: Error): void
@@ -47,7 +47,7 @@ export class ServiceLink {
       if (answer.type !== 'ready') throw new LinkError(`node ${nodeId} answered '${answer.type}'`)
       isOpen = true
       this.#opening.cancel()
-      handler.onOpen(answer.tasks, answer.linkId)
+      handler.onOpen(answer.tasks, answer.linkId, answer.release)
     }
     this.#link = new Link(network.connect(endpoint), clock, {
       onConnect: () => {

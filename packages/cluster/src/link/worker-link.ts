@@ -1,6 +1,7 @@
 import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
+import { CONCLAVE_VERSION } from '../members/version.ts'
 import type { LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 import type {
@@ -195,7 +196,7 @@ export class WorkerLink {
       return this.#answer({ type: 'refused', reason: `it does not serve ${service}` })
     const { tasks, linkId, ...handler } = offered
     this.#service = handler
-    this.#answer({ type: 'ready', tasks, linkId })
+    this.#answer({ type: 'ready', tasks, linkId, release: CONCLAVE_VERSION })
   }
 
   #answer(message: GreetingAnswer): void {

@@ -100,6 +100,6 @@ function jsonOf(value: object | null): string {
   }
 }
 
-function hasOnly(value: unknown, names: readonly string[]): value is Record<string, unknown> {
+export function hasOnly(value: unknown, names: readonly string[]): value is Record<string, unknown> {
   return isRecord(value) && Object.keys(value).every(name => names.includes(name))
 }

@@ -1,5 +1,5 @@
 import { isCount, UsageError } from '@conclave/core'
-import { checkByRules, TASK_RULES, UNCHECKED, type Rule, type Rules } from './option-rules.ts'
+import { checkByRules, hasOnly, TASK_RULES, UNCHECKED, type Rule, type Rules } from './option-rules.ts'
 import { OWN_ID } from './own-id.ts'
 import { isStartTime, MAX_TIME_MS, startMsOf } from './start-time.ts'
 import { DEFAULT_ATTEMPTS } from './retry-rules.ts'
@@ -92,6 +92,20 @@ export const QUEUED_TASK_RULES: Rules<QueuedTaskOptions> = {
     mustBe: 'a whole number of milliseconds from 1000, or 0',
   },
   deadLetterMs: PERIOD,
+}
+
+export const FAILURE_TASK: Rule = {
+  isValid: value => {
+    if (!hasOnly(value, ['task', 'queue'])) return false
+    try {
+      if (value['queue'] !== undefined) checkQueueName(value['queue'] as string)
+      kindOf('', value['task'] as string, {})
+      return true
+    } catch {
+      return false
+    }
+  },
+  mustBe: '{ task } or { task, queue }, with the names of a task and of a queue',
 }
 
 const NO_OTHERS: readonly string[] = []

@@ -6,7 +6,7 @@ export type Ticket = number & { readonly kind: 'ticket' }
 
 /**
  * The string of an id has two parts: its quotient by this number, and the remainder. Producers take ids from the cluster's counter,
- * so they can name their tasks without a leader. The id of a child is its first ticket, negated.
+ * so they can name their tasks without a leader. The id of a child or a failure task is its first ticket, negated.
  */
 export const BLOCK_IDS = 2 ** 22
 

@@ -101,7 +101,7 @@ test('own id - never reaches a leader that would ignore it', async () => {
   const { world, queue, does } = scene
   const { keeper, inbox } = world.layout.queues
   const { queueFormat, ...outdated } = JSON.parse(String((await world.zk.getData(keeper)).data))
-  expect(queueFormat).toBe(2)
+  expect(queueFormat).toBe(3)
   await world.zk.setData(keeper, JSON.stringify(outdated))
   await world.advance(1_000)
   await expect(does(queue.add('work', 1, { id: 'a' }))).rejects.toThrow('upgrade all nodes first')

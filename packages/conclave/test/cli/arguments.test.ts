@@ -95,6 +95,8 @@ const INVALID: Readonly<Record<string, string>> = {
   '--error-pattern': '',
   '--eureka': '-1',
   '--existing': 'merge',
+  '--failure-queue': 'a/b',
+  '--failure-task': '',
   '--file': 'none.json',
   '--for': 'long',
   '--freeze-timeout': '0',

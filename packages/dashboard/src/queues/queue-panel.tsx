@@ -143,6 +143,7 @@ function TaskNames({ queue }: QueueProps): JSX.Element {
 function Settings({ queue }: QueueProps): JSX.Element {
   const { concurrency, rateLimit, keyConcurrency, keyRateLimit, maxBytes, retentionMs, deadLetterMs } =
     queue.settings
+  const { failureTask } = queue.settings
   const limit = (max: number | undefined): string => (max === undefined ? 'no limit' : number(max))
   const rate = (given: typeof rateLimit): string =>
     given === undefined ? 'no limit' : `${number(given.max)} in ${duration(given.durationMs)}`
@@ -167,6 +168,7 @@ function Settings({ queue }: QueueProps): JSX.Element {
           'Inputs and logs of successes': queue.settings.keepDetails === true ? 'kept' : 'not kept',
           'Dead letters stay': deadLetterMs === 0 ? 'not at all' : duration(deadLetterMs),
           'Most dead letters': queue.settings.maxDeadLetters?.toString(),
+          'Failure task': failureTask && `${failureTask.task} in ${failureTask.queue ?? queue.name}`,
         }}
       />
     </section>

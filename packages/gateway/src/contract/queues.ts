@@ -30,7 +30,11 @@ const SETTINGS = {
   keepDetails: 'Whether each outcome also keeps the input, and the worker and the logs of each attempt.',
   namesTakeTurns:
     'Whether tasks with different names or options take turns, instead of beginning in the order of their adds.',
+  failureTask:
+    'The task to add when a task fails for good. Its input has the `id`, `queue`, `task` and `error` of that task. `queue` defaults to this queue.',
 }
+
+const FAILURE_TASK = { task: z.string(), queue: z.string().optional() }
 
 /** The settings of a queue. A limit that is absent does not apply. */
 export const QueueSettingsDetails = z.object({
@@ -47,6 +51,7 @@ export const QueueSettingsDetails = z.object({
   maxDeadLetters: Count.optional().describe(SETTINGS.maxDeadLetters),
   keepDetails: z.boolean().optional().describe(SETTINGS.keepDetails),
   namesTakeTurns: z.boolean().optional().describe(SETTINGS.namesTakeTurns),
+  failureTask: z.object(FAILURE_TASK).optional().describe(SETTINGS.failureTask),
 })
 
 const NewRateLimit = z.strictObject({ max: whole(1), durationMs: milliseconds(1) })
@@ -66,6 +71,7 @@ export const SettingChanges = z
     maxDeadLetters: whole(1).nullish().describe(SETTINGS.maxDeadLetters),
     keepDetails: z.boolean().nullish().describe(SETTINGS.keepDetails),
     namesTakeTurns: z.boolean().nullish().describe(SETTINGS.namesTakeTurns),
+    failureTask: z.strictObject(FAILURE_TASK).nullish().describe(SETTINGS.failureTask),
   })
   .describe('A setting that is absent stays as it is. `null` restores the default.')
   .meta({ id: 'SettingChanges' })

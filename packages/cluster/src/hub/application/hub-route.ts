@@ -63,7 +63,8 @@ export class HubRoute implements QueueRoute {
     ]
     return {
       get address() {
-        return seat.isTaken ? { nodeId: 'hub', endpoint: dialer.endpoint, queueFormat: 2 } : undefined
+        const queueFormat = seat.seated?.queueFormat ?? 2
+        return seat.isTaken ? { nodeId: 'hub', endpoint: dialer.endpoint, queueFormat } : undefined
       },
       start: () => Promise.resolve({ connect: () => dialer.open('link') }),
       close: () => Promise.resolve(ends.forEach(end => end())),

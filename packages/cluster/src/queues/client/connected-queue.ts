@@ -3,7 +3,12 @@ import { limited, type WaitOptions } from '@conclave/recipes'
 import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../tasks/option-rules.ts'
 import { addressOf, OWN_ID, parseAddress } from '../../tasks/own-id.ts'
 import { diagnoseAdd } from '../../tasks/queue-diagnostics.ts'
-import { checkQueueName, checkTaskOptions, QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
+import {
+  checkQueueName,
+  checkTaskOptions,
+  FAILURE_TASK,
+  QUEUED_TASK_RULES,
+} from '../../tasks/queue-options.ts'
 import type { TaskId } from '../../tasks/task-id.ts'
 import type { QueueWorker, StartWorker, WorkOptions } from '../../tasks/queue-worker.ts'
 import { waitLending } from '../../tasks/task-wait.ts'
@@ -66,6 +71,7 @@ export const SETTING_RULES: { readonly [Name in keyof QueueSettings]-?: Rule } =
   maxDeadLetters: AMOUNT,
   keepDetails: FLAG,
   namesTakeTurns: FLAG,
+  failureTask: FAILURE_TASK,
 }
 
 interface AddManyOptions<Encoding> {

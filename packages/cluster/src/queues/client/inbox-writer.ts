@@ -7,7 +7,8 @@ import { decodeUsage, encodeUsage, NO_TALLY, NO_USAGE } from '../model/inbox-usa
 import { encodeLines } from '../model/stored-lines.ts'
 import { InboxRoom } from './inbox-room.ts'
 import type { QueueSource } from './leader-connection.ts'
-import { hasOwnId, type Batch } from './outbox.ts'
+import { formatOf } from './new-features.ts'
+import type { Batch } from './outbox.ts'
 import type { Registration } from './registration.ts'
 
 /** How often `untilRead` looks whether a leader has taken the last frame. */
@@ -57,9 +58,8 @@ export class InboxWriter {
   ): Promise<InboxAnswer> {
     const { zk, layout } = this.#source
     const { inbox } = layout.queues
-    if (entries.some(hasOwnId)) registration.inboxFormat = 2
-    const { inboxFormat: format } = registration
-    const data = encodeLines(format === undefined ? frame : { format, ...frame }, lines)
+    registration.inboxFormat = formatOf(entries, registration.inboxFormat)
+    const data = encodeLines({ format: registration.inboxFormat, ...frame }, lines)
     const path = `${inbox}/${inboxNameOf(frame, data.length)}`
     const create: TransactionOp[] = [
       // A leader remembers the frames of a producer only while its znode exists.

@@ -5,6 +5,7 @@ import type { LinkSource } from '../../secret/cluster-network.ts'
 import type { ValueSource } from '../../values/value-client.ts'
 import type { LeaderAddress } from '../model/leader-address.ts'
 import type { QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
+import { queueFormatOf } from '../model/old-nodes.ts'
 import type { LeaderFinder, LeaderListener, QueueRoute } from './queue-route.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 2_000 }
@@ -65,9 +66,9 @@ export class LeaderConnection {
     return this.#isOpen
   }
 
-  /** Whether the link leads to a node of 0.3.0, which would ignore own ids. */
-  get isOutdated(): boolean {
-    return this.#isOpen && this.#queueFormat < 2
+  /** The newest format version that the open link takes. The leader, or its hub, would ignore the features of a later version. */
+  get queueFormat(): number | undefined {
+    return this.#isOpen ? this.#queueFormat : undefined
   }
 
   async start(): Promise<void> {
@@ -133,8 +134,10 @@ export class LeaderConnection {
     const link: ServiceLink = new ServiceLink(
       { network: this.#network, clock: platform.clock, ...address, service: 'queues' },
       {
-        onOpen: () => {
+        onOpen: (_tasks, _linkId, release = '0.5.0') => {
           if (this.#link !== link) return
+          // A hub may pass the link on to an older node.
+          this.#queueFormat = Math.min(address.queueFormat ?? 1, queueFormatOf(release))
           this.#isOpen = true
           this.failure = undefined
           this.#backoff.reset()
@@ -158,7 +161,6 @@ export class LeaderConnection {
       },
     )
     this.#link = link
-    this.#queueFormat = address.queueFormat ?? 1
   }
 
   #disconnect(): void {

@@ -5,6 +5,7 @@ import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
 import { BATCH_BYTES, isLastingRefusal, MALFORMED_ADD, jsonBytes, TOO_MANY_QUEUES } from '../model/limits.ts'
 import { refusedAdds, type Command, type Frame, type FrameItem, type ItemStatus } from '../model/messages.ts'
+import { featureOf, OWN_IDS } from './new-features.ts'
 
 export const MAX_FRAME_ITEMS = 2_048
 /** The delay before a full queue is tried again. It doubles while the queue takes nothing. */
@@ -188,7 +189,7 @@ export class Outbox {
         this.#accept(entry, taskIdAt(frame.firstId, index), nowMs, byIndex.get(index))
         continue
       }
-      if (reason === MALFORMED_ADD || (reason === noOwnIds && hasOwnId(entry)))
+      if (reason === MALFORMED_ADD || (reason === noOwnIds && featureOf(entry) === OWN_IDS))
         reject(entry, () => new UsageError(reason))
       // The later adds of the queue may have other kinds, which the leader has not looked at.
       if (isLastingRefusal(reason) && (reason === TOO_MANY_QUEUES || refusedKinds.has(kindOf(entry))))
@@ -265,13 +266,6 @@ export class Outbox {
   #dropEmptyBuffers(): void {
     for (const [name, { entries }] of this.#buffers) if (entries.length === 0) this.#buffers.delete(name)
   }
-}
-
-/** Whether the entry names a task by its own id, which needs format version 2. */
-export function hasOwnId({ what }: Entry): boolean {
-  return 'kind' in what
-    ? what.placing?.ownId !== undefined
-    : what.type === 'send' && typeof what.id === 'string'
 }
 
 /** The error of a command that was not applied. */

@@ -9,13 +9,15 @@ import {
   type Timer,
 } from '@conclave/core'
 import { Candidates } from '../../members/candidates.ts'
+import type { NodeRelease } from '../../members/releases.ts'
 import { untilAnswered } from '../../znodes/until-answered.ts'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
-import { FORMAT_2_RELEASE, whileRuns } from '../model/old-nodes.ts'
+import { FORMAT_3_RELEASE, queueFormatOf, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
 import type { LeaderConnection, RoutedSource } from './leader-connection.ts'
-import { hasOwnId, Outbox, type Entry, type Batch } from './outbox.ts'
+import { featureOf, formatOf, type NewFeature } from './new-features.ts'
+import { Outbox, type Entry, type Batch } from './outbox.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 import { Registration } from './registration.ts'
 
@@ -25,7 +27,6 @@ const CHECK_MS = 100
 const SILENCE_MS = 3_000
 /** The backoff after another producer has changed the tally of the inbox first. */
 const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
-const OLD_LEADER = 'own ids need a leader of 0.4.0 or later; upgrade all nodes first'
 
 /** See `InboxAnswer` for the strings. */
 type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
@@ -49,7 +50,7 @@ export class Producer {
   readonly #conflicts: Backoff
   readonly #closing = new AbortController()
   #registration: Registration | undefined
-  /** Only once this producer has used an own id. */
+  /** Only once this producer has used a `NewFeature`. */
   #candidates: Candidates | undefined
   #isRunning = false
   #checking: Timer | undefined
@@ -79,7 +80,8 @@ export class Producer {
       entry.isOver = true
       return entry.reject(refusal)
     }
-    if (hasOwnId(entry)) this.#candidates ??= new Candidates(this.#source.zk, this.#source.layout)
+    if (featureOf(entry) !== undefined)
+      this.#candidates ??= new Candidates(this.#source.zk, this.#source.layout)
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
     if (this.#isRunning) return
@@ -169,24 +171,32 @@ export class Producer {
     const oldNode =
       leader.isOpen || candidates === undefined
         ? undefined
-        : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_2_RELEASE), signal)
+        : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_3_RELEASE), signal)
     signal.throwIfAborted()
-    // An old leader skips inbox frames of version 2. A later frame number would make them look like repeats.
-    const isStranded =
-      (leader.isOutdated || oldNode !== undefined) && this.#registration?.inboxFormat !== undefined
-    if (this.#registration?.isUsable !== true || isStranded) await this.#register()
+    const readable = (): number =>
+      Math.min(
+        leader.queueFormat ?? Infinity,
+        oldNode === undefined ? Infinity : queueFormatOf(oldNode.release),
+      )
+    // An old leader skips inbox frames of a later version. A later frame number would make them look like repeats.
+    if (this.#registration?.isUsable !== true || this.#registration.inboxFormat > readable())
+      await this.#register()
     if (!leader.isOpen && hub !== undefined) return
     const measure = leader.isOpen ? undefined : await this.#inbox.measure()
     const registration = this.#registration!
     if (!registration.isUsable || (leader.isOpen && measure !== undefined)) return
     if (candidates !== this.#candidates) return
-    if (leader.isOutdated && registration.inboxFormat !== undefined) return
+    const format = readable()
+    if (registration.inboxFormat > format) return
     // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
     const renewing = this.uploads?.renew(registration.sessionId)
     if (renewing !== undefined) return renewing
-    const refusal = leader.isOutdated ? OLD_LEADER : oldNode && `own ids cannot be used ${whileRuns(oldNode)}`
-    const take = (entry: Entry): Error | string | undefined =>
-      refusal !== undefined && hasOwnId(entry) ? new UsageError(refusal) : measure?.room.take(entry)
+    const take = (entry: Entry): Error | string | undefined => {
+      const feature = featureOf(entry)
+      return feature !== undefined && feature.format > format
+        ? tooOld(feature, oldNode)
+        : measure?.room.take(entry)
+    }
     const batch = this.#outbox.cut(registration.nextFrame, clock.nowMs(), take)
     if (batch === undefined) return
     registration.use(batch.frame)
@@ -216,8 +226,10 @@ export class Producer {
     if (this.#source.route.hub !== undefined) while (!leader.isOpen && !signal.aborted) await leader.opened
     else if (!leader.isOpen) await leader.awaitBriefly()
     signal.throwIfAborted()
-    const needsFormat = this.#registration!.inboxFormat !== undefined || batch.entries.some(hasOwnId)
-    const isServed = (): boolean => leader.isOpen && !(leader.isOutdated && needsFormat)
+    const format = formatOf(batch.entries, this.#registration!.inboxFormat)
+    const isServed = (): boolean => (leader.queueFormat ?? 0) >= format
+    // An older release has taken over, and a hub has no inbox.
+    if (this.#source.route.hub !== undefined && !isServed()) return 'forgotten'
     const hasRoom = isServed() || (await this.#inbox.measure()).room.takesAnyFrame
     if (this.#registration!.isLost) return 'forgotten'
     if (isServed()) return this.#toLeader(leader, batch)
@@ -262,6 +274,14 @@ export class Producer {
       this.#exchange.leader.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }
+}
+
+function tooOld({ name, release }: NewFeature, oldNode: NodeRelease | undefined): UsageError {
+  return new UsageError(
+    oldNode === undefined
+      ? `${name} need a leader of ${release} or later; upgrade all nodes first`
+      : `${name} cannot be used ${whileRuns(oldNode)}`,
+  )
 }
 
 /** Lets all callbacks of this turn of the event loop add their tasks first. */

@@ -223,7 +223,7 @@ export class QueueConnection {
 
   /** Whether a node of 0.3.0 leads. */
   get hasOutdatedLeader(): boolean {
-    return this.#leader?.isOutdated === true
+    return this.#leader?.queueFormat === 1
   }
 
   /** Throws `ClosedError`. */

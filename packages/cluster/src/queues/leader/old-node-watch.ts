@@ -7,10 +7,10 @@ import { ignoring } from '../../znodes/ignoring.ts'
 import { type Znode, putOp, isWritten } from '../../znodes/requests.ts'
 import { untilFound } from '../../znodes/until-answered.ts'
 import { decodeLeaderAddress } from '../model/leader-address.ts'
-import { DOWNGRADING, FORMAT_2_RELEASE, whileRuns, type OldNodes } from '../model/old-nodes.ts'
+import { DOWNGRADING, FORMAT_3_RELEASE, queueFormatOf, whileRuns, type OldNodes } from '../model/old-nodes.ts'
 
 /**
- * Follows the nodes that read only version 1 of the queues. It touches `layout.oldNodes` when such a node
+ * Follows the nodes that read only older versions of the queues. It touches `layout.oldNodes` when a node of version 1
  * joins or leaves, so that later leaders know of a node that only restarts. That also ends an announced
  * downgrade, because the node has arrived.
  */
@@ -44,14 +44,14 @@ export class OldNodeWatch {
 
   async #look(watch: Watcher): Promise<void> {
     const { zk, layout } = this.#term
-    const [, , node, record, leader] = await Promise.all([
+    const [, , oldest, record, leader] = await Promise.all([
       zk.getChildren(layout.election, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
       zk.exists(layout.oldNodes, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
-      this.#candidates.oldestBefore(FORMAT_2_RELEASE),
+      this.#candidates.oldestBefore(FORMAT_3_RELEASE),
       zk.getData(layout.oldNodes).catch(ignoring('NO_NODE', 'NO_AUTH')),
       zk.getData(layout.queues.keeper).catch(ignoring('NO_NODE', 'NO_AUTH')),
     ])
-    const isPresent = node !== undefined
+    const isPresent = oldest !== undefined && queueFormatOf(oldest.release) === 1
     const address = decodeLeaderAddress(leader)
     const hasLed =
       address !== undefined &&
@@ -64,8 +64,12 @@ export class OldNodeWatch {
     // A node that leaves during a downgrade will return.
     if (isNews && (hasLed || isPresent || !isAnnounced) && (await this.#touch(record)))
       return this.#look(watch)
-    const reason = isPresent ? whileRuns(node) : isAnnounced ? DOWNGRADING : undefined
-    this.current = { reason, seenAtMs: record?.stat.mtime }
+    const reason = isPresent ? whileRuns(oldest) : isAnnounced ? DOWNGRADING : undefined
+    this.current = {
+      reason,
+      format3Reason: reason ?? (oldest && whileRuns(oldest)),
+      seenAtMs: record?.stat.mtime,
+    }
   }
 
   /** Resolves to `false` if a command has changed the znode meanwhile. */

@@ -17,7 +17,7 @@ export const LOAN_MS = 5_000
 export interface Manifest {
   /** See `Ledger.format`. */
   readonly format?: number | undefined
-  /** Set if `format` is needed only for as long as the manifest names objects of the store. */
+  /** Set if `format` is needed only for as long as the manifest names objects of the store, or needs version 3. */
   readonly isFormatPassing?: true | undefined
   readonly generation: number
   readonly atMs: number
@@ -71,12 +71,13 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
   if (!ledger.pages.some(page => needsScrub(page, scrub))) scrub.belowPage = undefined
   const { volumes, freedObjects, amendments } = ledger.archive
   ledger.usesStore = ledger.shelves.size + ledger.tasks.loans.size + volumes.length > 0
+  ledger.hasFormat3 &&= ledger.needsFormat3
   const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
   ledger.catalogue.forgetStarts(ledger.atMs)
   const manifest: Manifest = {
     format,
-    isFormatPassing: format !== ledger.format || undefined,
+    isFormatPassing: (format !== undefined && ledger.format === undefined) || undefined,
     generation,
     atMs: ledger.atMs,
     nextTicket: ledger.nextTicket,
@@ -104,7 +105,8 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
 
 /** Begins to restore an empty ledger. `restorePage` must follow for each page of the manifest. */
 export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
-  ledger.format = manifest.isFormatPassing ? undefined : manifest.format
+  ledger.hasFormat3 = manifest.format === 3
+  ledger.format = manifest.isFormatPassing ? undefined : manifest.format && Math.min(manifest.format, 2)
   ledger.usesStore = manifest.isFormatPassing === true
   ledger.atMs = manifest.atMs
   ledger.nextTicket = manifest.nextTicket

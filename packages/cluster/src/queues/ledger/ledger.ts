@@ -72,6 +72,8 @@ export class Ledger {
   hasOldReader = false
   /** Set while the manifest or its log names objects of the store, which needs format version 2. */
   usesStore = false
+  /** Set while the manifest or its log has something of `needsFormat3`. Each fold decides that anew. */
+  hasFormat3 = false
   /** Outcomes stay at least this long, unless their retention is 0. */
   minRetentionMs = 0
   /** The run time of the last success. */
@@ -79,7 +81,12 @@ export class Ledger {
 
   /** The format version that commits and manifests name. */
   get storedFormat(): number | undefined {
-    return this.format ?? (this.usesStore ? 2 : undefined)
+    return this.hasFormat3 ? 3 : (this.format ?? (this.usesStore ? 2 : undefined))
+  }
+
+  /** Whether a leader of 0.5.0 would ignore a part of the ledger. */
+  get needsFormat3(): boolean {
+    return [...this.catalogue.queues.values()].some(({ stored }) => stored.failureTask !== undefined)
   }
 
   /** Returns the row of a task that is live or a dead letter, or `NONE`. A task on a shelf has no row. */
@@ -150,6 +157,7 @@ export class Ledger {
         this.changedQueues.add(queue)
         if (record[3]) queue.endHolds(record[3])
         queue.configure(record[2])
+        this.hasFormat3 ||= record[2].failureTask !== undefined
         return changePeriods(this, queue, before, record[4])
       }
       case 'duplicate':

@@ -1,5 +1,5 @@
 import type { TaskId } from '../../tasks/task-id.ts'
-import { encodeLines, NEWEST_QUEUE_FORMAT, splitHeader } from '../model/stored-lines.ts'
+import { encodeLines, splitHeader } from '../model/stored-lines.ts'
 import type { Row } from './columns.ts'
 import { columnsOf, idsOf, type TaskColumns } from './task-columns.ts'
 import type { TaskTable } from './task-table.ts'
@@ -27,7 +27,7 @@ export class ShelfObject {
   static encode(tasks: TaskTable, rows: readonly Row[]): Buffer {
     const sizes = rows.map(row => tasks.inputBytesOf(row))
     const inputs = rows.map(row => tasks.inputOf(row))
-    return encodeLines({ format: NEWEST_QUEUE_FORMAT, ...columnsOf(tasks, rows, sizes) }, inputs)
+    return encodeLines({ format: 2, ...columnsOf(tasks, rows, sizes) }, inputs)
   }
 
   /** The columns as JSON. */

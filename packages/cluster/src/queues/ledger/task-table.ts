@@ -59,6 +59,8 @@ export interface Details extends OwnPeriods {
   /** The size of a large input. It counts towards `maxBytes`, but is not in the leader's memory. */
   inputBytes?: number | undefined
   parentId?: TaskId | undefined
+  /** The task is a queue's `failureTask`, or descends from one. So its failure adds no further task. */
+  isAfterFailure?: true | undefined
   /** The nearest ancestor that was still in the ledger when the parent left it. */
   guardianId?: TaskId | undefined
   /** The task's first ticket, which gives its order. Absent until the task gets another ticket. */

@@ -85,6 +85,8 @@ const LOG_PER_MANIFEST = 4
 /** How many timers one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
+/** Only a fold ends format version 3, which locks out a leader of 0.5.0. */
+const FORMAT_3_FOLD_MS = 60_000
 
 /**
  * Decides everything about the queues of one term. It has no I/O: the dispatcher calls its backlogs, the queue leader calls its
@@ -442,8 +444,9 @@ export class QueueMachine {
     // The first outcomes after a takeover must not wait for a fold.
     if (isLong && log.isDurable(1)) return 0
     const needsAtMs = log.bytes > 0 ? 0 : Math.min(...ledger.outcomePages.map(page => page.expiresAtMs))
+    const ageMs = Math.min(this.#limits.ageMs, ledger.hasFormat3 ? FORMAT_3_FOLD_MS : Infinity)
     return Math.min(
-      Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs),
+      Math.max(needsAtMs, this.#foldedAtMs + ageMs),
       this.shelving.foldAtMs,
       ledger.scrub.dueAtMs ?? Infinity,
     )

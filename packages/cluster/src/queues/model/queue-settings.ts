@@ -38,6 +38,11 @@ export interface QueueSettings {
   readonly keepDetails?: boolean | undefined
   /** Whether tasks with different names or options take turns, instead of beginning in the order of their adds. Default `false`. */
   readonly namesTakeTurns?: boolean | undefined
+  /**
+   * The task to add when a task of this queue fails for good, in the same commit. Its input is a `FailedTask`, and its own failure
+   * adds no further task. `queue` defaults to this queue. Default: no task.
+   */
+  readonly failureTask?: { readonly task: string; readonly queue?: string | undefined } | undefined
 }
 
 /** `null` restores the default. */

@@ -5,7 +5,7 @@ import { CorruptQueueError } from './errors.ts'
 
 /** The default format version of the znodes below `queues`. See docs/reference/rules/formats.md. */
 const QUEUE_FORMAT = 1
-export const NEWEST_QUEUE_FORMAT = 2
+export const NEWEST_QUEUE_FORMAT = 3
 const NEWLINE = 10
 
 /** Each znode of the queues has a header of JSON in its first line. */

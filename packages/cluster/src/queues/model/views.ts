@@ -176,6 +176,19 @@ export interface QueuedTaskInfo extends Omissible<{
   readonly steps: readonly StepInfo[]
 }
 
+/** The input of a queue's `failureTask`: the task that has failed for good. */
+export interface FailedTask {
+  readonly id: string
+  /** The option `id` of its add. */
+  readonly ownId?: string | undefined
+  readonly queue: string
+  readonly task: string
+  /** Set for the child of a flow. */
+  readonly parentId?: string | undefined
+  /** An error of more than 4 KiB is shortened. */
+  readonly error: TaskError
+}
+
 /** A failed attempt at a task of a queue. */
 export interface QueueFailure {
   readonly id: string

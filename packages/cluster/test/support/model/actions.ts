@@ -74,6 +74,10 @@ export interface Input {
   readonly program: Program
 }
 
+/** The name and the label of each `failureTask`, and what it does. */
+export const REPORT = 'report'
+export const REPORT_PROGRAM: Program = { stages: [], failures: 1, isFatal: true }
+
 export function withoutFailures(program: Program): Program {
   return { ...program, failures: 0 }
 }

@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { codeOf } from '@conclave/core'
 import { queuesOf } from '../../../src/queues/client/queues.ts'
 import type { HistoryEntry } from '../../../src/queues/model/history.ts'
-import type { QueuedTaskInfo, QueueStats } from '../../../src/queues/model/views.ts'
-import { HOUR_MS, type Input } from './actions.ts'
+import type { FailedTask, QueuedTaskInfo, QueueStats } from '../../../src/queues/model/views.ts'
+import { HOUR_MS, REPORT, type Input } from './actions.ts'
 import { isLive, successorOf, type End, type Entry, type Model, type Queue, type Task } from './model.ts'
 import type { HeldAttempt } from './programs.ts'
 import type { System } from './system.ts'
@@ -41,6 +41,8 @@ export class Comparison {
   /** As of the end of the last action, and since then. */
   #contenders: readonly Task[] = []
   readonly #begun: Task[] = []
+  /** The failure tasks that have appeared since the last action. */
+  #reports: Handle[] = []
 
   constructor(model: Model, system: System) {
     this.#model = model
@@ -60,6 +62,7 @@ export class Comparison {
   async settle(hadHeldTasks = false): Promise<void> {
     const { world } = this.#system
     this.#model.trim()
+    this.#reports = []
     for (const [round, ms] of PATIENCE_MS.entries()) {
       await world.advance(ms)
       const seen = await world.passing(this.#look())
@@ -110,7 +113,7 @@ export class Comparison {
     agree('the count since a day', await queues.count({ state, since: '2099-01-31' }), 0)
     for (const task of expected.filter(isLive)) {
       const input = await this.#system.observer.queue(task.queue.name).task(this.idOf(task)!).input()
-      agree(`the input of ${task.label}`, (input as Input).label, task.label)
+      agree(`the input of ${task.label}`, (input as Partial<Input>).label ?? REPORT, task.label)
     }
     for (const key of new Set(expected.flatMap(({ options }) => options.id ?? options.key ?? []))) {
       const { length } = expected.filter(({ options }) =>
@@ -135,7 +138,29 @@ export class Comparison {
         return { queue, stats, listed: tasks }
       }),
     )
+    for (const { id, task } of queues.flatMap(({ listed }) => listed))
+      if (task === REPORT && !this.handles.some(handle => handle.id === id))
+        this.#adoptReport(id, await this.#system.task(observer, id).input())
     return { infos, queues }
+  }
+
+  /** Only its input tells whose failure a task reports. */
+  #adoptReport(id: string, input: unknown): Task | undefined {
+    const { id: failedId, queue, task: name, error } = input as FailedTask
+    const task = this.#model.tasks.find(
+      each => each.reports && this.idOf(each) === undefined && this.idOf(each.reports.task) === failedId,
+    )
+    if (task === undefined) return undefined
+    const { task: failed, error: expected } = task.reports!
+    agree(
+      `the report of ${failed.label}`,
+      [queue, name, error.name],
+      [failed.queue.name, failed.name, expected],
+    )
+    for (const list of [this.handles, this.#reports]) list.push({ id, task })
+    this.#reports.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
+    for (const each of this.#reports) this.#model.moveToEnd(each.task)
+    return task
   }
 
   async #infoOf(handle: Handle): Promise<QueuedTaskInfo | undefined> {
@@ -162,7 +187,9 @@ export class Comparison {
 
   #judgeAttempts(): void {
     for (const attempt of this.#system.programs.begun.splice(0)) {
-      const task = this.handles.find(({ id }) => id === attempt.taskId)?.task
+      const task =
+        this.handles.find(({ id }) => id === attempt.taskId)?.task ??
+        this.#adoptReport(attempt.taskId, attempt.input)
       if (task === undefined) throw new Error(`the unknown task ${attempt.taskId} has begun`)
       const obstacle = this.#model.obstacleOf(task, 'may', attempt.labels)
       if (obstacle !== undefined) throw new Error(`${task.label} has begun, despite this: ${obstacle}`)
@@ -190,6 +217,7 @@ export class Comparison {
   }
 
   #compare({ infos, queues }: Seen): void {
+    if (infos.size < this.handles.length) throw new Error('a task has just appeared')
     for (const [handle, info] of infos) this.#compareTask(handle, info)
     for (const task of this.#model.tasks) {
       if (this.#model.obstacleOf(task, 'must') === undefined) throw new Error(`${task.label} does not begin`)

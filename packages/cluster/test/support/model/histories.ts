@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import {
   HOUR_MS,
   MINUTE_MS,
+  REPORT,
   type Action,
   type Call,
   type NewTask,
@@ -21,6 +22,8 @@ interface Mix {
   readonly hasControl?: true
   /** Adds removals, the periods of single tasks, and more changes of the queue's periods. */
   readonly hasRemovals?: true
+  /** Adds failure tasks. */
+  readonly hasEndings?: true
 }
 
 /** Each period ends in the middle of a `wait`, so the minutes that other actions take never matter. */
@@ -73,6 +76,11 @@ const keeping = fc.oneof(
 const ownPeriod = fc.constantFrom(0, 90 * MINUTE_MS)
 const ownPeriods = merged(some('retentionMs', ownPeriod, 2), some('deadLetterMs', ownPeriod, 2))
 
+const failureTask = only(
+  'failureTask',
+  fc.constantFrom({ task: REPORT }, { task: REPORT, queue: 'q' }, { task: REPORT, queue: 'r' }, null),
+)
+
 const taskChanges = fc.oneof(
   only('delayMs', fc.constantFrom(0, 30 * MINUTE_MS)),
   only('priority', fc.constantFrom(0, 1, -1)),
@@ -111,6 +119,12 @@ export const HISTORIES: Readonly<Record<string, fc.Arbitrary<Action[]>>> = {
     attempts: merged(only('attempts', fc.constantFrom(50, 1)), some('maxLosses', fc.constantFrom(1, 2), 1)),
     weights: { work: 8, add: 4, configure: 2, send: 1, killWorker: 2 },
   }),
+  endings: history({
+    maxStages: 1,
+    attempts: only('attempts', fc.constantFrom(1, 1, 50)),
+    weights: { work: 12, add: 6, configure: 2, send: 1, killWorker: 2 },
+    hasEndings: true,
+  }),
 }
 
 /** Most histories begin with some settings, so that tasks queue up. */
@@ -126,6 +140,7 @@ function history(mix: Mix): fc.Arbitrary<Action[]> {
   })
   const tasks = fc.array(task(mix, 0), { minLength: 1, maxLength: mix.maxStages === 0 ? 4 : 2 })
   const configure = of(['configure'], weights.configure, { queue, changes })
+  const report = of(['configure'], 2, { queue, changes: failureTask })
   const action = fc.oneof(
     of(['work'], weights.work, { target }),
     of(['add', 'addMany'], weights.add, { queue, tasks }),
@@ -137,6 +152,7 @@ function history(mix: Mix): fc.Arbitrary<Action[]> {
     of(['send'], weights.send, { target, event }),
     of(['killWorker'], weights.killWorker),
     of(['addGpuWorker'], 1),
+    ...(mix.hasEndings ? [report] : []),
     ...(mix.hasRemovals
       ? [
           of(['removeTask'], 6, { target }),
@@ -156,9 +172,10 @@ function history(mix: Mix): fc.Arbitrary<Action[]> {
         ]
       : []),
   )
-  return fc
-    .tuple(fc.array(configure.arbitrary, { maxLength: 3 }), fc.array(action, { maxLength: 60, size: 'max' }))
-    .map(parts => parts.flat())
+  const first = mix.hasEndings
+    ? fc.tuple(report.arbitrary, configure.arbitrary)
+    : fc.array(configure.arbitrary, { maxLength: 3 })
+  return fc.tuple(first, fc.array(action, { maxLength: 60, size: 'max' })).map(parts => parts.flat())
 }
 
 /** `depth` is the number of the task's ancestors. */

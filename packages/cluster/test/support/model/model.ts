@@ -5,6 +5,8 @@ import {
   HOUR_MS,
   nameOf,
   nextRoundOf,
+  REPORT,
+  REPORT_PROGRAM,
   withoutFailures,
   type Call,
   type Changes,
@@ -59,6 +61,8 @@ export interface Task extends NewTask {
   /** The state of a task that was gone at its end. A caller that waits still learns of it. */
   lastState?: string | undefined
   replacedBy?: Task
+  /** Only for a `failureTask`. */
+  reports?: { readonly task: Task; readonly error: string }
   /** The first later task with the debounce key of this dead letter that has succeeded. */
   outdatedBy?: Task | undefined
   journal: Entry[]
@@ -500,6 +504,19 @@ export class Model {
     totals[state === 'dead' ? 'failed' : state]++
     const entry = task.parent?.journal.find(({ child }) => child === task)
     if (entry !== undefined && entry.end === undefined) this.#settle(entry, end)
+    const { failureTask } = task.queue.settings
+    if (failureTask === undefined || task.reports !== undefined || (state !== 'dead' && state !== 'failed'))
+      return
+    const report = { name: failureTask.task, options: {}, program: REPORT_PROGRAM }
+    this.add(this.queue(failureTask.queue ?? task.queue.name), REPORT, report).reports = {
+      task,
+      error: end.error!,
+    }
+  }
+
+  /** The guide leaves open in which order tasks that fail together get their failure tasks. */
+  moveToEnd(task: Task): void {
+    for (const list of [task.queue.tasks, this.tasks]) list.push(...list.splice(list.indexOf(task), 1))
   }
 
   /** The last change wins, also against a retry. */

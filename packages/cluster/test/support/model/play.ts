@@ -232,6 +232,9 @@ class Player {
         this.#comparison.forgetStandIns()
         return system.skip(HOUR_MS)
       case 'killWorker':
+        // The model has no suspects, and a failure task has only three attempts.
+        if ([...this.#comparison.attempts.keys()].some(({ reports, attempts }) => reports && attempts > 0))
+          return
         for (const [task, { labels }] of this.#comparison.attempts) {
           if (labels.size > 0) continue
           model.lose(task)

@@ -1,11 +1,12 @@
 import { deferred, orAborted } from '@conclave/core'
 import { FINAL } from '../queues/flow-plan.ts'
 import type { TaskCode } from '../queues/scripted-flow.ts'
-import { nameOf, nextRoundOf, type Call, type Input } from './actions.ts'
+import { nameOf, nextRoundOf, REPORT, REPORT_PROGRAM, type Call, type Input } from './actions.ts'
 
 /** An attempt that has begun on a worker. */
 export interface HeldAttempt {
   readonly taskId: string
+  readonly input: unknown
   readonly labels: ReadonlySet<string>
   readonly signal: AbortSignal
   readonly ended: Promise<void>
@@ -26,10 +27,11 @@ export class Programs {
 
   codeOf(labels: readonly string[]): TaskCode {
     return async (input, { step, spawn, sleep, waitFor, restart, taskId, signal, ended, timeOut }) => {
-      const { label, program } = JSON.parse(input) as Input
+      const { label = REPORT, program = REPORT_PROGRAM } = JSON.parse(input) as Partial<Input>
       const gate = deferred<void>()
       const attempt: HeldAttempt = {
         taskId,
+        input: JSON.parse(input),
         labels: new Set(labels),
         signal,
         ended,

@@ -4,6 +4,7 @@ import type { ServiceInstance } from '@conclave/discovery'
 import { LeaderElection } from '@conclave/recipes'
 import type { SimulatedProcess, SimulatedServer } from '@conclave/testing'
 import { DeathWatch } from '../../../src/death/death-watch.ts'
+import { CONCLAVE_VERSION } from '../../../src/members/version.ts'
 import type { UnstartedLink } from '../../../src/link/link.ts'
 import { WorkerLink } from '../../../src/link/worker-link.ts'
 import { Leader } from '../../../src/node/leader.ts'
@@ -26,7 +27,7 @@ const SESSION = { sessionId: '0x1', sessionPassword: '' }
 /** A term may end for these reasons. Any other reason is a bug. */
 const ENDS_OF_TERMS: readonly unknown[] = ['DEPOSED', 'SESSION_EXPIRED', 'CONNECTION_LOSS', 'NOT_CONNECTED']
 
-const TASKS = ['work', 'other', 'flow']
+const TASKS = ['work', 'other', 'flow', 'report']
 
 /** What a node needs of its `QueueWorld`. */
 export interface NodeWorld {
@@ -155,7 +156,13 @@ export class SimulatedNode {
     await this.toPeers.platform.network.listen(this.endpoint, connection => this.accept(connection))
     if (this.#role.prepare !== undefined) await this.#role.prepare(this)
     while (this.isAlive && this.#role.only !== 'works') {
-      const data = JSON.stringify({ nodeId: this.id, pid: 0, endpoint: this.endpoint, countsTokens: true })
+      const data = JSON.stringify({
+        nodeId: this.id,
+        pid: 0,
+        endpoint: this.endpoint,
+        countsTokens: true,
+        version: CONCLAVE_VERSION,
+      })
       const lease = await new LeaderElection(zk, layout.election, { data }).campaign()
       await holdOffice(zk, lease, office => this.#lead(office))
       await lease.release()

@@ -2,7 +2,7 @@ import type { TaskError } from '../../../tasks/task-error.ts'
 import { formatTaskId } from '../../../tasks/task-id.ts'
 import { FIRST_ROW } from '../../ledger/columns.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
-import type { EndingState } from '../../state/queue-state.ts'
+import type { AdmissionState } from '../../state/queue-state.ts'
 import { endJob } from '../journals/child-jobs.ts'
 import { failTask } from '../tasks/endings.ts'
 
@@ -17,11 +17,11 @@ const MAX_FAILED = 20_000
 export class StalledChildren {
   /** When `check` must be called. */
   checkAtMs: number
-  readonly #state: EndingState
+  readonly #state: AdmissionState
   /** The backlogs that were stalled at the last check. */
   #stalled = new Set<string>()
 
-  constructor(state: EndingState) {
+  constructor(state: AdmissionState) {
     this.#state = state
     this.checkAtMs = state.ports.now() + CHECK_MS
   }

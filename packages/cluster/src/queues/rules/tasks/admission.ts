@@ -1,6 +1,7 @@
 // The life of a task. `admission.ts` turns the frames of producers into tasks, with `kinds.ts` and
 // `debouncing.ts`. `endings.ts` and `postponing.ts` decide what follows an attempt. `dead-letters.ts` expires
-// or revives the tasks that have failed. `attempt-notes.ts` and `actions.ts` write each task's history.
+// or revives the tasks that have failed, and `failure-tasks.ts` reports them. `attempt-notes.ts` and `actions.ts`
+// write each task's history.
 
 import type { RunOptions, TaskPlacing } from '../../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
@@ -145,6 +146,8 @@ export function addTask(state: AdmissionState, task: NewTask): void {
     if (placing?.maxLosses !== undefined) details.maxLosses = placing.maxLosses
     if (placing?.retentionMs !== undefined) details.retentionMs = placing.retentionMs
     if (placing?.deadLetterMs !== undefined) details.deadLetterMs = placing.deadLetterMs
+    if (parentId !== undefined && state.tasks.details[state.tasks.rowOf(parentId)]?.isAfterFailure)
+      details.isAfterFailure = true
     if (task.errand !== undefined) details.errand = task.errand
     if (options !== undefined) details.options = options
     if (placing?.atMs !== undefined) details.hasFixedStart = state.log.open.needsServerTime = true
@@ -221,7 +224,9 @@ function applyCommand(
   if (command.type === 'configure') {
     const problem = isForced
       ? undefined
-      : (queueProblem(state, command.queue) ?? leaseProblem(state, command.changes))
+      : (queueProblem(state, command.queue) ??
+        leaseProblem(state, command.changes) ??
+        formatProblem(state, command.changes))
     if (problem !== undefined) return [[index, 'refused', problem]]
     const queue = state.ledger.catalogue.queue(command.queue)
     const { settings: before, periodChanges } = queue
@@ -259,6 +264,11 @@ function applyCommand(
     return [[index, 'refused', NO_ROOM, state.tasks.kinds[row]!.queue.name]]
   deliverEvent(state, row, [command.event, line], inboxAtMs)
   return []
+}
+
+function formatProblem({ format }: AdmissionState, { failureTask }: QueueChanges): string | undefined {
+  const { format3Reason } = format.oldNodes
+  return failureTask && format3Reason ? `failure tasks cannot be used ${format3Reason}` : undefined
 }
 
 /** No lease outlasts the seat of its worker. */

@@ -85,14 +85,14 @@ function hasRoom(state: EndingState, row: Row): boolean {
 
 function write(state: EndingState, row: Row, note: AttemptNote | StepNote, json: string | undefined): void {
   if (json !== undefined) {
-    const error = bounded(json)
+    const error = boundedError(json)
     const last = lastErrorOf(state.tasks.details[row]?.history?.notes ?? [], note.type)
     note.error = JSON.stringify(error) === JSON.stringify(last) ? null : error
   }
   state.log.write(['note', state.tasks.ids[row]!, note])
 }
 
-function bounded(json: string): TaskError {
+export function boundedError(json: string): TaskError {
   const error = JSON.parse(json) as TaskError
   if (Buffer.byteLength(json) <= MAX_ERROR_BYTES) return error
   const { name, message, code, stack, cause = error.errors?.[0] } = error

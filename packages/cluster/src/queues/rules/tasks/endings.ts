@@ -8,9 +8,10 @@ import { CALLS_QUEUE, toCallError } from '../../model/calls-queue.ts'
 import { RESERVE } from '../../model/limits.ts'
 import type { OutcomeStatus } from '../../model/messages.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
-import type { EndingState, WaitState } from '../../state/queue-state.ts'
+import type { AdmissionState, EndingState, WaitState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'
 import { noteAttempt, type AttemptReport } from './attempt-notes.ts'
+import { addFailureTask } from './failure-tasks.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
 import { tellParent } from '../journals/journal-news.ts'
 import { dropForNextAttempt } from '../journals/repeats.ts'
@@ -62,7 +63,7 @@ export function endTask(
 }
 
 /** Records a failed attempt. The task runs again after its backoff, or has failed for good. */
-export function failTask(state: EndingState, row: Row, report: Failure): void {
+export function failTask(state: AdmissionState, row: Row, report: Failure): void {
   const { error: json, workerId, cause } = report
   const { error: whole, causes } = splitCauses(json)
   const { tasks, log, ports } = state
@@ -76,6 +77,7 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
   const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
+  const failed = planned === undefined ? tasks.fieldsOf(row) : undefined
   state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {
     const retry = {
@@ -98,6 +100,7 @@ export function failTask(state: EndingState, row: Row, report: Failure): void {
     announce(state, id, 'failed', error)
     state.unwritten.hold(row)
   }
+  if (failed !== undefined) addFailureTask(state, failed, error)
   log.open.needsZxid = true
 }
 

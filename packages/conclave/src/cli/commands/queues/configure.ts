@@ -5,9 +5,10 @@ import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
 import { adderOf } from '../../input/job-values.ts'
 import { list, longDuration, positiveDuration, rate, size, wholeNumber } from '../../input/quantities.ts'
+import { taskNameOf } from '../../input/task-modules.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { jsonLine, say, warn } from '../../terminal/output.ts'
-import { part, queueArgument, type PartValues } from './part.ts'
+import { part, queueArgument, queueName, type PartValues } from './part.ts'
 
 interface ConfigureValues extends PartValues {
   readonly concurrency?: number
@@ -22,6 +23,8 @@ interface ConfigureValues extends PartValues {
   readonly maxDeadLetters?: number
   readonly keepDetails?: true
   readonly namesTakeTurns?: true
+  readonly failureTask?: string
+  readonly failureQueue?: string
   readonly reset?: readonly Flag[]
 }
 
@@ -38,6 +41,7 @@ const SETTINGS = {
   'max-dead-letters': 'maxDeadLetters',
   'keep-details': 'keepDetails',
   'names-take-turns': 'namesTakeTurns',
+  'failure-task': 'failureTask',
 } as const satisfies Record<string, keyof QueueChanges>
 
 type Flag = keyof typeof SETTINGS
@@ -71,6 +75,8 @@ export function configureCommand(): Command {
   )
   add('--max-outcomes <count>', 'keep only this many outcomes, the newest', wholeNumber(1))
   add('--max-dead-letters <count>', 'keep only this many dead letters, the newest', wholeNumber(1))
+  add('--failure-task <task>', 'add this task when a task fails for good, with its id and error', taskName)
+  add('--failure-queue <queue>', 'the queue of the --failure-task (default: this queue)', queueName)
   return command
     .option('--keep-details', 'also keep the inputs, workers and logs of tasks that succeed')
     .option('--names-take-turns', 'let task names take turns, instead of keeping the order of the adds')
@@ -106,6 +112,11 @@ export function retention(text: string): number {
   throw new InvalidArgumentError('It must be at least 1s, or 0.')
 }
 
+function taskName(text: string): string {
+  if (text !== '') return taskNameOf(text)
+  throw new InvalidArgumentError('It must not be empty.')
+}
+
 function flags(text: string, earlier?: readonly string[]): readonly string[] {
   const names = list(text, earlier)
   if (names.length > 0 && names.every(name => Object.hasOwn(SETTINGS, name))) return names
@@ -113,6 +124,8 @@ function flags(text: string, earlier?: readonly string[]): readonly string[] {
 }
 
 function changesOf(values: ConfigureValues): QueueChanges {
+  const { failureTask: task, failureQueue: queue } = values
+  if (task === undefined && queue !== undefined) throw new UsageError('--failure-queue needs --failure-task')
   const given: QueueChanges = {
     concurrency: values.concurrency,
     rateLimit: values.rate,
@@ -126,6 +139,7 @@ function changesOf(values: ConfigureValues): QueueChanges {
     maxDeadLetters: values.maxDeadLetters,
     keepDetails: values.keepDetails,
     namesTakeTurns: values.namesTakeTurns,
+    failureTask: task === undefined ? undefined : { task, queue },
   }
   const { reset = [] } = values
   const twice = reset.find(flag => given[SETTINGS[flag]] !== undefined)

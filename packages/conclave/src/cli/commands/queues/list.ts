@@ -78,6 +78,7 @@ function describe(queue: QueueStats): Shown {
   const totals = (['added', 'succeeded', 'failed', 'cancelled', 'retried'] as const).map(
     total => `${queue[total].toLocaleString('en')} ${total}`,
   )
+  const { failureTask } = settings
   const isPostponed = queue.waits?.some(({ reason }) => reason === 'retryLater') === true
   const fields = formatFields([
     ['queue', name],
@@ -91,6 +92,7 @@ function describe(queue: QueueStats): Shown {
     ['waiting for room', waitingForRoom ? waitingForRoom.toLocaleString('en') : undefined],
     ...settingsOf(settings),
     ['names', settings.namesTakeTurns === true ? 'take turns' : undefined],
+    ['failure task', failureTask && `${failureTask.task} in ${failureTask.queue ?? name}`],
     ['details', settings.keepDetails === true ? 'kept with each outcome' : undefined],
   ])
   return joinShown(tasks.length === 0 ? [fields] : [fields, formatTable(NAME_COLUMNS, tasks)], '\n\n')

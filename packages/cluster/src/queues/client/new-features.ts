@@ -1,0 +1,25 @@
+import type { Entry } from './outbox.ts'
+
+/** Something that older leaders would ignore. */
+export interface NewFeature {
+  /** The format version of the queues that it needs. */
+  readonly format: number
+  readonly release: string
+  /** Begins a sentence, in the plural. */
+  readonly name: string
+}
+
+export const OWN_IDS: NewFeature = { format: 2, release: '0.4.0', name: 'own ids' }
+const FAILURE_TASKS: NewFeature = { format: 3, release: '0.6.0', name: 'failure tasks' }
+
+/** Returns the newest feature that the entry uses. */
+export function featureOf({ what }: Entry): NewFeature | undefined {
+  if ('kind' in what) return what.placing?.ownId === undefined ? undefined : OWN_IDS
+  if (what.type === 'configure') return what.changes.failureTask ? FAILURE_TASKS : undefined
+  return typeof what.id === 'string' ? OWN_IDS : undefined
+}
+
+/** Returns the format version that these entries need, and at least `least`. */
+export function formatOf(entries: readonly Entry[], least: number): number {
+  return entries.reduce((format, entry) => Math.max(format, featureOf(entry)?.format ?? 1), least)
+}
