@@ -50,6 +50,14 @@ test('schedules into a queue - a dead letter ends its run', async () => {
   expect(await cluster.queue('q').stats()).toMatchObject({ retried: 0, succeeded: 0 })
 })
 
+test('schedules into a queue - a task that expires ends its run', async () => {
+  await using scene = await TaskCluster.start(NODE)
+  const { cluster } = scene.nodes[0]!
+  await cluster.queue('q').pause()
+  await cluster.schedule('late', 'often', 'echo', 1, { queue: 'q', expiresInMs: 1 })
+  await eventually(async () => (await cluster.queue('q').stats()).expired! >= 2)
+})
+
 test('schedules - a run that no node can run ends when its schedule names another task', async () => {
   await using scene = await TaskCluster.start(NODE)
   const { cluster } = scene.nodes[0]!
@@ -77,6 +85,7 @@ test('schedules into a queue - options that do not go together are refused', asy
     [{ queue: 'a/b' }, 'cannot be the name of a queue'],
     [{ queue: 'q', concurrency: 1 }, "concurrency holds for the whole queue; configure the queue 'q'"],
     [{ queue: 'q', deadlineMs: 1 }, 'deadlineMs is an option of jobs'],
+    [{ expiresInMs: 1 }, 'expiresInMs needs a queue'],
     [{ queue: 'q', dedupMs: 1 }, 'dedupMs needs a dedupKey'],
     [{ queue: 'q', at: 1 }, "no option 'at'"],
   ] as const)

@@ -70,6 +70,37 @@ describe('conclave queues', () => {
     expect(await queues('result', id)).toEqual({ code: 0, stdout: '{"a":1}\n', stderr: '' })
   })
 
+  test('a task expires, also from a schedule, and each view says so', async () => {
+    await queues('pause', 'codes')
+    const id = await add(
+      'codes',
+      'echo',
+      '-i',
+      '1',
+      '--expires-in',
+      '5min',
+      '--expires-at',
+      '2999-01-31T09:00',
+    )
+    expect((await queues('task', id)).stdout).toMatch(/expires +\d/)
+    await conclave(
+      'schedules',
+      'set',
+      'code',
+      '0 3 * * *',
+      'echo',
+      '--queue',
+      'codes',
+      '--expires-in',
+      '5min',
+    )
+    await conclave('schedules', 'run-now', 'code')
+    await conclave('schedules', 'remove', 'code')
+    await local.skip(DAY)
+    expect((await queues('tasks', 'codes', '--state', 'failed')).stdout).toContain('TaskExpiredError')
+    expect((await queues('show', 'codes')).stdout).toMatch(/expired +2 of the failed tasks/)
+  })
+
   test('configure names a failure task, and resets it', async () => {
     await queues('configure', 'watched', '--failure-task', 'echo', '--failure-queue', 'alerts')
     expect((await queues('show', 'watched')).stdout).toMatch(/failure task +echo in alerts/)

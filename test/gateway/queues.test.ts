@@ -76,6 +76,18 @@ test('the options of a task arrive, and a delayed task can be cancelled', async 
   expect(await read(`/tasks/${id}`)).toMatchObject({ options: { attempts: 8, maxLosses: 2 } })
 })
 
+test('a task can expire', async () => {
+  const expiresAt = '2999-01-31T09:00Z'
+  const later = await add('codes', { task: 'echo', delayMs: '1h', expiresAt })
+  expect(await read(`/tasks/${later}`)).toMatchObject({ expiresAtMs: Date.parse(expiresAt) })
+  const id = await add('codes', { task: 'nobody', expiresInMs: '1ms' })
+  expect(await read(`/tasks/${id}/result`)).toMatchObject({
+    status: 'failed',
+    error: { code: 'TASK_EXPIRED' },
+  })
+  expect(await read('/queues/codes')).toMatchObject({ expired: 1, dead: 0 })
+})
+
 test('a queue gets a failure task', async () => {
   const failureTask = { task: 'echo', queue: 'alerts' }
   await ask('PATCH', '/queues/watched/settings', { failureTask })

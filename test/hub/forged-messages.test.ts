@@ -82,6 +82,7 @@ test('hub - the scope add uses only its own producer and its own ids, and adds o
     ['closed', { items: [{ type: 'cancel', id: foreign }] }],
     ['refused', { items: [[0, { orderKey: {} }]] }],
     ['refused', { items: [[0, { atMs: 1e300 }]] }],
+    ['refused', { items: [[0, { expiresAtMs: 'soon' }]] }],
     ['refused', { kinds: [{ ...KIND, isMixed: true }] }],
     ['refused', { kinds: [{ ...KIND, task: 7 }] }],
     ['added', {}],
@@ -102,6 +103,8 @@ test('hub - the scope add has all options and sizes, also after a restart', asyn
     needs: ['gpu'],
     backoff: { delayMs: 1, jitter: false },
     maxLosses: 1,
+    expiresInMs: 1e9,
+    expiresAt: new Date('2999-01-31'),
   }
   await queue.add('send', new Map(), { ...run, encoding: 'rich', id: 'own', at: new Date(0), key: 'k' })
   await queue.add('send', undefined, { delayMs: 1, dedupKey: 'd', dedupMs: 1, orderKey: 'o' })

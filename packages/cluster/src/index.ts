@@ -72,7 +72,7 @@ export { whyNoMatch, type BulkOptions, type SpreadOptions } from './queues/clien
 export type { NewInput, RetryTaskOptions, TaskChanges } from './queues/client/task-changes.ts'
 export type { QueueChoice, Queues } from './queues/client/queues.ts'
 export type { QueueDiagnostics } from './tasks/queue-diagnostics.ts'
-export type { QueuedTaskOptions } from './tasks/queue-options.ts'
+export type { ExpiryOptions, QueuedTaskOptions } from './tasks/queue-options.ts'
 export { CorruptScheduleError, type CronParser, type StoredSchedule } from './schedules/schedule-record.ts'
 export type { ScheduleKeys } from './schedules/queue-target.ts'
 export * from './schedules/schedules.ts'

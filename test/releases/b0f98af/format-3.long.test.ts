@@ -16,7 +16,11 @@ async function expectRefusals(cluster, reason: string) {
   await queue.stats()
   await expect(queue.configure({ failureTask })).rejects.toThrow(`failure tasks ${reason}`)
   await queue.configure({ failureTask: null })
-  await queue.add('echo', 1)
+  const [late, plain] = [queue.add('echo', 1, { expiresInMs: 1_000 }), queue.add('echo', 2)]
+  await expect(late).rejects.toThrow(`expiresInMs and expiresAt ${reason}`)
+  await plain
+  const schedule = cluster.schedule('codes', '0 3 1 1 *', 'echo', 1, { queue: 'q', expiresInMs: 1_000 })
+  await expect(schedule).rejects.toThrow('expiresInMs')
 }
 
 test('node of 0.5.0 - makes the features of version 3 wait, as a follower and as the leader', async () => {

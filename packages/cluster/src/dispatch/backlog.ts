@@ -143,6 +143,8 @@ export interface Backlog extends Supply {
   isAtMostOnce(index: number): boolean
   /** Whether such a task is ready. */
   readonly hasAtMostOnce: boolean
+  /** Whether some tasks must not begin after a certain time. Workers do not know that time, so they must not fetch them ahead. */
+  readonly hasDeadlines?: boolean
   /** Whether the task stays with its worker when a lease ends, because an abort would fail it. */
   outlastsLease(index: number): boolean
   /** When these attempts began, as far as that is known. A later leader passes each to `restoreStart`. */

@@ -242,5 +242,5 @@ class Round implements MergeRound {
 function needsIdleSlot({ backlog, cautiousStarts }: Entry): boolean {
   const { spec, isPaced, averageRunMs } = backlog
   const isLong = spec.queue !== undefined && averageRunMs > QUEUE_WINDOW_MS
-  return isLong || backlog.hasAtMostOnce || isPaced || cautiousStarts > 0
+  return isLong || backlog.hasAtMostOnce || backlog.hasDeadlines === true || isPaced || cautiousStarts > 0
 }

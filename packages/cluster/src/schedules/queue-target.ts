@@ -1,13 +1,20 @@
 import { isRecord, UsageError } from '@conclave/core'
 import type { JobOptions, Optional } from '../jobs/job-options.ts'
-import { checkQueueName, checkTaskOptions, kindOf, type QueuedTaskOptions } from '../tasks/queue-options.ts'
+import {
+  checkQueueName,
+  checkTaskOptions,
+  kindOf,
+  type ExpiryOptions,
+  type QueuedTaskOptions,
+} from '../tasks/queue-options.ts'
 
 const KEY_NAMES = ['orderKey', 'key', 'dedupKey', 'dedupMs', 'debounceKey', 'maxLosses'] as const
 const ONLY_FOR_JOBS = ['deadlineMs', 'distribution'] as const
 const QUEUE_SETTINGS = ['concurrency', 'rateLimit'] as const
 
 /** The options of a task in a queue that a job does not have. */
-export type ScheduleKeys = Pick<QueuedTaskOptions, (typeof KEY_NAMES)[number] | 'deadLetterMs'>
+export type ScheduleKeys = Pick<QueuedTaskOptions, (typeof KEY_NAMES)[number] | 'deadLetterMs'> &
+  Pick<ExpiryOptions, 'expiresInMs'>
 
 /** With a queue, `retentionMs` belongs to the task. It has no default there, so it stays out of the options of jobs. */
 export type StoredKeys = ScheduleKeys & Pick<QueuedTaskOptions, 'retentionMs'>
@@ -23,7 +30,18 @@ export function splitTarget(
   task: string,
   given: Optional<JobOptions> & ScheduleKeys & Pick<QueueTarget, 'queue'>,
 ): QueueTarget & { readonly options: Optional<JobOptions> } {
-  const { queue, orderKey, key, dedupKey, dedupMs, debounceKey, maxLosses, deadLetterMs, ...options } = given
+  const {
+    queue,
+    orderKey,
+    key,
+    dedupKey,
+    dedupMs,
+    debounceKey,
+    maxLosses,
+    deadLetterMs,
+    expiresInMs,
+    ...options
+  } = given
   const firstOf = (names: readonly (keyof typeof given)[]): string | undefined =>
     names.find(name => given[name] !== undefined)
   const [keyName, jobOption, setting] = [KEY_NAMES, ONLY_FOR_JOBS, QUEUE_SETTINGS].map(firstOf)
@@ -32,6 +50,7 @@ export function splitTarget(
       throw new UsageError('maxLosses needs a queue; in a job, each loss uses an attempt')
     if (deadLetterMs !== undefined)
       throw new UsageError('deadLetterMs needs a queue; a job has no dead letters')
+    if (expiresInMs !== undefined) throw new UsageError('expiresInMs needs a queue; a job has deadlineMs')
     if (keyName !== undefined) throw new UsageError(`${keyName} needs a queue; a job has no keys`)
     return { options }
   }
@@ -41,12 +60,22 @@ export function splitTarget(
   if (setting !== undefined)
     throw new UsageError(`${setting} holds for the whole queue; configure the queue '${queue}' with it`)
   const { retentionMs, ...shared } = options
-  const keys = { orderKey, key, dedupKey, dedupMs, debounceKey, maxLosses, retentionMs, deadLetterMs }
+  const keys = {
+    orderKey,
+    key,
+    dedupKey,
+    dedupMs,
+    debounceKey,
+    maxLosses,
+    retentionMs,
+    deadLetterMs,
+    expiresInMs,
+  }
   checkTaskOptions('schedule', { ...options, ...keys })
   kindOf(queue, task, options)
   return {
     queue,
-    keys: (keyName ?? retentionMs ?? deadLetterMs) === undefined ? undefined : keys,
+    keys: (keyName ?? retentionMs ?? deadLetterMs ?? expiresInMs) === undefined ? undefined : keys,
     options: shared,
   }
 }

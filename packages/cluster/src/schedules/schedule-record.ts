@@ -66,8 +66,10 @@ export function encodeSchedule(given: StoredSchedule): Buffer {
   // Without `input`, a leader of format version 2 reports an error instead of submitting a wrong job.
   const { input, ...rest } = withLimitsApart(schedule)
   const { encoding } = schedule.options
-  if (schedule.queue !== undefined)
-    return encodeRecord({ ...rest, queuedInput: encodeValue(input, 'input', encoding) }, RecordFormat.queues)
+  if (schedule.queue !== undefined) {
+    const format = schedule.keys?.expiresInMs === undefined ? RecordFormat.queues : RecordFormat.deadlines
+    return encodeRecord({ ...rest, queuedInput: encodeValue(input, 'input', encoding) }, format)
+  }
   if (encoding !== 'rich') return encodeRecord(schedule)
   return encodeRecord({ ...rest, richInput: encodeValue(input, 'input', 'rich') }, RecordFormat.richValues)
 }

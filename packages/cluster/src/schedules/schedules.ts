@@ -7,6 +7,8 @@ import { checkTaskName } from '../tasks/task-names.ts'
 import type { Queue } from '../queues/client/queue.ts'
 import { encodeInput } from '../tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
+import { Candidates } from '../members/candidates.ts'
+import { FORMAT_3_RELEASE, whileRuns } from '../queues/model/old-nodes.ts'
 import { QUEUED_TASK_RULES } from '../tasks/queue-options.ts'
 import { ignoring } from '../znodes/ignoring.ts'
 import { inParallel } from '../znodes/in-parallel.ts'
@@ -60,6 +62,7 @@ const SCHEDULE_RULES: Rules<ScheduleTaskOptions> = {
   debounceKey: QUEUED_TASK_RULES.debounceKey,
   maxLosses: QUEUED_TASK_RULES.maxLosses,
   deadLetterMs: QUEUED_TASK_RULES.deadLetterMs,
+  expiresInMs: QUEUED_TASK_RULES.expiresInMs,
   queue: UNCHECKED,
   timeZone: UNCHECKED,
   maxMissed: {
@@ -178,6 +181,7 @@ export class Schedules {
     const replace = (stored: StoredSchedule): StoredSchedule =>
       redeclare(stored, declared, { parse, nowMs: this.#nowMs() })
     const isChanged = await untilAnswered(this.#zk, async () => {
+      if (target.keys?.expiresInMs !== undefined) await this.#refuseOldNodes()
       await this.#zk.ensurePath(this.#layout.schedules)
       for (;;) {
         const after = new Date(this.#nowMs()).toISOString()
@@ -193,6 +197,11 @@ export class Schedules {
       }
     })
     if (isChanged) await this.#trail.record('schedule.set', name, { times, task })
+  }
+
+  async #refuseOldNodes(): Promise<void> {
+    const node = await new Candidates(this.#zk, this.#layout).oldestBefore(FORMAT_3_RELEASE)
+    if (node !== undefined) throw new UsageError(`expiresInMs cannot be used ${whileRuns(node)}`)
   }
 
   /** The schedules, by name. `Cluster.status` names those that are damaged. */

@@ -56,6 +56,19 @@ export interface QueuedTaskOptions {
   readonly encoding?: ValueEncoding | undefined
 }
 
+/** When a task of a queue is too late to begin. The children of flows have no such time. */
+export interface ExpiryOptions {
+  /**
+   * No attempt begins later than this many milliseconds after the add. The task then fails with the code `TASK_EXPIRED`, and leaves
+   * no dead letter. A flow that has recorded a step does not expire. Default: no limit.
+   */
+  readonly expiresInMs?: number | undefined
+  /** Like `expiresInMs`, as a time of the servers' clock. With both options, the earlier time counts. */
+  readonly expiresAt?: Date | number | undefined
+}
+
+export type AllTaskOptions = QueuedTaskOptions & ExpiryOptions
+
 export const MAX_NAME_CHARS = 200
 export const MAX_KEY_CHARS = 512
 const MAX_NEEDS_CHARS = 1_000
@@ -68,8 +81,12 @@ const PERIOD: Rule = {
   isValid: value => isCount(value) && value < MAX_TIME_MS / 2,
   mustBe: 'a whole number of milliseconds from 0',
 }
+const TIME: Rule = {
+  isValid: isStartTime,
+  mustBe: 'a valid Date, or milliseconds since 1970, not seconds or microseconds',
+}
 
-export const QUEUED_TASK_RULES: Rules<QueuedTaskOptions> = {
+export const QUEUED_TASK_RULES: Rules<AllTaskOptions> = {
   ...TASK_RULES,
   needs: {
     isValid: value => TASK_RULES.needs.isValid(value) && String(value).length <= MAX_NEEDS_CHARS,
@@ -77,10 +94,12 @@ export const QUEUED_TASK_RULES: Rules<QueuedTaskOptions> = {
   },
   maxLosses: { isValid: isCount, mustBe: 'a whole number from 0' },
   delayMs: PERIOD,
-  at: {
-    isValid: isStartTime,
-    mustBe: 'a valid Date, or milliseconds since 1970, not seconds or microseconds',
+  at: TIME,
+  expiresInMs: {
+    isValid: value => value !== 0 && PERIOD.isValid(value),
+    mustBe: 'a whole number of milliseconds from 1',
   },
+  expiresAt: TIME,
   orderKey: KEY,
   key: KEY,
   dedupKey: KEY,
@@ -137,12 +156,16 @@ export function checkQueueName(name: string): void {
 /** Throws `UsageError` for an unknown option, and for values that can never work. `others` are further options of `call`. */
 export function checkTaskOptions(
   call: string,
-  options: QueuedTaskOptions,
+  options: AllTaskOptions,
   others: readonly string[] = NO_OTHERS,
 ): void {
   checkByRules(call, options, rulesWith(others))
-  const { at, delayMs, dedupKey, dedupMs, debounceKey } = options
+  const { at, delayMs, expiresInMs, expiresAt, dedupKey, dedupMs, debounceKey } = options
   if (at !== undefined && delayMs !== undefined) throw new UsageError(`${call} takes either at or delayMs`)
+  if (expiresInMs !== undefined && expiresInMs <= (delayMs ?? 0))
+    throw new UsageError('expiresInMs counts from the add, so it must exceed delayMs')
+  if (expiresAt !== undefined && at !== undefined && Number(expiresAt) <= Number(at))
+    throw new UsageError('expiresAt must be later than at')
   if (dedupKey !== undefined && debounceKey !== undefined)
     throw new UsageError(`${call} takes either dedupKey or debounceKey`)
   if (dedupMs !== undefined && dedupKey === undefined) throw new UsageError('dedupMs needs a dedupKey')
@@ -165,10 +188,10 @@ export function kindOf(queue: string, task: string, options: QueuedTaskOptions):
 }
 
 /** Returns `undefined` for a task that may start at once. */
-export function placingOf(options: QueuedTaskOptions): TaskPlacing | undefined {
+export function placingOf(options: AllTaskOptions): TaskPlacing | undefined {
   const { delayMs, at, orderKey, key, dedupKey, dedupMs, debounceKey, maxLosses } = options
-  const { retentionMs, deadLetterMs } = options
-  const anyLimit = maxLosses ?? retentionMs ?? deadLetterMs
+  const { retentionMs, deadLetterMs, expiresInMs, expiresAt } = options
+  const anyLimit = maxLosses ?? retentionMs ?? deadLetterMs ?? expiresInMs ?? expiresAt
   if ((delayMs ?? at ?? orderKey ?? key ?? dedupKey ?? debounceKey ?? anyLimit) === undefined)
     return undefined
   return {
@@ -182,5 +205,7 @@ export function placingOf(options: QueuedTaskOptions): TaskPlacing | undefined {
     maxLosses,
     retentionMs,
     deadLetterMs,
+    expiresInMs,
+    expiresAtMs: startMsOf(expiresAt),
   }
 }

@@ -32,12 +32,19 @@ export interface TaskPlacing {
   /** Leaders before 0.5.0 ignore these two as well. */
   readonly retentionMs?: number | undefined
   readonly deadLetterMs?: number | undefined
+  /** Leaders before 0.6.0 would ignore these two, so they must never get them. */
+  readonly expiresInMs?: number | undefined
+  readonly expiresAtMs?: number | undefined
   /** The option `id`. Leaders of 0.3.0 would ignore it, so they must never get it. */
   readonly ownId?: string | undefined
   /** The W3C `traceparent` of the add. */
   readonly trace?: string | undefined
   /** The owner of a large input. The leader can then tell that it is needed, without reading any input. */
   readonly inputOwner?: string | undefined
+}
+
+export function hasDeadline(placing: TaskPlacing | undefined): boolean {
+  return (placing?.expiresInMs ?? placing?.expiresAtMs) !== undefined
 }
 
 /** An entry that an attempt asks the leader to put into its task's journal. A repeated request does no harm. */

@@ -5,9 +5,16 @@ import { failsChecksum, withChecksum } from './checksum.ts'
  * The format versions of a cluster's records. docs/reference/rules/formats.md lists them. A record names the oldest version that
  * can represent it, so that older nodes keep working during an upgrade. A record without a version has version 1 or 2.
  */
-export const RecordFormat = { plain: 2, richValues: 3, queues: 4, restoring: 5, protecting: 5 } as const
+export const RecordFormat = {
+  plain: 2,
+  richValues: 3,
+  queues: 4,
+  restoring: 5,
+  protecting: 5,
+  deadlines: 6,
+} as const
 
-const NEWEST_FORMAT = RecordFormat.restoring
+const NEWEST_FORMAT = RecordFormat.deadlines
 
 export function encodeRecord(record: object, format: number = RecordFormat.plain): Buffer {
   return withChecksum(JSON.stringify({ format, ...record }))

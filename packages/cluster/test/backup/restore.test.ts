@@ -27,6 +27,20 @@ test.each(['a running node', 'this host'])('restore - without a store, %s gets t
   }),
 )
 
+test('restore - keeps the failure task of a queue, and the time at which a task expires', () =>
+  withBackups(async ({ app, world, connect, backUp, restore }) => {
+    await app.work(HANDLERS)
+    await app.queue.configure({ failureTask: { task: 'report', queue: 'alerts' } })
+    const { id } = await app.queue.add('nobody', null, { expiresInMs: 60_000 })
+    await backUp()
+    const copy = await connect('copy', { cluster: 'copy' })
+    await restore({}, copy)
+    await copy.work(HANDLERS)
+    await world.sleep(60_000)
+    const { tasks } = await copy.cluster.queue('alerts').list()
+    expect(tasks).toMatchObject([{ input: { id, error: { code: 'TASK_EXPIRED' } } }])
+  }))
+
 test('restore - needs a store for objects, gives them a new place, and retires the old place', () =>
   withBackups(async ({ app, connect, fill, backUp, restore }) => {
     await app.cluster.store.set(MEMORY_URL)

@@ -6,7 +6,7 @@ import type { Frame } from '../../src/queues/model/messages.ts'
 import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
 import type { Begun } from '../../src/znodes/segment.ts'
 import type { AttemptEnd } from '../../src/tasks/outcome.ts'
-import { kindOf, placingOf, type QueuedTaskOptions } from '../../src/tasks/queue-options.ts'
+import { kindOf, placingOf, type AllTaskOptions } from '../../src/tasks/queue-options.ts'
 import type { TaskId, Ticket } from '../../src/tasks/task-id.ts'
 import { Driver, type Assign, type Effect, type Event } from './dispatch-driver.ts'
 import { JOB, SimulatedJobStore } from './simulated-job-store.ts'
@@ -23,7 +23,7 @@ export interface Started {
   readonly number: number
 }
 
-export type NewTask = QueuedTaskOptions & { readonly task?: string; readonly queue?: string }
+export type NewTask = AllTaskOptions & { readonly task?: string; readonly queue?: string }
 
 /** The pure machines of a leader, with one job and any queues, on servers that confirm each write at once. */
 export class LeaderRig {

@@ -54,6 +54,7 @@ export {
   type EventsOptions,
   EventTimeoutError,
   type FailedStepAttempt,
+  type ExpiryOptions,
   type FailedTask,
   type FailureGroup,
   type FleetTarget,

@@ -95,6 +95,8 @@ const INVALID: Readonly<Record<string, string>> = {
   '--error-pattern': '',
   '--eureka': '-1',
   '--existing': 'merge',
+  '--expires-at': 'soon',
+  '--expires-in': '0',
   '--failure-queue': 'a/b',
   '--failure-task': '',
   '--file': 'none.json',

@@ -23,12 +23,14 @@ type GroupsProps = SectionProps & { readonly state: keyof typeof KINDS }
 
 /** The failed tasks of a queue, grouped by task and error. */
 export function FailureGroups(props: SectionProps): JSX.Element {
-  const { dead, delayed, retried, failed, settings } = props.queue
+  const { dead, delayed, retried, failed, expired, settings } = props.queue
   return (
     <>
       {dead > 0 && <Groups {...props} state="dead" />}
       {delayed > 0 && retried > 0 && <Groups {...props} state="delayed" />}
-      {failed > 0 && settings.deadLetterMs === 0 && <Groups {...props} state="failed" />}
+      {failed > 0 && (settings.deadLetterMs === 0 || expired !== undefined) && (
+        <Groups {...props} state="failed" />
+      )}
     </>
   )
 }

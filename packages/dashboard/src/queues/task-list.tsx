@@ -29,9 +29,9 @@ export function TaskList({ queue, view, onAction }: SectionProps): JSX.Element {
   const { state } = filter
   const isEnded = ENDED.some(each => each === state)
   const order = parameters['order'] ?? (isEnded || state === 'dead' ? 'newest' : 'oldest')
-  const hasDeadLetters = queue.settings.deadLetterMs > 0
+  const areFailuresDead = queue.settings.deadLetterMs > 0 && queue.expired === undefined
   const ended = ENDED.filter(
-    each => each === state || (queue[each] > 0 && !(each === 'failed' && hasDeadLetters)),
+    each => each === state || (queue[each] > 0 && !(each === 'failed' && areFailuresDead)),
   )
   // The address gets the queue and the state with each change, because their defaults depend on the moment.
   const change = (changes: Partial<TaskFilter> & { readonly order?: string }): void =>

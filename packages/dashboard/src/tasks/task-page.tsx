@@ -110,6 +110,7 @@ function Details({ task }: { readonly task: QueuedTaskDetails }): JSX.Element {
           Started: timeOf(task.startedAtMs),
           Ended: timeOf(task.endedAtMs),
           [task.state === 'dead' ? 'Stays until' : 'Due']: timeOf(task.dueAtMs),
+          Expires: timeOf(task.expiresAtMs),
           Priority: task.priority === undefined ? undefined : number(task.priority),
           'Attempts allowed': attempts?.toString(),
           'Losses excused': maxLosses ? number(maxLosses) : undefined,

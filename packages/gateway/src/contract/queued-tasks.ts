@@ -76,6 +76,10 @@ export const NewTask = z
     at: optional(time()).describe(
       'The task does not start before this time. It is an ISO 8601 time with a zone, or milliseconds since 1970.',
     ),
+    expiresInMs: optional(milliseconds(1)).describe(
+      'No attempt begins later than this after the add. The task then fails with the code `TASK_EXPIRED`.',
+    ),
+    expiresAt: optional(time()).describe('Like `expiresInMs`, as a time in the form of `at`.'),
     orderKey: Key.describe('Tasks with the same order key run one at a time, in the order of their adds.'),
     key: Key.describe('Groups tasks. Keys take turns, and can be limited. Default: the `orderKey`.'),
     dedupKey: Key.describe('While a task with this key has not ended, a further add returns that task.'),
@@ -153,6 +157,9 @@ export const QueuedTaskDetails = z
       .optional()
       .describe('How the task runs. Absent for an outcome from before 0.5.0.'),
     dueAtMs: TimeMs.optional().describe('When a delayed task may start, or a dead letter is removed.'),
+    expiresAtMs: TimeMs.optional().describe(
+      'No attempt begins from this time on. Only while the task can expire.',
+    ),
     endedAtMs: TimeMs.optional(),
     waits: Waits.describe('Why a waiting or delayed task has not begun.'),
     absence: Absence.optional().describe('Set if the worker of a running task is absent.'),

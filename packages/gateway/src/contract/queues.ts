@@ -85,6 +85,7 @@ const COUNTS = {
   added: Count.describe('This total and the next four count from the first task of the queue.'),
   succeeded: Count,
   failed: Count.describe('Tasks that have failed for good.'),
+  expired: Count.optional().describe('Those of `failed` that have expired. Absent if there are none.'),
   cancelled: Count,
   retried: Count.describe('Failed attempts of tasks and steps that another attempt follows.'),
   oldestWaitingMs: Count.describe('How long the oldest waiting task has been due. 0 if none waits.'),

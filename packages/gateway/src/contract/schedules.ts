@@ -13,6 +13,7 @@ const Keys = z.object({
   debounceKey: z.string().optional().describe('The task replaces a waiting task with this key.'),
   maxLosses: z.int().min(0).optional().describe('How many deaths of its worker use no attempt of the task.'),
   deadLetterMs: z.int().min(0).optional().describe('How long the task stays as a dead letter.'),
+  expiresInMs: z.int().min(1).optional().describe('No attempt begins later than this after the add.'),
 })
 
 const Queue = z

@@ -134,6 +134,10 @@ export function queueRoutes(cluster: Cluster, clock: Clock): readonly Route[] {
   ]
 }
 
-function newTaskOf({ at, input = null, ...rest }: NewTask): NewQueuedTask {
-  return { ...rest, input, at: typeof at === 'string' ? new Date(parseTime(at, 'invalid')!) : at }
+function newTaskOf({ at, expiresAt, input = null, ...rest }: NewTask): NewQueuedTask {
+  return { ...rest, input, at: timeOf(at), expiresAt: timeOf(expiresAt) }
+}
+
+function timeOf(time: NewTask['at']): Date | number | undefined {
+  return typeof time === 'string' ? new Date(parseTime(time, 'invalid')!) : time
 }

@@ -65,6 +65,7 @@ const {
   backoff: _backoff,
   needs,
   at: _at,
+  expiresAt: _expiresAt,
   encoding: _encoding,
   ...placing
 } = fieldsOf(QUEUED_TASK_RULES) as Record<keyof typeof QUEUED_TASK_RULES, Shape>
@@ -76,7 +77,7 @@ const KIND = record(
 )
 const PLACING = record(
   {},
-  { ...placing, atMs: startTime, ownId: OWN_ID.isValid, trace: text, inputOwner: text },
+  { ...placing, atMs: startTime, expiresAtMs: time, ownId: OWN_ID.isValid, trace: text, inputOwner: text },
 )
 const SETTINGS = Object.entries(fieldsOf(SETTING_RULES)).map(
   ([name, shape]) => [name, either(among(null), shape)] as const,

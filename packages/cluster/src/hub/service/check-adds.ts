@@ -30,13 +30,14 @@ export function checkAdds(frame: Frame, lines: readonly string[]): void {
   }
   for (const [index, item] of items.entries()) {
     const [kind, placing = {}] = (Array.isArray(item) ? item : [item]) as [unknown, TaskPlacing?]
-    const { atMs, ownId: id, trace = '', inputOwner, ...options } = placing
+    const { atMs, expiresAtMs, ownId: id, trace = '', inputOwner, ...options } = placing
     demand(isCount(kind) && kind < kinds.length, 'kind')
     demand(
       typeof trace === 'string' && (atMs === undefined || (typeof atMs === 'number' && atMs >= 0)),
       'options',
     )
-    const given = { ...options, id, at: atMs === undefined ? undefined : new Date(atMs) }
+    const [at, expiresAt] = [atMs, expiresAtMs].map(ms => (ms === undefined ? undefined : new Date(ms)))
+    const given = { ...options, id, at, expiresAt }
     checkByRules('add', given, RULES)
     checkInput(lines[index]!, inputOwner)
   }

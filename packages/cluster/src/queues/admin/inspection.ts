@@ -22,7 +22,7 @@ const AGES_MS = 1_000
 const MANY_ROWS = 10_000
 
 type Timings = Pick<TaskNameStats, 'waitMs' | 'runMs'>
-type Counts = { -readonly [Name in keyof TaskCounts]: number }
+type Counts = { -readonly [Name in Exclude<keyof TaskCounts, 'expired'>]: number }
 
 /** Answers the questions of people and monitors. */
 export class Inspection {
@@ -51,11 +51,13 @@ export class Inspection {
       const counts = noCounts()
       for (const task of tasks)
         for (const field of Object.keys(counts) as (keyof Counts)[]) counts[field] += task[field]
+      const expired = tasks.reduce((sum, task) => sum + (task.expired ?? 0), 0)
       const oldestWaitingMs = tasks.reduce((most, task) => Math.max(most, task.oldestWaitingMs), 0)
       const shelves = queue === undefined ? [] : [...shelvesOf(this.#state.ledger.shelves, queue)]
       const stats = {
         name: each,
         ...counts,
+        ...(expired > 0 && { expired }),
         oldestWaitingMs,
         bytes: queue?.countedBytes ?? 0,
         rememberedKeys: (queue?.rememberedKeys ?? 0) + rememberedOn(shelves).keys,

@@ -1,4 +1,12 @@
-import type { Entry } from './outbox.ts'
+import { hasDeadline, type TaskKind, type TaskPlacing } from '../../tasks/step-request.ts'
+import type { Command } from '../model/messages.ts'
+
+/** An add or a command. */
+export type Act = { readonly kind: TaskKind; readonly placing: TaskPlacing | undefined } | Command
+
+interface Entry {
+  readonly what: Act
+}
 
 /** Something that older leaders would ignore. */
 export interface NewFeature {
@@ -10,10 +18,12 @@ export interface NewFeature {
 }
 
 export const OWN_IDS: NewFeature = { format: 2, release: '0.4.0', name: 'own ids' }
+export const DEADLINES: NewFeature = { format: 3, release: '0.6.0', name: 'expiresInMs and expiresAt' }
 const FAILURE_TASKS: NewFeature = { format: 3, release: '0.6.0', name: 'failure tasks' }
 
 /** Returns the newest feature that the entry uses. */
 export function featureOf({ what }: Entry): NewFeature | undefined {
+  if ('kind' in what && hasDeadline(what.placing)) return DEADLINES
   if ('kind' in what) return what.placing?.ownId === undefined ? undefined : OWN_IDS
   if (what.type === 'configure') return what.changes.failureTask ? FAILURE_TASKS : undefined
   return typeof what.id === 'string' ? OWN_IDS : undefined

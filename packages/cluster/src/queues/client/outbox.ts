@@ -1,11 +1,18 @@
 import { TimeoutError, UsageError, type Clock } from '@conclave/core'
 import { Fifo } from '../../dispatch/fifo.ts'
-import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
+import type { TaskKind } from '../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
 import { BATCH_BYTES, isLastingRefusal, MALFORMED_ADD, jsonBytes, TOO_MANY_QUEUES } from '../model/limits.ts'
-import { refusedAdds, type Command, type Frame, type FrameItem, type ItemStatus } from '../model/messages.ts'
-import { featureOf, OWN_IDS } from './new-features.ts'
+import {
+  refusedAdds,
+  type Command,
+  type Frame,
+  type FrameItem,
+  type ItemStatus,
+  type RefusedFeature,
+} from '../model/messages.ts'
+import { DEADLINES, featureOf, type Act } from './new-features.ts'
 
 export const MAX_FRAME_ITEMS = 2_048
 /** The delay before a full queue is tried again. It doubles while the queue takes nothing. */
@@ -18,7 +25,7 @@ const KIND_BYTES = new WeakMap<TaskKind, number>()
 /** An add or a command that waits for its frame. */
 export interface Entry {
   /** `LargeInputs` changes this, the line and the time, before the outbox gets the entry. */
-  what: { readonly kind: TaskKind; readonly placing: TaskPlacing | undefined } | Command
+  what: Act
   line: string
   /** How long the entry may wait while its queue accepts no add. */
   readonly waitMs: number
@@ -179,7 +186,9 @@ export class Outbox {
   #answerByNotes(frame: Frame, entries: readonly Entry[], notes: readonly ItemStatus[], nowMs: number): void {
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
-    const noOwnIds = notes.find(status => status[1] === 'full' && status[3] === 'ownIds')?.[2]
+    const causes = new Map(
+      notes.flatMap(status => (status[1] === 'full' && status[3] ? [[status[2], status[3]]] : [])),
+    )
     const refusedKinds = new Set(notes.flatMap(([at, type]) => (type === 'full' ? kindOf(entries[at]!) : [])))
     const again = new Map<SendBuffer, { readonly reason: string; readonly entries: Entry[] }>()
     for (const [index, entry] of entries.entries()) {
@@ -189,7 +198,7 @@ export class Outbox {
         this.#accept(entry, taskIdAt(frame.firstId, index), nowMs, byIndex.get(index))
         continue
       }
-      if (reason === MALFORMED_ADD || (reason === noOwnIds && featureOf(entry) === OWN_IDS))
+      if (reason === MALFORMED_ADD || isRefusedFor(causes.get(reason), entry))
         reject(entry, () => new UsageError(reason))
       // The later adds of the queue may have other kinds, which the leader has not looked at.
       if (isLastingRefusal(reason) && (reason === TOO_MANY_QUEUES || refusedKinds.has(kindOf(entry))))
@@ -198,7 +207,7 @@ export class Outbox {
       again.get(buffer)!.entries.push(entry)
     }
     for (const [buffer, { reason, entries: own }] of again) {
-      if (reason !== noOwnIds && !isLastingRefusal(reason)) markFull(buffer, reason, nowMs)
+      if (!causes.has(reason) && !isLastingRefusal(reason)) markFull(buffer, reason, nowMs)
       requeue(buffer, own)
     }
   }
@@ -266,6 +275,12 @@ export class Outbox {
   #dropEmptyBuffers(): void {
     for (const [name, { entries }] of this.#buffers) if (entries.length === 0) this.#buffers.delete(name)
   }
+}
+
+/** A leader beside an old node refuses only the adds that use the feature. */
+function isRefusedFor(cause: RefusedFeature | undefined, entry: Entry): boolean {
+  if (cause === 'deadlines') return featureOf(entry) === DEADLINES
+  return cause === 'ownIds' && 'kind' in entry.what && entry.what.placing?.ownId !== undefined
 }
 
 /** The error of a command that was not applied. */

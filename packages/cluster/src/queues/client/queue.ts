@@ -1,6 +1,6 @@
 import type { StandardSchemaV1, WaitOptions } from '@conclave/recipes'
 import type { Omissible } from '../../tasks/step-functions.ts'
-import type { QueuedTaskOptions } from '../../tasks/queue-options.ts'
+import type { ExpiryOptions, QueuedTaskOptions } from '../../tasks/queue-options.ts'
 import type { Handler, Handlers, QueueWorker, WorkOptions } from '../../tasks/queue-worker.ts'
 import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
 import type { ValueEncoding } from '../../tasks/value-encoding.ts'
@@ -20,7 +20,7 @@ import type { QueuedTask } from './queued-task.ts'
 /** The options of `cluster.queue`, for this object only. `configure` affects the whole cluster. */
 export interface QueueOptions {
   /** The options of each task, unless its add has others. */
-  readonly defaults?: Omit<QueuedTaskOptions, 'encoding'> | undefined
+  readonly defaults?: (Omit<QueuedTaskOptions, 'encoding'> & ExpiryOptions) | undefined
   /**
    * Validates the input of each task before it is added. The task gets what the schema returns. Adding a task
    * that is not named here throws `UsageError`. `null` accepts any input.
@@ -31,7 +31,7 @@ export interface QueueOptions {
 }
 
 /** The options of `Queue.add`. */
-export interface AddOptions extends QueuedTaskOptions {
+export interface AddOptions extends QueuedTaskOptions, ExpiryOptions {
   /**
    * Your own id for the task, unique in its queue. `Queue.task` finds the task by it. While the task or its
    * outcome is kept, a further add with this id returns that task, and adds nothing.

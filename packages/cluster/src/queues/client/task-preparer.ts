@@ -1,6 +1,6 @@
 import { messageOf, UsageError } from '@conclave/core'
 import { describeIssue, type SchemaResult, type StandardSchemaV1 } from '@conclave/recipes'
-import { checkTaskOptions, kindOf, placingOf, type QueuedTaskOptions } from '../../tasks/queue-options.ts'
+import { checkTaskOptions, kindOf, placingOf, type AllTaskOptions } from '../../tasks/queue-options.ts'
 import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
 import { InvalidInputError } from '../model/errors.ts'
@@ -39,7 +39,7 @@ export class TaskPreparer {
   prepare(
     task: string,
     input: unknown,
-    given: QueuedTaskOptions & { readonly id?: string | undefined },
+    given: AllTaskOptions & { readonly id?: string | undefined },
     encoding: ValueEncoding | undefined,
   ): PreparedTask | Promise<PreparedTask> {
     const options = this.#withDefaults(given)
@@ -73,14 +73,14 @@ export class TaskPreparer {
     return 'then' in result ? Promise.resolve(result).then(accept, fail) : accept(result)
   }
 
-  #withDefaults(given: QueuedTaskOptions): QueuedTaskOptions {
+  #withDefaults(given: AllTaskOptions): AllTaskOptions {
     const { defaults } = this.#options
     if (defaults === undefined) return given
     const own = Object.entries(given).filter(([, value]) => value !== undefined)
     return { ...defaults, ...(given.delayMs !== undefined && { at: undefined }), ...Object.fromEntries(own) }
   }
 
-  #kindOf(task: string, options: QueuedTaskOptions): TaskKind {
+  #kindOf(task: string, options: AllTaskOptions): TaskKind {
     const { attempts, priority, timeoutMs, needs, backoff } = options
     const isPlain = (attempts ?? priority ?? timeoutMs ?? needs ?? backoff) === undefined
     const key = isPlain ? task : `${backoff?.jitter} ${kindIdOf(kindOf(this.#queue, task, options))}`
@@ -103,7 +103,7 @@ function schemaOf(schemas: NonNullable<QueueOptions['schemas']>, task: string): 
   )
 }
 
-function checkDefaults(defaults: QueuedTaskOptions): void {
+function checkDefaults(defaults: AllTaskOptions): void {
   const { dedupMs, ...others } = defaults
   checkTaskOptions('defaults', others)
   // Each add brings its own `dedupKey`.

@@ -15,6 +15,8 @@ export interface Totals {
   failed: number
   cancelled: number
   retried: number
+  /** A part of `failed`. Absent while it is 0. */
+  expired?: number
 }
 
 /** Shared by the tasks of an order key. `ReadyTasks` owns `head` and `tail`, which are not stored. */
@@ -97,6 +99,8 @@ export interface KindEntry {
   readonly totals: Totals
   /** How many rows have this kind. */
   tasks: number
+  /** How many of them have a deadline, or stand for a shelf with one. */
+  deadlines: number
   begun: readonly Begun[]
 }
 
@@ -154,7 +158,7 @@ export class Catalogue {
       retried: 0,
     }
     queue.totals.set(kind.task, totals)
-    const entry = { number, id: kindIdOf(kind), kind, queue, totals, tasks: 0, begun: [] }
+    const entry = { number, id: kindIdOf(kind), kind, queue, totals, tasks: 0, deadlines: 0, begun: [] }
     this.kinds.set(number, entry)
     this.#byId.set(entry.id, entry)
     this.#variants.set(familyOf(kind), this.variantsOf(kind) + 1)

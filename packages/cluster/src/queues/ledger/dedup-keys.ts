@@ -2,11 +2,14 @@ import { NONE, type Row } from './columns.ts'
 
 /** What `DedupKeys` needs of the table of tasks. */
 interface Tasks {
-  readonly details: readonly ({ state?: string | undefined; dedupUntilMs?: number | undefined } | undefined)[]
+  readonly details: readonly (
+    | { state?: string | undefined; dedupUntilMs?: number | undefined; deadlineAtMs?: number | undefined }
+    | undefined
+  )[]
   placeOf(row: Row): number
 }
 
-/** Maps the dedup keys of a queue to rows. Only dead letters and their retries can share a key. */
+/** Maps the dedup keys of a queue to rows. Only dead letters, their retries and late tasks can share a key. */
 export class DedupKeys {
   readonly #rows = new Map<string, Row | Set<Row>>()
 
@@ -32,8 +35,9 @@ export class DedupKeys {
     let [live, ended] = [NONE, NONE]
     const first = (a: Row, b: Row): Row => (a === NONE || tasks.placeOf(b) < tasks.placeOf(a) ? b : a)
     for (const row of typeof rows === 'number' ? [rows] : rows) {
-      const { state, dedupUntilMs = 0 } = tasks.details[row]!
-      if (state === undefined) live = first(live, row)
+      const { state, dedupUntilMs = 0, deadlineAtMs = Infinity } = tasks.details[row]!
+      // The leader may not have ended a late task yet. A new add must not expire with it.
+      if (state === undefined) live = atMs < deadlineAtMs ? first(live, row) : live
       else if (atMs < dedupUntilMs) ended = first(ended, row)
       // Drop the entry, or each add would visit all dead letters of its key. A retry restores the entry.
       else this.delete(key, row)

@@ -36,7 +36,7 @@ export function presentDueAtMs(task: TaskFields): number {
   const endedAtMs = shelf.state === 'dead' ? shelf.firstEndedAtMs : shelf.lastEndedAtMs
   const dueAtMs = shelf.state === 'waiting' ? Infinity : task.dueAtMs
   const expiresAtMs = correctedExpiry(changeSinceShelving(task), endedAtMs ?? Infinity, dueAtMs)
-  return Math.min(dueAtMs, expiresAtMs, shelf.rewriteAtMs ?? Infinity)
+  return Math.min(dueAtMs, expiresAtMs, shelf.rewriteAtMs ?? Infinity, shelf.deadlineAtMs ?? Infinity)
 }
 
 /** Takes the row of a shelf. After a change, only its tasks tell when they expire, so the shelf must return. */

@@ -86,7 +86,11 @@ export class Ledger {
 
   /** Whether a leader of 0.5.0 would ignore a part of the ledger. */
   get needsFormat3(): boolean {
-    return [...this.catalogue.queues.values()].some(({ stored }) => stored.failureTask !== undefined)
+    const { queues, kinds } = this.catalogue
+    return (
+      [...queues.values()].some(({ stored }) => stored.failureTask !== undefined) ||
+      [...kinds.values()].some(({ deadlines }) => deadlines > 0)
+    )
   }
 
   /** Returns the row of a task that is live or a dead letter, or `NONE`. A task on a shelf has no row. */
@@ -260,6 +264,7 @@ export class Ledger {
     const row = this.tasks.add(task, input)
     if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return
+    if (details.deadlineAtMs !== undefined) this.hasFormat3 = true
     if (details.ownId !== undefined && !this.hasOldReader) this.format = 2
     this.indexKeys(row)
   }
@@ -328,12 +333,13 @@ export class Ledger {
   #keepOutcome(id: TaskId, kind: KindEntry, status: OutcomeStatus, value: string, row = NONE): void {
     const details = row === NONE ? undefined : this.tasks.details[row]
     const retentionMs = retentionOf(this, kind.queue, status, details)
+    const endsAttempt = status === 'succeeded' || (status === 'failed' && details?.hasExpired !== true)
     this.outcomes.add({
       id,
       name: kind.kind,
       status,
       value,
-      attempts: (details?.attempts ?? 0) + (status === 'succeeded' || status === 'failed' ? 1 : 0),
+      attempts: (details?.attempts ?? 0) + (endsAttempt ? 1 : 0),
       addedAtMs: row === NONE ? this.atMs : this.tasks.addedAtMs[row]!,
       runMs: status === 'succeeded' ? this.#runMs : undefined,
       endedAtMs: this.atMs,
@@ -361,7 +367,9 @@ export class Ledger {
   #change(
     row: Row,
     details: Details,
-    record: RecordOf<'retry' | 'bury' | 'revive' | 'rewind' | 'park' | 'begin' | 'put' | 'settle' | 'event'>,
+    record: RecordOf<
+      'retry' | 'expire' | 'bury' | 'revive' | 'rewind' | 'park' | 'begin' | 'put' | 'settle' | 'event'
+    >,
     text: string,
   ): void {
     const { tasks, atMs } = this
@@ -376,7 +384,13 @@ export class Ledger {
         totals.retried++
         return this.#renew(row, dueAtMs)
       }
+      case 'expire':
+        // The work is still to do, so the dedup key is free at once.
+        Object.assign(details, { hasExpired: true, dedupUntilMs: undefined })
+        totals.expired = (totals.expired ?? 0) + 1
+        return
       case 'bury':
+        dropDeadline(details)
         Object.assign(details, {
           state: 'dead',
           error: text,
@@ -402,6 +416,7 @@ export class Ledger {
         return this.indexKeys(row)
       case 'rewind':
         this.format = 2
+        dropDeadline(details)
         forgetFailures(details)
         return rewindJournal(this.family, [row, details], record[2])
       case 'park':
@@ -409,9 +424,11 @@ export class Ledger {
         forgetFailures(details)
         return this.#renew(row, 0)
       case 'begin':
+        dropDeadline(details)
         return beginEntry((details.journal ??= newJournal()), record[2])
       case 'put':
         this.format = 2
+        dropDeadline(details)
         if (isRetriedRun(record[2], findEntry(details.journal, record[2].name))) totals.retried++
         return putEntry((details.journal ??= newJournal()), record[2])
       case 'settle': {
@@ -460,6 +477,11 @@ export function isRememberedId(details: Details | undefined): boolean {
 /** Whether a step has failed once more, and will run again. The end of a backoff also replaces the entry. */
 function isRetriedRun({ error, attempts = 0 }: JournalEntry, before: JournalEntry | undefined): boolean {
   return error !== undefined && attempts > (before?.attempts ?? 0)
+}
+
+/** A flow must not stop half-way, and the retry of a dead letter is a person's choice. */
+function dropDeadline(details: Details): void {
+  if (details.deadlineAtMs !== undefined) details.deadlineAtMs = undefined
 }
 
 /** Progress resets the attempts. Otherwise a few restarts would fail a flow that runs for days. */

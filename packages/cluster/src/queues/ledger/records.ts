@@ -49,6 +49,8 @@ export type LogRecord =
   /** The task becomes a dead letter. The text is the error. A retry repeats the entries of `causes`. */
   | readonly [type: 'bury', id: TaskId, untilMs: number, causes?: readonly string[]]
   | readonly [type: 'revive', id: TaskId, dropped: readonly string[], pending: readonly string[]]
+  /** The task has missed its deadline, and its `end` follows. It needs format version 3. */
+  | readonly [type: 'expire', id: TaskId]
   /** The next three need format version 2. The text of `change` is the new input. */
   | readonly [type: 'change', id: TaskId, change: TaskChange]
   | readonly [type: 'rewind', id: TaskId, rewind: Rewind]

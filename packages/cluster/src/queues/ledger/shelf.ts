@@ -20,6 +20,8 @@ export interface ShelfSummary extends Digest, Bounds {
   readonly lastAddedAtMs: number
   /** When the first task was due, is due, or expires. For `remembered`: when the last expires. */
   readonly dueAtMs: number
+  /** The first deadline of its tasks. The shelf returns then. */
+  readonly deadlineAtMs?: number | undefined
   /** The highest priority. */
   readonly priority: number
   /** How many key queues have tasks here. Releases have stored this field, so its name must stay. */

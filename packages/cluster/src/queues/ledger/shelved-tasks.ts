@@ -77,6 +77,7 @@ export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): S
     priority: -Infinity,
   }
   const isLive = state === 'waiting' || state === 'delayed'
+  let deadlineAtMs = Infinity
   for (const task of tasks) {
     const [place, { orderKey, addedAtMs, details }] = [placeOf(task), task]
     const { key, ownId, dedupKey, dedupUntilMs = 0, endedAtMs = 0, options = kind.kind } = details ?? {}
@@ -91,6 +92,7 @@ export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): S
     sums.firstAddedAtMs = Math.min(sums.firstAddedAtMs, addedAtMs)
     sums.lastAddedAtMs = Math.max(sums.lastAddedAtMs, addedAtMs)
     sums.dueAtMs = Math.min(sums.dueAtMs, Math.max(addedAtMs, presentDueAtMs(task)))
+    deadlineAtMs = Math.min(deadlineAtMs, details?.deadlineAtMs ?? Infinity)
     sums.priority = Math.max(sums.priority, options.priority ?? 0)
   }
   if (state === 'remembered')
@@ -106,7 +108,8 @@ export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): S
   const entries = orders.size + keyPlaces.size + names.size + new Set(ids.map(rangeFingerprint)).size
   const isMixed = orders.size > 0 && keyPlaces.size > 0
   const unordered = isMixed && { unordered: tasks.filter(({ orderKey }) => orderKey === undefined).length }
-  const counts = { lines: keyPlaces.size, entries, ...unordered }
+  const deadline = deadlineAtMs < Infinity && { deadlineAtMs }
+  const counts = { lines: keyPlaces.size, entries, ...unordered, ...deadline }
   return {
     summary: { ...where, firstId: ids[0] as TaskId, ...digest, ...counts, ...sums },
     header: encodeShelfHeader(ids, keys, firstPlace),

@@ -28,6 +28,10 @@ export interface Details extends OwnPeriods {
   options?: RunOptions | undefined
   /** `dueAtMs` is a time of the servers' clock that the user has named, and not the end of a delay. */
   hasFixedStart?: true | undefined
+  /** No attempt begins from this time on. It goes when the task fails for good, or begins its first step. */
+  deadlineAtMs?: number | undefined
+  /** Only between the records `expire` and `end`. */
+  hasExpired?: true | undefined
   key?: string | undefined
   dedupKey?: string | undefined
   dedupUntilMs?: number | undefined
@@ -171,6 +175,14 @@ export class TaskTable {
   /** Whether the tasks with its order key or its debounce key run one at a time. */
   isSerial(row: Row): boolean {
     return (this.orderKeys[row] ?? this.details[row]?.debounceKey) !== undefined
+  }
+
+  /** See `Details.deadlineAtMs`. A deferred add has none until it is confirmed. */
+  deadlineOf(row: Row): number {
+    const details = this.details[row]
+    return details?.deadlineAtMs === undefined || details.errand !== undefined
+      ? Infinity
+      : details.deadlineAtMs
   }
 
   /** See `Details.isUnordered`. */
@@ -381,11 +393,13 @@ export class TaskTable {
     page.liveBytes -= this.#sizes[row]!
   }
 
-  /** Adds the task to the sums of journals and of remembered keys, or takes it out. */
+  /** Adds the task to the sums of journals, of remembered keys and of deadlines, or takes it out. */
   #countParts(row: Row, sign: 1 | -1): void {
     const details = this.details[row]
     if (details === undefined) return
     const { queue } = this.kinds[row]!
+    if ((details.deadlineAtMs ?? details.shelf?.deadlineAtMs) !== undefined)
+      this.kinds[row]!.deadlines += sign
     if (details.journal !== undefined) {
       queue.journals += sign
       queue.journalBytes += sign * details.journal.bytes

@@ -126,7 +126,7 @@ export class KindBacklog implements Backlog {
     if (this.#track.suspects.size === 0 || this.#room() === 0) return undefined
     const { ready, tasks, ports } = this.#state
     for (const row of this.#track.suspects)
-      if (ready.turns.canStart(this.#track.kindQueue, ready.keyOf(row), ports.now()))
+      if (!this.#isLate(row) && ready.turns.canStart(this.#track.kindQueue, ready.keyOf(row), ports.now()))
         return { index: tasks.tickets[row]!, doubts: tasks.details[row]!.doubts! }
     return undefined
   }
@@ -141,7 +141,8 @@ export class KindBacklog implements Backlog {
     for (;;) {
       const row = ready.turns.next(this.#track.kindQueue, ports.now())
       if (row === NONE) return undefined
-      if (!replaceIfOutdated(this.#state, row) && flows.admits(row)) return tasks.tickets[row]
+      if (this.#isLate(row)) ready.delay(row, Infinity)
+      else if (!replaceIfOutdated(this.#state, row) && flows.admits(row)) return tasks.tickets[row]
     }
   }
 
@@ -163,6 +164,10 @@ export class KindBacklog implements Backlog {
 
   get hasAtMostOnce(): boolean {
     return this.#track.atMostOnce > 0
+  }
+
+  get hasDeadlines(): boolean {
+    return this.#track.kindQueue.kind.deadlines > 0
   }
 
   isAtMostOnce(ticket: number): boolean {
@@ -366,6 +371,11 @@ export class KindBacklog implements Backlog {
     if (tasks.details[row]?.journal?.seen === undefined)
       this.waitMs.add(Math.max(0, atMs - Math.max(tasks.addedAtMs[row]!, ready.dueAtMsOf(row))))
     feeds.onStarted(row, agoMs)
+  }
+
+  /** The timer that ends such a task waits for a read of the inbox. */
+  #isLate(row: Row): boolean {
+    return this.hasDeadlines && this.#state.tasks.deadlineOf(row) <= this.#state.ports.now()
   }
 
   #room(): number {

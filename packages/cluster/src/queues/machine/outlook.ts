@@ -49,7 +49,8 @@ export function outlookOf(
   const goesOn = (row: Row): boolean => {
     const shelf = state.ledger.shelves.at(row)
     if (shelf === undefined) return ready.phaseOf(row) < Phase.dead
-    return shelf.summary.state === 'delayed' && shelving.problemOf(shelf) === undefined
+    const { state: shelved, deadlineAtMs } = shelf.summary
+    return (shelved === 'delayed' || deadlineAtMs !== undefined) && shelving.problemOf(shelf) === undefined
   }
   const dueAtMs = timers.nextAtMsOf(goesOn)
   return {

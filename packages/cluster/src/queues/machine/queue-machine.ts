@@ -43,6 +43,7 @@ import { adoptJob, endJob, followAllJobs } from '../rules/journals/child-jobs.ts
 import type { PendingCommit, LogPosition } from '../state/commit-log.ts'
 import { answerControl } from '../admin/control.ts'
 import { expireTask } from '../rules/tasks/dead-letters.ts'
+import { onDeadline } from '../rules/tasks/deadlines.ts'
 import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
 import { offerEarly } from './early-offer.ts'
 import type { QueueEffect } from '../state/effects.ts'
@@ -355,8 +356,10 @@ export class QueueMachine {
       state.log.beginGroup()
       if (phase === Phase.dead || phase === Phase.remembered) expireTask(state, row)
       else if (phase === Phase.shelved) this.shelving.onDue(row)
+      else if (state.tasks.deadlineOf(row) <= dueMs) onDeadline(state, row)
       else if (phase !== Phase.delayed && state.tasks.details[row]?.journal === undefined) {
-        if (phase === Phase.ready) replaceIfOutdated(state, row)
+        if (phase !== Phase.ready || !replaceIfOutdated(state, row))
+          timers.set(row, state.tasks.deadlineOf(row))
       } else if (phase !== Phase.delayed && settleDue(state, row, dueMs)) continue
       else if (state.ready.isAssigned(row)) state.ready.watchJournal(row)
       else state.ready.place(row, nowMs)

@@ -88,7 +88,10 @@ export class WayBack {
     const { tasks, ledger } = state
     if (ledger.shelves.size + tasks.loans.size + ledger.archive.volumes.length > 0)
       return ["tasks or outcomes are in the store; run 'conclave store off'"]
-    if (ledger.needsFormat3) return ['a queue has a failureTask; reset that setting']
+    if (ledger.needsFormat3)
+      return [
+        'a queue has a failureTask, or tasks that can expire; reset that setting, or wait for the tasks',
+      ]
     const found: Record<Cause, Row[]> = { running: [], crowded: [], retrying: [], rewound: [], large: [] }
     const mixed: Row[] = []
     for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {

@@ -42,13 +42,15 @@ export interface Frame {
   readonly whyFull?: string | undefined
 }
 
+export type RefusedFeature = 'ownIds' | 'deadlines'
+
 /** The fate of an item that was not simply applied. Records and messages list these as `notes`. */
 export type ItemStatus =
   /**
-   * The queue had no room for this add, or for its later adds in the frame. With `ownIds`, the leader refuses
-   * only adds with own ids. That refusal uses `full`, because producers of 0.4.0 know no other.
+   * The queue had no room for this add, or for its later adds in the frame. With a `cause`, the leader refuses
+   * only adds that use it. That refusal uses `full`, because producers of 0.4.0 know no other.
    */
-  | readonly [index: number, type: 'full', reason: string, cause?: 'ownIds']
+  | readonly [index: number, type: 'full', reason: string, cause?: RefusedFeature]
   | readonly [index: number, type: 'duplicate', firstId: TaskId]
   | readonly [index: number, type: 'missing']
   | readonly [index: number, type: 'refused', reason: string, fullQueue?: string]

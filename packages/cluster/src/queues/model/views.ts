@@ -15,7 +15,7 @@ export * from './waits.ts'
  * - `running`: a worker has it.
  * - `parked`: it waits for a child, a job, a time or an event, and holds no slot.
  * - `dead`: it has failed for good, and stays as a dead letter.
- * - `failed`: it has failed for good in a queue without dead letters.
+ * - `failed`: it has failed for good in a queue without dead letters, or has expired.
  */
 export type QueuedTaskState =
   'waiting' | 'delayed' | 'running' | 'parked' | 'dead' | 'succeeded' | 'failed' | 'cancelled'
@@ -31,6 +31,8 @@ export interface TaskCounts {
   readonly succeeded: number
   /** Tasks that have failed for good. */
   readonly failed: number
+  /** Those of `failed` that have expired while they waited. Absent if there are none. */
+  readonly expired?: number | undefined
   readonly cancelled: number
   /** Failed attempts of tasks and steps that another attempt follows. */
   readonly retried: number
@@ -149,6 +151,8 @@ export interface QueuedTaskInfo extends Omissible<{
     | undefined
   /** When a delayed task may start, or a dead letter is removed. */
   readonly dueAtMs?: number | undefined
+  /** No attempt begins from this time on. Only while the task can expire. */
+  readonly expiresAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
   /** Why a waiting or delayed task has not begun. Absent under a leader before 0.5.0. */
   readonly waits?: readonly QueueWait[] | undefined

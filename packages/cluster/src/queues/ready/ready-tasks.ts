@@ -226,7 +226,7 @@ export class ReadyTasks {
     this.#grow()
     for (const row of this.#rowsInOrder(() => true)) {
       if (this.#join(row)) this.place(row, nowMs)
-      else this.#set(row, Phase.behind)
+      else this.#wait(row, Phase.behind, Infinity)
     }
   }
 
@@ -323,7 +323,7 @@ export class ReadyTasks {
   /** A ready task must wait until `place` is called again. */
   setAside(row: Row): void {
     this.withdraw(row)
-    this.#set(row, Phase.roomless)
+    this.#wait(row, Phase.roomless, Infinity)
   }
 
   /** Delays the task without a record, so a new leader does not know of the delay. */
@@ -343,6 +343,7 @@ export class ReadyTasks {
       const atMs = resumeAtMs(details.journal)
       if (atMs > nowMs) return this.#wait(row, Phase.parked, Math.min(atMs, nextDueAtMs(details.journal)))
     }
+    if (tasks.deadlineOf(row) <= nowMs) return this.#wait(row, Phase.delayed, Infinity)
     const startsAtMs = Math.max(dueAtMs, this.order.keptUntilMs(row))
     if (startsAtMs > nowMs) return this.#wait(row, Phase.delayed, startsAtMs)
     if (tasks.loans.isUnread(row)) return this.#wait(row, Phase.behind, Infinity)
@@ -411,7 +412,8 @@ export class ReadyTasks {
   /** Sets the timer of a running flow, whose sleeps and waits may end during the attempt. */
   watchJournal(row: Row): void {
     const journal = this.#tasks.details[row]?.journal
-    if (journal !== undefined) this.timers.set(row, nextDueAtMs(journal))
+    if (journal !== undefined)
+      this.timers.set(row, Math.min(nextDueAtMs(journal), this.#tasks.deadlineOf(row)))
   }
 
   validate(): void {
@@ -500,8 +502,9 @@ export class ReadyTasks {
     return isSorted ? rows : rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
   }
 
+  /** The timer also fires at the task's deadline. */
   #wait(row: Row, phase: Phase, untilMs: number): void {
-    this.timers.set(row, untilMs)
+    this.timers.set(row, Math.min(untilMs, this.#tasks.deadlineOf(row)))
     this.#set(row, phase)
   }
 

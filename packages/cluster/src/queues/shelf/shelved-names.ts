@@ -9,7 +9,7 @@ import type { TaskFields } from '../ledger/task-table.ts'
 export interface NameHolder {
   readonly id: TaskId
   readonly place: Ticket
-  /** When it gives the name up. `Infinity` while the task is live. */
+  /** When it gives the name up. `Infinity` while the task is live, unless it has a deadline. */
   readonly untilMs: number
 }
 
@@ -37,11 +37,11 @@ export class ShelvedNames {
     const entries: [key: string, id: TaskId, place: Ticket, untilMs: number][] = []
     for (const task of tasks) {
       const { id, ticket, details = {} } = task
-      const { state, place = ticket, ownId, dedupKey, dedupUntilMs = 0 } = details
+      const { state, place = ticket, ownId, dedupKey, dedupUntilMs = 0, deadlineAtMs = Infinity } = details
       const isLive = state === undefined
       if (ownId !== undefined) entries.push([nameKeyOf('ownId', ownId), id, place, ownIdUntilMsOf(task)])
       if (dedupKey !== undefined)
-        entries.push([nameKeyOf('dedupKey', dedupKey), id, place, isLive ? Infinity : dedupUntilMs])
+        entries.push([nameKeyOf('dedupKey', dedupKey), id, place, isLive ? deadlineAtMs : dedupUntilMs])
     }
     entries.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0))
     this.#keys = entries.map(entry => entry[0]).join('')

@@ -37,7 +37,7 @@ export function shelfStateOf(
   row: Row,
 ): ShelfState | undefined {
   if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
-  if (ready.isReserved(row)) return undefined
+  if (ready.isReserved(row) || tasks.deadlineOf(row) <= nowMs + limits.soonMs) return undefined
   const phase = ready.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
   if ((phase === Phase.delayed ? tasks.dueAtMs[row]! : ready.dueAtMsOf(row)) <= nowMs + limits.soonMs)

@@ -22,7 +22,7 @@ interface Mix {
   readonly hasControl?: true
   /** Adds removals, the periods of single tasks, and more changes of the queue's periods. */
   readonly hasRemovals?: true
-  /** Adds failure tasks. */
+  /** Adds failure tasks, and tasks that expire. */
   readonly hasEndings?: true
 }
 
@@ -194,6 +194,7 @@ function task(mix: Mix, depth: number): fc.Arbitrary<NewTask> {
       })
       .map(withLastStep),
   })
+  if (mix.hasEndings && depth === 0) return fc.tuple(plain, fc.constantFrom(0, 10, 70)).map(withExpiry)
   if (!mix.hasControl || depth > 0) return plain
   const controlled = fc.tuple(plain, fc.constantFrom(undefined, 'i', 'j/k'), isRare).map(withControl)
   if (!mix.hasRemovals) return controlled
@@ -205,6 +206,12 @@ function task(mix: Mix, depth: number): fc.Arbitrary<NewTask> {
         ? { ...added, options: { ...added.options, ...periods } }
         : added,
     )
+}
+
+/** The task expires this many minutes after its delay, or with 0 never. */
+function withExpiry([added, minutes]: [NewTask, number]): NewTask {
+  const expiresInMs = (added.options.delayMs ?? 0) + minutes * MINUTE_MS
+  return minutes === 0 ? added : { ...added, options: { ...added.options, expiresInMs } }
 }
 
 /** The model forgets a replaced task too early for an own id, and learns the ids of children only from a journal. */

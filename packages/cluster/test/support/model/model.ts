@@ -43,6 +43,8 @@ export interface Task extends NewTask {
   state: Exclude<QueuedTaskState, 'delayed'> | 'replaced' | 'gone'
   /** When a waiting task may begin, or an ended task is forgotten. */
   dueAtMs: number
+  /** From this time on, no attempt begins. */
+  expiresAtMs: number
   /** The number of attempts that have ended. */
   attempts: number
   hasBegun: boolean
@@ -85,7 +87,9 @@ export interface Queue {
   tasks: Task[]
   /** A leader may have forgotten a start that is not `isCertain`. */
   readonly starts: { readonly key: string | undefined; readonly atMs: number; isCertain: boolean }[]
-  readonly totals: Record<'added' | 'succeeded' | 'failed' | 'cancelled' | 'retried', number>
+  readonly totals: Record<'added' | 'succeeded' | 'failed' | 'cancelled' | 'retried', number> & {
+    expired?: number
+  }
 }
 
 export class Model {
@@ -112,7 +116,7 @@ export class Model {
 
   /** Returns the new task, or the earlier task with its `id` or its `dedupKey`. */
   add(queue: Queue, label: string, added: NewTask, parent?: Task): Task {
-    const { id, dedupKey, debounceKey, delayMs = 0 } = added.options
+    const { id, dedupKey, debounceKey, delayMs = 0, expiresInMs = Infinity } = added.options
     const owner = queue.tasks.find(({ ownId, state }) => id !== undefined && ownId === id && state !== 'gone')
     const first = owner ?? (dedupKey === undefined ? undefined : this.#holderOf(queue, dedupKey))
     if (first !== undefined) return first
@@ -120,6 +124,7 @@ export class Model {
       ...added,
       ...{ label, queue, parent, addedAtMs: this.nowMs, dueAtMs: this.nowMs + delayMs, state: 'waiting' },
       ...{
+        expiresAtMs: this.nowMs + expiresInMs,
         attempts: 0,
         hasBegun: false,
         losses: 0,
@@ -138,6 +143,7 @@ export class Model {
       each =>
         isLive(each) &&
         !each.hasBegun &&
+        !this.#isLate(each) &&
         each.events.length === 0 &&
         each.options.debounceKey === debounceKey,
     )
@@ -246,8 +252,13 @@ export class Model {
     return exists
   }
 
-  /** Only a leader enforces `maxDeadLetters`. */
+  /** Only a leader ends the tasks that have expired, and enforces `maxDeadLetters`. */
   trim(): void {
+    for (const task of this.tasks.filter(each => each.state === 'waiting' && this.#isLate(each))) {
+      task.holdsDedupKey = false
+      task.queue.totals.expired = (task.queue.totals.expired ?? 0) + 1
+      this.#end(task, 'failed', { error: 'TaskExpiredError' })
+    }
     for (const { tasks, settings } of this.queues.values()) {
       const dead = tasks
         .filter(({ state }) => state === 'dead')
@@ -276,6 +287,10 @@ export class Model {
           this.#settle(entry, entry.call.kind === 'sleep' ? { value: null } : { error: 'EventTimeoutError' })
     }
     this.#expire()
+  }
+
+  #isLate(task: Task): boolean {
+    return task.expiresAtMs <= this.nowMs
   }
 
   #expire(): void {
@@ -446,6 +461,7 @@ export class Model {
     const forMs = call.kind === 'sleep' ? call.ms : call.kind === 'waitFor' ? call.timeoutMs : Infinity
     const entry: Entry = { name, stage: task.stage, call, dueAtMs: this.nowMs + forMs }
     task.journal.push(entry)
+    task.expiresAtMs = Infinity
     if (call.kind === 'step') {
       let run = count(task, name)
       for (let left = (call.attempts ?? 1) - 1; left > 0 && run <= call.failures; left--) {
@@ -498,7 +514,12 @@ export class Model {
 
   #end(task: Task, state: 'succeeded' | 'failed' | 'dead' | 'cancelled', end: End): void {
     const { totals } = task.queue
-    Object.assign(task, { state, end, ended: { atMs: this.nowMs, order: ++this.#ends } })
+    Object.assign(task, {
+      state,
+      end,
+      expiresAtMs: Infinity,
+      ended: { atMs: this.nowMs, order: ++this.#ends },
+    })
     task.dueAtMs = expiryOf(task)
     if (task.dueAtMs === this.nowMs) Object.assign(task, { state: 'gone', lastState: state })
     totals[state === 'dead' ? 'failed' : state]++
@@ -539,7 +560,9 @@ export class Model {
   }
 
   #holderOf(queue: Queue, key: string): Task | undefined {
-    const holders = queue.tasks.filter(task => task.options.dedupKey === key && task.holdsDedupKey)
+    const holders = queue.tasks.filter(
+      task => task.options.dedupKey === key && task.holdsDedupKey && !this.#isLate(task),
+    )
     return (
       holders.find(isLive) ?? holders.find(task => this.nowMs < task.addedAtMs + (task.options.dedupMs ?? 0))
     )

@@ -80,3 +80,8 @@ export function time(text: string): number {
 export function list(text: string, earlier: readonly string[] = []): readonly string[] {
   return [...new Set([...earlier, ...parseList(text)])]
 }
+
+/** Reads a duration of any length that cannot be 0. */
+export function expiry(text: string): number {
+  return positive(longDuration(text))
+}

@@ -11,6 +11,7 @@ export function inServerTime(view: TaskView, leadMs: number): TaskView {
     addedAtMs: view.addedAtMs - leadMs,
     startedAtMs: convert(view.startedAtMs),
     dueAtMs: convert(view.dueAtMs),
+    expiresAtMs: convert(view.expiresAtMs),
     endedAtMs: convert(view.endedAtMs),
     history: view.history?.map(note => {
       if (note.type === 'omitted') return note

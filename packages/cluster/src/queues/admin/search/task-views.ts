@@ -238,6 +238,7 @@ function viewOfLive(state: SearchState, task: LiveTask): TaskView {
     attempts,
     addedAtMs,
     dueAtMs: own === 'delayed' || own === 'dead' ? dueAtMsOf(state, fields) || undefined : undefined,
+    expiresAtMs: details.deadlineAtMs,
     endedAtMs,
     waits:
       own === 'waiting' || own === 'delayed'

@@ -1,9 +1,9 @@
 // The life of a task. `admission.ts` turns the frames of producers into tasks, with `kinds.ts` and
-// `debouncing.ts`. `endings.ts` and `postponing.ts` decide what follows an attempt. `dead-letters.ts` expires
-// or revives the tasks that have failed, and `failure-tasks.ts` reports them. `attempt-notes.ts` and `actions.ts`
-// write each task's history.
+// `debouncing.ts`. `endings.ts` and `postponing.ts` decide what follows an attempt, and `deadlines.ts` ends the
+// tasks that are too late for one. `dead-letters.ts` expires or revives the tasks that have failed, and
+// `failure-tasks.ts` reports them. `attempt-notes.ts` and `actions.ts` write each task's history.
 
-import type { RunOptions, TaskPlacing } from '../../../tasks/step-request.ts'
+import { hasDeadline, type RunOptions, type TaskPlacing } from '../../../tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
 import { decodeReference } from '../../../values/value-reference.ts'
 import type { KindEntry, QueueEntry } from '../../ledger/catalogue.ts'
@@ -151,6 +151,10 @@ export function addTask(state: AdmissionState, task: NewTask): void {
     if (task.errand !== undefined) details.errand = task.errand
     if (options !== undefined) details.options = options
     if (placing?.atMs !== undefined) details.hasFixedStart = state.log.open.needsServerTime = true
+    if (hasDeadline(placing)) {
+      const { expiresInMs = Infinity, expiresAtMs = Infinity } = placing!
+      details.deadlineAtMs = Math.floor(Math.min(atMs + expiresInMs, expiresAtMs + state.ready.leadMs()))
+    }
     if (inputOwner !== undefined) details.inputBytes = decodeReference(input).bytes
     if (debounceKey !== undefined && placing?.orderKey === undefined) details.isUnordered = true
     const head = ['add', id, kind.number, dueAtMs, placing?.orderKey ?? debounceKey ?? null] as const
@@ -180,6 +184,10 @@ function admit(
   const isForced = task.inboxAtMs !== undefined
   if (placing?.ownId !== undefined && !isForced && state.format.oldNodes.reason !== undefined)
     return [index, 'full', `own ids cannot be used ${state.format.oldNodes.reason}`, 'ownIds']
+  if (hasDeadline(placing) && !isForced && state.format.oldNodes.format3Reason !== undefined) {
+    const reason = `expiresInMs and expiresAt cannot be used ${state.format.oldNodes.format3Reason}`
+    return [index, 'full', reason, 'deadlines']
+  }
   const first = placing && finder.originalOf(task)
   if (typeof first === 'object') {
     const reason = first.refusal ?? (isForced ? undefined : whyFull(state.load, kind.queue))

@@ -9,7 +9,7 @@ import { endTask } from './endings.ts'
 export function replacedBy(state: EndingState, queue: QueueEntry, debounceKey: string, atMs: number): Row {
   const { ready } = state
   const row = ready.order.latestUntried(queue, debounceKey)
-  if (row === NONE || ready.phaseOf(row) === Phase.running) return NONE
+  if (row === NONE || ready.phaseOf(row) === Phase.running || state.tasks.deadlineOf(row) <= atMs) return NONE
   if (ready.phaseOf(row) === Phase.held) {
     // If the worker returns the task in time, `replaceIfOutdated` ends it.
     state.effects.dispatch({

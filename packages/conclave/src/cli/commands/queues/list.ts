@@ -86,6 +86,7 @@ function describe(queue: QueueStats): Shown {
     ...waitsOf(queue, 'full').map((reason): Field => ['it waits', paint(reason, 'warning')]),
     ['', isPostponed ? "'conclave queues end-waits' ends the waits after a RetryLaterError" : undefined],
     ['totals', totals.join(', ')],
+    ['expired', queue.expired ? `${queue.expired.toLocaleString('en')} of the failed tasks` : undefined],
     ['size', `${sizeOf(bytes)} of ${sizeOf(settings.maxBytes)}`],
     ['in the store', stored && `${count(stored.tasks, 'task')}, ${sizeOf(stored.bytes)}`],
     ['dedup keys', rememberedKeys ? `${rememberedKeys.toLocaleString('en')} of ended tasks` : undefined],

@@ -12,7 +12,7 @@ import {
 } from '../../input/job-values.ts'
 import { parseInput } from '../../input/json-option.ts'
 import { repeatable } from '../../input/options.ts'
-import { longDuration, time, wholeNumber } from '../../input/quantities.ts'
+import { expiry, longDuration, time, wholeNumber } from '../../input/quantities.ts'
 import { retention } from './configure.ts'
 
 const KEYS = {
@@ -31,6 +31,8 @@ const KEY_NAMES = Object.keys(KEYS) as KeyName[]
 export interface NewTaskValues
   extends TaskValues, InputValues, Readonly<Partial<Record<KeyName | `${KeyName}Field`, string>>> {
   readonly at?: number
+  readonly expiresIn?: number
+  readonly expiresAt?: number
   readonly dedupTime?: number
   readonly maxLosses?: number
   readonly retention?: number
@@ -52,6 +54,12 @@ export function addNewTaskOptions(command: Command): Command {
       .argParser(time)
       .conflicts('delay'),
   )
+  add(
+    '--expires-in <duration>',
+    'begin no attempt later than this after the add; the task then fails',
+    expiry,
+  )
+  add('--expires-at <time>', 'begin no attempt after this time; the task then fails', time)
   add('--priority <number>', 'tasks with a higher number start first (default: 0)', priority)
   command.addOption(needsOption())
   for (const name of KEY_NAMES) {
@@ -92,6 +100,8 @@ export async function readNewTasks(
     task,
     ...taskOptionsOf(values),
     at: values.at && new Date(values.at),
+    expiresInMs: values.expiresIn,
+    expiresAt: values.expiresAt === undefined ? undefined : new Date(values.expiresAt),
     dedupMs: values.dedupTime,
     maxLosses: values.maxLosses,
     retentionMs: values.retention,

@@ -57,6 +57,7 @@ function fieldsOf(task: QueuedTaskDetails): readonly Field[] {
         : `${timeOf(endedAtMs)}, after ${exactDuration(endedAtMs - task.addedAtMs)}`,
     ],
     [state === 'dead' ? 'kept until' : 'due', dueAtMs === undefined ? undefined : timeOf(dueAtMs)],
+    ['expires', task.expiresAtMs === undefined ? undefined : timeOf(task.expiresAtMs)],
     ['options', valueOf(task.options)],
     ['progress', valueOf(task.progress)],
     ['input', valueOf(task.input, task.inputBytes)],

@@ -10,7 +10,7 @@ import { say } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { longDuration, wholeNumber } from '../../input/quantities.ts'
+import { expiry, longDuration, wholeNumber } from '../../input/quantities.ts'
 
 interface ListValues extends ClusterValues {
   readonly json?: true
@@ -26,6 +26,7 @@ interface SetValues extends ClusterValues, JobValues {
   readonly dedupKey?: string
   readonly maxLosses?: number
   readonly deadLetterTime?: number
+  readonly expiresIn?: number
 }
 
 const COLUMNS: readonly Column<ScheduleInfo>[] = [
@@ -90,6 +91,11 @@ export function schedulesCommand(): Command {
           '--dead-letter-time <duration>',
           "with --queue: how long the task stays as a dead letter (default: the queue's)",
           text => longDuration(text),
+        )
+        .option(
+          '--expires-in <duration>',
+          'with --queue: begin no attempt later than this after the add',
+          expiry,
         )
         .action(set),
     )
@@ -158,6 +164,7 @@ async function set(
       dedupKey,
       maxLosses: options.maxLosses,
       deadLetterMs: options.deadLetterTime,
+      expiresInMs: options.expiresIn,
     })
     const { next } = (await schedules.list({ prefix: name, limit: 1 })).find(each => each.name === name) ?? {}
     say(`Schedule ${name} runs next at ${next}.`)

@@ -1,0 +1,22 @@
+import type { Row } from '../../ledger/columns.ts'
+import { EXPIRED } from '../../model/expired.ts'
+import { Phase } from '../../ready/ready-tasks.ts'
+import type { AdmissionState } from '../../state/queue-state.ts'
+import { endTask } from './endings.ts'
+import { addFailureTask } from './failure-tasks.ts'
+
+/** Ends a task whose deadline has passed, unless an attempt runs. `ReadyTasks.place` sets its timer again after that attempt. */
+export function onDeadline(state: AdmissionState, row: Row): void {
+  const { tasks, ready, running } = state
+  const task = tasks.fieldsOf(row)
+  // Only the worker knows whether a held task has begun.
+  if (ready.phaseOf(row) === Phase.held)
+    return state.effects.dispatch({ type: 'backlogsRestricted', backlogIds: [task.kind.id] })
+  if (ready.phaseOf(row) === Phase.running) return
+  if (running.mayRun(row)) return ready.timers.set(row, running.knownAtMs)
+  const attempt = (task.details!.attempts ?? 0) + 1
+  state.feeds.explainFailure({ queue: task.kind.queue.name, attempt, workerId: '', error: EXPIRED })
+  state.log.write(['expire', task.id])
+  endTask(state, row, ['failed', EXPIRED])
+  addFailureTask(state, task, EXPIRED)
+}
