@@ -75,7 +75,7 @@ export class Scheduler {
     await Promise.all([this.#working, this.#cache.close(), this.#queueRuns.close()])
   }
 
-  #wake(name: string, atMs: number = -Infinity): void {
+  #wake(name: string, atMs = -Infinity): void {
     this.#agenda.lookAt(name, atMs)
     this.#changed.resolve()
   }

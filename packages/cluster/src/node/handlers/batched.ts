@@ -27,7 +27,7 @@ const TERMS = new WeakMap<object, BatchTerms>()
  * the batch fail. Each task has its own attempts. Throws `UsageError`.
  *
  * @example
- * await cluster.queue('clicks').work({ save: batched(clicks => database.insert(clicks), { size: 500 }) })
+ * await cluster.queue('clicks').work({ save: batched(clicks => console.log(clicks.length), { size: 500 }) })
  */
 export function batched<Input, Results>(
   run: (inputs: Input[], batch: Batch) => Results,
