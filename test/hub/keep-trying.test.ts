@@ -120,6 +120,7 @@ test('hub - a worker and a node recover after their release is removed', async (
   const code = `
     import { existsSync } from 'node:fs'
     import { connectCluster, joinCluster } from 'conclave'
+    process.chdir('${release}')
     const tasks = ['tasks.mjs', 'typed.ts', 'common.cjs'].map(name => new URL(name, 'file://${release}/'))
     await joinCluster({ tasks, slots: 1, drainTimeoutMs: 0 })
     const block = (file, { attempt }) => {
@@ -131,7 +132,7 @@ test('hub - a worker and a node recover after their release is removed', async (
     console.log('ready')`
   await using worker = program(code, scene.url, release)
   await worker.line(line => line === 'ready' || undefined)
-  for (const name of ['node_modules', ...Object.keys(files)]) rmSync(join(release, name), { recursive: true })
+  rmSync(release, { recursive: true })
 
   const cluster = await scene.connect()
   const [modules, queue] = [cluster.queue('modules'), cluster.queue('q')]

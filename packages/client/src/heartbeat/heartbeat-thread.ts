@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import {
+  leaveDeletedFolder,
   shippedFile,
   type Clock,
   type ConnectionHandler,
@@ -86,6 +87,7 @@ export class HeartbeatThread {
       hubUrl: this.#options.hub?.revealUrl(),
     }
     // Do not pass on the options of the process, for example those of a debugger.
+    leaveDeletedFolder()
     const worker = new Worker(this.#program, { workerData, execArgv: [] })
     let failure: Error | undefined
     worker.on('message', (message: FromWorker) => this.#onMessage(message))

@@ -1,11 +1,13 @@
 import { setFlagsFromString } from 'node:v8'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
+import { leaveDeletedFolder } from '@conclave/core'
 
 /** The flag belongs to the process, and so does the number of threads that are starting without it. */
 let starting = 0
 
 /** Starts a thread whose heap is limited to `maxHeapMb`, although the flag `--max-old-space-size` overrides such limits. */
 export function startThread(program: URL, options: WorkerOptions, maxHeapMb: number | undefined): Worker {
+  leaveDeletedFolder()
   const limited = { ...options, resourceLimits: { maxOldGenerationSizeMb: maxHeapMb } }
   const flagMb = maxHeapMb === undefined ? undefined : heapFlagMb()
   if (flagMb === undefined) return new Worker(program, limited)

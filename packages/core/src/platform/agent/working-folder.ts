@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
+import { isMainThread } from 'node:worker_threads'
 import { nodeClock } from '../node-clock.ts'
 
 /** A deployment removes the folder for less than this time. */
@@ -28,8 +29,7 @@ export class WorkingFolder {
     if (this.#missingSinceMs === undefined) return this.path
     if (nodeClock.nowMs() - this.#missingSinceMs < MAX_GAP_MS)
       throw new Error(`the working folder ${this.path} does not exist`)
-    if (this.#substitute === undefined || !existsSync(this.#substitute))
-      this.#substitute = mkdtempSync(join(tmpdir(), 'conclave-missing-folder-'))
+    if (this.#substitute === undefined || !existsSync(this.#substitute)) this.#substitute = createSubstitute()
     return this.#substitute
   }
 
@@ -39,6 +39,24 @@ export class WorkingFolder {
     const named = real.startsWith(this.#real + sep) ? join(this.path, real.slice(this.#real.length)) : real
     return existsSync(named) ? named : real
   }
+}
+
+/**
+ * Call this before a thread starts. Node.js starts no thread in a deleted folder, so the process moves to an empty one. Relative paths
+ * lead to nothing in either folder.
+ *
+ * @internal
+ */
+export function leaveDeletedFolder(): void {
+  try {
+    realpathSync.native('.')
+  } catch (error) {
+    if (isMainThread && (error as NodeJS.ErrnoException).code === 'ENOENT') process.chdir(createSubstitute())
+  }
+}
+
+function createSubstitute(): string {
+  return mkdtempSync(join(tmpdir(), 'conclave-missing-folder-'))
 }
 
 /** Shells set `PWD`. Under systemd, only the path of this program may contain the name. */
