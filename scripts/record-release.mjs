@@ -1,4 +1,4 @@
-// Writes the record of a release's public surface into test/releases/COMMIT. See CONTRIBUTING.md.
+// Writes the record of a release's public surface into test/releases/COMMIT. See docs/contributing/releases.md.
 //
 //   npm run record-release -- COMMIT [BUILT_CHECKOUT]
 
