@@ -128,7 +128,9 @@ function threadBuilds() {
     // The watchdog is one file, because a deployment may have removed all files before the first block.
     {
       ...library,
-      entryPoints: { 'bundle-watchdog-thread': join(dist, 'node', 'watchdog', 'watchdog-thread.js') },
+      entryPoints: {
+        'bundle-watchdog-thread': join(dist, 'node', 'handlers', 'watchdog', 'watchdog-thread.js'),
+      },
       splitting: false,
       // `require` loads TLS only at that block, which saves an idle worker 3 MB.
       format: 'cjs',
@@ -146,7 +148,7 @@ function threadBuilds() {
 
 function furtherEntries(name) {
   if (name === 'cluster')
-    return { 'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'handlers', 'node-thread.js') }
+    return { 'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'node-thread.js') }
   if (name !== 'conclave') return {}
   const topics = readdirSync(join(conclave, '..', 'src', 'entries')).map(file => basename(file, '.ts'))
   return Object.fromEntries(

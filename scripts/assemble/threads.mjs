@@ -8,7 +8,7 @@ import { specifierOf } from './specifiers.mjs'
 
 const THREADS = [
   'client/dist/heartbeat/heartbeat-worker.js',
-  'cluster/dist/node/watchdog/watchdog-thread.js',
+  'cluster/dist/node/handlers/watchdog/watchdog-thread.js',
   'cluster/dist/run/task-thread.js',
 ]
 

@@ -48,16 +48,20 @@ const LAYERS = [
   'hub/application',
   'hub/service',
   'agent',
+  'node/worker',
+  'node/handlers',
+  'node/leader',
   'node',
   'deprecated.ts',
   'index.ts',
 ]
 
 const { sources } = packages.find(({ folder }) => folder === 'cluster')!
-/** Each subfolder of the queues and of the hub is a layer of its own. */
+/** Each subfolder of the queues and of the hub is a layer of its own. So is each direct subfolder of a group. */
 function layerOf(path: string): string {
   const inner = path.split('/src/')[1]!
-  return /^(queues|hub)\//.test(inner) ? posix.dirname(inner) : inner.split('/')[0]!
+  if (/^(queues|hub)\//.test(inner)) return posix.dirname(inner)
+  return /^(node)\/[^/]+(?=\/)/.exec(inner)?.[0] ?? inner.split('/')[0]!
 }
 const imports = sources.flatMap(source =>
   importsOf(source)

@@ -3,9 +3,9 @@ import { warnOfUnused } from '../connect/unused-options.ts'
 import type { HubConnection } from '../hub/application/hub-connection.ts'
 import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../tasks/task.ts'
-import type { ClusterNode } from './cluster-node.ts'
+import type { ClusterNode } from './worker/cluster-node.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
-import { resolveJoin, type JoinOptions, type ResolvedJoin } from './options.ts'
+import { resolveJoin, type JoinOptions, type ResolvedJoin } from './worker/options.ts'
 
 /**
  * Makes this process a node of a cluster. It runs tasks, and also hands them out while it is the

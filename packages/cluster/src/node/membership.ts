@@ -5,11 +5,11 @@ import type { Cluster } from '../connect/cluster.ts'
 import type { NodeRole, RoleReport } from '../members/node-report.ts'
 import type { RegisteredWorker } from '../members/presence.ts'
 import type { PartitionTokens } from '../partitions/partition-tokens.ts'
-import type { RoleChange } from './cluster-node.ts'
-import type { NodeHealth } from './node-health.ts'
-import type { ResolvedJoin } from './options.ts'
-import type { Watchdog } from './watchdog/watchdog.ts'
-import type { Worker, WorkerOptions } from './worker.ts'
+import type { RoleChange } from './worker/cluster-node.ts'
+import type { NodeHealth } from './worker/node-health.ts'
+import type { ResolvedJoin } from './worker/options.ts'
+import type { Watchdog } from './handlers/watchdog/watchdog.ts'
+import type { Worker, WorkerOptions } from './worker/worker.ts'
 
 export const NO_OFFICE: RoleReport = { role: 'worker', fencingToken: null, jobs: [], sickWorkers: [] }
 

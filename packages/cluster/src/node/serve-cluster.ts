@@ -6,7 +6,7 @@ import type { AnyTaskModule } from '../tasks/task.ts'
 import { HUB_NODE_ID } from '../znodes/layout.ts'
 import { startMember } from './member-node.ts'
 import { PeerMembership } from './node.ts'
-import { resolveJoin, type JoinOptions } from './options.ts'
+import { resolveJoin, type JoinOptions } from './worker/options.ts'
 
 /** Nodes that share a hub's servers lead only while the hub does not. */
 const HUB_PRIORITY = 1_000_000

@@ -6,7 +6,7 @@ import { resolveJobOptions, type JobOptions } from '../../src/jobs/job-options.t
 import { submitJob } from '../../src/jobs/job-submission.ts'
 import { StoredJob, type Job } from '../../src/jobs/job.ts'
 import { zxidTokens } from '../../src/znodes/term-tokens.ts'
-import { Leader } from '../../src/node/leader.ts'
+import { Leader } from '../../src/node/leader/leader.ts'
 import { sourceOf } from './stored-jobs.ts'
 import { ScriptedWorker } from './scripted-worker.ts'
 import type { SimulatedClient, SimulatedCoordination } from './simulated-coordination.ts'

@@ -8,7 +8,7 @@ import type { ConnectOptions } from '@conclave/client'
 import type { Endpoint, LogFields, LogLevel, TlsOptions } from '@conclave/core'
 import type { StartGate } from '../../run/thread/attempt-host.ts'
 import type { WorkOptions } from '../../tasks/queue-worker.ts'
-import type { PoolSpec } from '../pool.ts'
+import type { PoolSpec } from '../worker/pool.ts'
 import type { SentError } from './port-calls.ts'
 
 export const NODE_SETTINGS = [

@@ -6,7 +6,7 @@ import { seededRandom, SimulatedDisk, SimulatedNetwork, SimulatedProcess } from 
 import { resolveConnection } from '../../../src/connect/options.ts'
 import { connectToServers } from '../../../src/node/connect-to-servers.ts'
 import { startNode } from '../../../src/node/node.ts'
-import { resolveJoin } from '../../../src/node/options.ts'
+import { resolveJoin } from '../../../src/node/worker/options.ts'
 import { MemoryStore } from '../memory-store.ts'
 import { EagerClock } from './eager-clock.ts'
 import { PausableProcess, type OnRequest } from './pausable-process.ts'

@@ -1,6 +1,6 @@
 import { ZooKeeper } from '@conclave/client'
 import { SimulatedServer, type SimulatedProcess } from '@conclave/testing'
-import type { Leader } from '../../../src/node/leader.ts'
+import type { Leader } from '../../../src/node/leader/leader.ts'
 import type { FoldLimits } from '../../../src/queues/machine/queue-machine.ts'
 import { ensureCluster } from '../../../src/znodes/access.ts'
 import { ClusterLayout } from '../../../src/znodes/layout.ts'

@@ -3,7 +3,7 @@
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { Endpoint } from '@conclave/core'
-import type { SentError } from '../handlers/port-calls.ts'
+import type { SentError } from '../port-calls.ts'
 import type { Deputy } from './deputy.ts'
 import { SharedState } from './shared-state.ts'
 import type { ToWatchdog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'

@@ -1,6 +1,6 @@
-import type { HeldBacklogs } from '../../link/messages.ts'
-import type { AttemptSpec } from '../../run/run-events.ts'
-import { processMs } from '../../run/thread/permit.ts'
+import type { HeldBacklogs } from '../../../link/messages.ts'
+import type { AttemptSpec } from '../../../run/run-events.ts'
+import { processMs } from '../../../run/thread/permit.ts'
 import { ROW_CELLS } from './shared-state.ts'
 import type { ToWatchdog } from './watchdog-messages.ts'
 

@@ -3,14 +3,14 @@
 import { workerData } from 'node:worker_threads'
 import type { HostProvider } from '@conclave/client'
 import { deferred, nodeClock, type Endpoint, type Logger, type TlsOptions } from '@conclave/core'
-import { resolveConnection, type ResolvedConnection } from '../../connect/options.ts'
-import type { OpenS3 } from '../../store/object-store.ts'
-import type { CronParser } from '../../schedules/schedule-record.ts'
-import type { ValueStore } from '../../values/value-store.ts'
-import { startNode } from '../node.ts'
-import { HandlerNode } from './handler-node.ts'
-import type { ApplicationCalls, NodeThreadData } from './node-calls.ts'
-import type { PortCalls } from './port-calls.ts'
+import { resolveConnection, type ResolvedConnection } from '../connect/options.ts'
+import type { OpenS3 } from '../store/object-store.ts'
+import type { CronParser } from '../schedules/schedule-record.ts'
+import type { ValueStore } from '../values/value-store.ts'
+import { startNode } from './node.ts'
+import { HandlerNode } from './handlers/handler-node.ts'
+import type { ApplicationCalls, NodeThreadData } from './handlers/node-calls.ts'
+import type { PortCalls } from './handlers/port-calls.ts'
 
 /** If the application does not find the servers within this time, it may be blocked. Its last answer is then the best guess. */
 const RESOLVE_MS = 500

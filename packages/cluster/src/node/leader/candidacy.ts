@@ -1,14 +1,14 @@
 import { Backoff, messageOf, sleep, type Network } from '@conclave/core'
 import { LeaderElection, type Lease } from '@conclave/recipes'
-import type { DeathWatch } from '../death/death-watch.ts'
-import { untilUnlinked } from '../link/probe.ts'
-import type { Candidates, CandidatePlace } from '../members/candidates.ts'
-import type { MemberProcess } from '../members/member-process.ts'
-import type { CandidateData } from '../members/observe-leader.ts'
-import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
-import { CONCLAVE_VERSION } from '../members/version.ts'
-import type { ClusterNetworkOptions } from '../secret/cluster-network.ts'
-import { standIn, type OfficeWork } from '../znodes/office.ts'
+import type { DeathWatch } from '../../death/death-watch.ts'
+import { untilUnlinked } from '../../link/probe.ts'
+import type { Candidates, CandidatePlace } from '../../members/candidates.ts'
+import type { MemberProcess } from '../../members/member-process.ts'
+import type { CandidateData } from '../../members/observe-leader.ts'
+import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../../members/unencrypted-nodes.ts'
+import { CONCLAVE_VERSION } from '../../members/version.ts'
+import type { ClusterNetworkOptions } from '../../secret/cluster-network.ts'
+import { standIn, type OfficeWork } from '../../znodes/office.ts'
 
 const RELINK_BACKOFF = { baseMs: 20, maxMs: 2_000 }
 

@@ -1,6 +1,6 @@
-import type { LeaderMessage, PoolIntroduction } from '../link/messages.ts'
-import type { NodeReport, ServedQueue } from '../members/node-report.ts'
-import type { LinkToLeader } from '../run/assignments.ts'
+import type { LeaderMessage, PoolIntroduction } from '../../link/messages.ts'
+import type { NodeReport, ServedQueue } from '../../members/node-report.ts'
+import type { LinkToLeader } from '../../run/assignments.ts'
 import { Pool, type PoolHome, type PoolSpec } from './pool.ts'
 
 /** The pools of a node, and the link that they share. */

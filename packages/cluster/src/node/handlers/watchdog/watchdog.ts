@@ -15,19 +15,19 @@ import {
   type Probes,
   type Timer,
 } from '@conclave/core'
-import type { HubConnection } from '../../hub/application/hub-connection.ts'
-import { FilteredLink } from '../../link/filtered-link.ts'
-import type { LinkEnd, UnstartedLink } from '../../link/link.ts'
+import type { HubConnection } from '../../../hub/application/hub-connection.ts'
+import { FilteredLink } from '../../../link/filtered-link.ts'
+import type { LinkEnd, UnstartedLink } from '../../../link/link.ts'
 import type {
   GreetingAnswer,
   LeaderMessage,
   PoolIntroduction,
   WorkerIntroduction,
   WorkerMessage,
-} from '../../link/messages.ts'
-import type { LeaseState } from '../../run/lease-state.ts'
-import type { StartGate } from '../../run/thread/attempt-host.ts'
-import { receiveError, type SentError } from '../handlers/port-calls.ts'
+} from '../../../link/messages.ts'
+import type { LeaseState } from '../../../run/lease-state.ts'
+import type { StartGate } from '../../../run/thread/attempt-host.ts'
+import { receiveError, type SentError } from '../port-calls.ts'
 import { Claims } from './claims.ts'
 import { SharedState } from './shared-state.ts'
 import type { ToWatchdog, WatchdogData } from './watchdog-messages.ts'
@@ -65,7 +65,7 @@ export class Watchdog {
     const { hub, nodeId, onFailure } = options
     const program = shippedFile(
       'the watchdog of workers',
-      () => new URL('../../../dist/bundle-watchdog-thread.cjs', import.meta.url),
+      () => new URL('../../../../dist/bundle-watchdog-thread.cjs', import.meta.url),
     )
     const { port1, port2: port } = new MessageChannel()
     const workerData: WatchdogData = {

@@ -1,8 +1,8 @@
 import type { Clock, Connection, Timer } from '@conclave/core'
-import { LeaseLink } from '../link/lease-link.ts'
-import type { LeaseOffer, Moment } from '../link/lease-messages.ts'
-import { LeaseState } from '../run/lease-state.ts'
-import type { LeaseLeft } from '../run/stop-terms.ts'
+import { LeaseLink } from '../../link/lease-link.ts'
+import type { LeaseOffer, Moment } from '../../link/lease-messages.ts'
+import { LeaseState } from '../../run/lease-state.ts'
+import type { LeaseLeft } from '../../run/stop-terms.ts'
 
 /** The monotonic clock can miss a suspension, so no timer runs for longer. */
 const MAX_LOOK_MS = 1_000
