@@ -12,8 +12,8 @@ export const AREAS = {
   queues: ['cluster/src/queues'],
   steps: ['cluster/src/run/steps'],
   handlers: ['cluster/src/node/handlers'],
-  store: ['cluster/src/store'],
-  backup: ['cluster/src/backup'],
+  store: ['cluster/src/storage/store'],
+  backup: ['cluster/src/operations/backup'],
   access: ['core/src/platform/access', 'gateway/src/http/access.ts', 'gateway/src/http/scopes.ts'],
 }
 /** It has no mutants, but its loop must end with a failed run. Otherwise each such run costs a new process. */

@@ -4,18 +4,18 @@ import { importsOf, packages } from './repository.ts'
 
 /** Each folder imports only from the folders before it. docs/architecture/cluster.md describes them. */
 const LAYERS = [
-  'tasks',
-  'znodes',
-  'members',
-  'link',
-  'secret',
-  'death',
-  'store',
-  'values',
+  'base/tasks',
+  'base/znodes',
+  'base/members',
+  'base/link',
+  'base/secret',
+  'base/death',
+  'base/audit',
+  'storage/store',
+  'storage/values',
   'run',
   'dispatch',
   'jobs',
-  'audit',
   'queues/model',
   'queues/ledger',
   'queues/ready',
@@ -39,10 +39,10 @@ const LAYERS = [
   'calls',
   'schedules',
   'partitions',
-  'fleet',
-  'repair',
-  'observe',
-  'backup',
+  'operations/fleet',
+  'operations/repair',
+  'operations/observe',
+  'operations/backup',
   'connect',
   'hub/protocol',
   'hub/application',
@@ -61,7 +61,7 @@ const { sources } = packages.find(({ folder }) => folder === 'cluster')!
 function layerOf(path: string): string {
   const inner = path.split('/src/')[1]!
   if (/^(queues|hub)\//.test(inner)) return posix.dirname(inner)
-  return /^(node)\/[^/]+(?=\/)/.exec(inner)?.[0] ?? inner.split('/')[0]!
+  return /^(base|storage|operations|node)\/[^/]+(?=\/)/.exec(inner)?.[0] ?? inner.split('/')[0]!
 }
 const imports = sources.flatMap(source =>
   importsOf(source)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CONCLAVE_VERSION } from '../../packages/cluster/dist/members/version.js'
+import { CONCLAVE_VERSION } from '../../packages/cluster/dist/base/members/version.js'
 import { findFiles, packages, readText } from './repository.ts'
 
 const UPGRADING = 'docs/guides/upgrading.md'

@@ -3,9 +3,9 @@ import { deferred, nodeClock } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { resolveConnection } from '../../packages/cluster/dist/connect/options.js'
 import { HubConnection } from '../../packages/cluster/dist/hub/application/hub-connection.js'
-import { Link } from '../../packages/cluster/dist/link/link.js'
+import { Link } from '../../packages/cluster/dist/base/link/link.js'
 import { MALFORMED_ADD } from '../../packages/cluster/dist/queues/model/limits.js'
-import { parseTaskId } from '../../packages/cluster/dist/tasks/task-id.js'
+import { parseTaskId } from '../../packages/cluster/dist/base/tasks/task-id.js'
 import { hubScene } from './support/scene.ts'
 
 const KIND = { queue: 'mails', task: 'send', attempts: 1 }

@@ -6,7 +6,7 @@ import { changeAccess, pinsOf, prepareKey, revokeSecret, rotateKey } from '@conc
 import { eventually } from '@conclave/testing'
 import { actingAs, AuthFailedError, ZooKeeper } from 'conclave'
 import { expect, test } from 'vitest'
-import { Link } from '../../packages/cluster/dist/link/link.js'
+import { Link } from '../../packages/cluster/dist/base/link/link.js'
 import { hubScene } from './support/scene.ts'
 
 const ROOT = '/conclave/default'

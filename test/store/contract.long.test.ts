@@ -6,8 +6,13 @@ import { nodePlatform } from '@conclave/core'
 import { temporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
-import { FolderStore } from '../../packages/cluster/dist/store/folder-store.js'
-import { getRange, PART_BYTES, partsOf, putChunks } from '../../packages/cluster/dist/store/object-parts.js'
+import { FolderStore } from '../../packages/cluster/dist/storage/store/folder-store.js'
+import {
+  getRange,
+  PART_BYTES,
+  partsOf,
+  putChunks,
+} from '../../packages/cluster/dist/storage/store/object-parts.js'
 import { openS3 } from '../../packages/conclave/dist/library/s3/open-s3.js'
 import { all } from '../cluster/support/task-cluster.ts'
 

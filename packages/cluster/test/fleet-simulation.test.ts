@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { describe, expect, it } from 'vitest'
-import type { FleetTarget } from '../src/znodes/fleet-records.ts'
+import type { FleetTarget } from '../src/base/znodes/fleet-records.ts'
 import { between, forEachSeed } from './support/seeds.ts'
 import { MAX_LAUNCHES_PER_MINUTE } from './support/simulated-agent.ts'
 import { MAX_FAULT_MS, SimulatedFleet } from './support/simulated-fleet.ts'

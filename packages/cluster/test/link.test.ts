@@ -8,11 +8,11 @@ import {
 } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { afterEach, describe, expect, it } from 'vitest'
-import { LeaderLink, type LeaderLinkHandler } from '../src/link/leader-link.ts'
-import { Link, LinkError } from '../src/link/link.ts'
-import type { WorkerIntroduction } from '../src/link/messages.ts'
-import { probe } from '../src/link/probe.ts'
-import { WorkerLink, type WorkerLinkHandler } from '../src/link/worker-link.ts'
+import { LeaderLink, type LeaderLinkHandler } from '../src/base/link/leader-link.ts'
+import { Link, LinkError } from '../src/base/link/link.ts'
+import type { WorkerIntroduction } from '../src/base/link/messages.ts'
+import { probe } from '../src/base/link/probe.ts'
+import { WorkerLink, type WorkerLinkHandler } from '../src/base/link/worker-link.ts'
 import { connectionPair } from './support/connection-pair.ts'
 
 const { clock } = nodePlatform

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { DEFAULT_BUDGET_BYTES } from '../src/jobs/budget.ts'
 import { CAPACITY, FOLD_SHARE, OUTCOME_SHARE, RESERVE, WASTE_SHARE } from '../src/queues/model/limits.ts'
 import { MAX_INBOX_BYTES } from '../src/queues/client/inbox-room.ts'
-import { MAX_SERVER_COPY_BYTES } from '../src/values/server-copies.ts'
+import { MAX_SERVER_COPY_BYTES } from '../src/storage/values/server-copies.ts'
 
 const guide = readFileSync(new URL('../../../docs/guides/capacity.md', import.meta.url), 'utf8')
 

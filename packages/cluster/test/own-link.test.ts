@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { OwnLink } from '../src/link/own-link.ts'
+import { OwnLink } from '../src/base/link/own-link.ts'
 
 const settled = () => new Promise(resolve => process.nextTick(resolve))
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkRuntime } from '../src/link/runtime.ts'
+import { checkRuntime } from '../src/base/link/runtime.ts'
 
 test.for([{}, { bun: '1.5.0' }, { bun: '1.10.2' }, { bun: '2.0.0' }])('runtime - %j can link', versions => {
   expect(() => checkRuntime(versions)).not.toThrow()

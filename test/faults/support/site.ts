@@ -341,7 +341,9 @@ export class Site implements AsyncDisposable {
 
   /** Starts `programs/restorer.mjs`, unless the clone is from before backups. A hub serves no second cluster to restore. */
   restorer(): TestProcess | undefined {
-    const hasBackups = existsSync(join(CLONE, 'packages/cluster/src/backup'))
+    const hasBackups = ['backup', 'operations/backup'].some(folder =>
+      existsSync(join(CLONE, 'packages/cluster/src', folder)),
+    )
     return hasBackups && !this.hasHub
       ? this.#startClient('restorer.mjs', { folder: this.#pathOf('restorer') })
       : undefined

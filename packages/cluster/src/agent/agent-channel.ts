@@ -1,6 +1,6 @@
 import type { SessionCredentials } from '@conclave/client'
 import { ALIVE_MS, nodeClock, sendToAgent } from '@conclave/core'
-import { shareSession } from '../members/member-process.ts'
+import { shareSession } from '../base/members/member-process.ts'
 import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage, type AgentMessage } from './agent-messages.ts'
 
 /** The node's side of the channel to its agent. */

@@ -1,5 +1,5 @@
 import type { OpenedSession } from '@conclave/client'
-import type { SharedSession } from '../members/member-process.ts'
+import type { SharedSession } from '../base/members/member-process.ts'
 
 /** What a copy tells its agent, as JSON over the IPC channel of a module, or with `sendToAgent`. Agents ignore unknown types. */
 export type AgentMessage =

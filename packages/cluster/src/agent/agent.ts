@@ -21,18 +21,18 @@ import {
 import { PersistentNode, SharedValue } from '@conclave/recipes'
 import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
-import { FleetView } from '../fleet/fleet-view.ts'
+import { FleetView } from '../operations/fleet/fleet-view.ts'
 import {
   serveRestarts,
   trialOf,
   type RestartAnswer,
   type AgentRestartOptions,
-} from '../fleet/restart-request.ts'
-import { shareOf } from '../fleet/shares.ts'
-import type { AgentRecord } from '../members/agent-record.ts'
-import { ensureCluster } from '../znodes/access.ts'
-import { decodePlan } from '../znodes/fleet-records.ts'
-import { ClusterLayout } from '../znodes/layout.ts'
+} from '../operations/fleet/restart-request.ts'
+import { shareOf } from '../operations/fleet/shares.ts'
+import type { AgentRecord } from '../base/members/agent-record.ts'
+import { ensureCluster } from '../base/znodes/access.ts'
+import { decodePlan } from '../base/znodes/fleet-records.ts'
+import { ClusterLayout } from '../base/znodes/layout.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
 import { CopyPorts, isListening } from './copy-ports.ts'

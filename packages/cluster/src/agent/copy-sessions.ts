@@ -1,7 +1,7 @@
 import type { OpenedSession } from '@conclave/client'
-import { endSession, type EndSessionContext } from '../death/end-session.ts'
-import { ownHostProcess, testify } from '../death/local-witness.ts'
-import { credentialsOf, type SharedSession } from '../members/member-process.ts'
+import { endSession, type EndSessionContext } from '../base/death/end-session.ts'
+import { ownHostProcess, testify } from '../base/death/local-witness.ts'
+import { credentialsOf, type SharedSession } from '../base/members/member-process.ts'
 
 /** Short-lived children may exit without a word about their sessions. */
 const MAX_ABANDONED = 100

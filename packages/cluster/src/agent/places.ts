@@ -1,5 +1,5 @@
 import { deferred, MachineRunner, orAborted, TypedEmitter, uuid } from '@conclave/core'
-import type { CopyInfo } from '../members/agent-record.ts'
+import type { CopyInfo } from '../base/members/agent-record.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { USAGE_EXIT_CODE } from './agent-messages.ts'
 import { Copy, describeExit, type CopyContext } from './copy.ts'

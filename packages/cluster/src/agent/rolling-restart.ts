@@ -1,5 +1,5 @@
 import type { Clock } from '@conclave/core'
-import { restartFailed } from '../fleet/restart-request.ts'
+import { restartFailed } from '../operations/fleet/restart-request.ts'
 import type { Copy } from './copy.ts'
 import type { Places } from './places.ts'
 import { Stage } from './readiness.ts'

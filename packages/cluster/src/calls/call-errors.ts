@@ -1,5 +1,5 @@
 import { ConclaveError, type Outcome } from '@conclave/core'
-import type { TaskError } from '../tasks/task-error.ts'
+import type { TaskError } from '../base/tasks/task-error.ts'
 
 /** The called task has thrown an error. */
 export class CallFailedError extends ConclaveError {

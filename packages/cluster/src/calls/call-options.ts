@@ -1,8 +1,8 @@
 import { MAX_TIMER_MS, messageOf, UsageError } from '@conclave/core'
-import { checkTaskName, taskNameError } from '../tasks/task-names.ts'
-import { checkByRules, TASK_RULES, SIGNAL, UNCHECKED, type Rules } from '../tasks/option-rules.ts'
-import { encodeValue, type ValueEncoding } from '../tasks/value-encoding.ts'
-import { MAX_CALL_CHARS } from '../tasks/task.ts'
+import { checkTaskName, taskNameError } from '../base/tasks/task-names.ts'
+import { checkByRules, TASK_RULES, SIGNAL, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
+import { encodeValue, type ValueEncoding } from '../base/tasks/value-encoding.ts'
+import { MAX_CALL_CHARS } from '../base/tasks/task.ts'
 import type { CallRequest } from './caller.ts'
 
 export interface CallOptions {

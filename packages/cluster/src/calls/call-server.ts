@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
-import { LinkError } from '../link/link.ts'
-import type { ServiceHandler } from '../link/worker-link.ts'
+import { LinkError } from '../base/link/link.ts'
+import type { ServiceHandler } from '../base/link/worker-link.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec } from '../run/run-events.ts'
 import type { TaskRunner } from '../run/task-runner.ts'
 import type { CallAnswer, CallerMessage } from './call-messages.ts'

@@ -1,4 +1,4 @@
-import type { CallableNode, CallablePool } from '../members/cluster-nodes.ts'
+import type { CallableNode, CallablePool } from '../base/members/cluster-nodes.ts'
 
 /** A call that waits for its answer. */
 export interface PendingCall {

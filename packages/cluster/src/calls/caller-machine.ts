@@ -1,6 +1,6 @@
 import { assert, Backoff, shuffle, type Machine, type Random } from '@conclave/core'
-import { ambiguityOf, isTaskNamed } from '../tasks/task.ts'
-import type { CallablePool } from '../members/cluster-nodes.ts'
+import { ambiguityOf, isTaskNamed } from '../base/tasks/task.ts'
+import type { CallablePool } from '../base/members/cluster-nodes.ts'
 import type { CallerEffect, CallerEvent, PendingCall } from './caller-events.ts'
 import { KnownTasks, namesOn } from './known-tasks.ts'
 

@@ -1,5 +1,5 @@
-import { fullNameOf, handlerNameOf, type HandlerNames } from '../tasks/task-names.ts'
-import { isTaskNamed } from '../tasks/task.ts'
+import { fullNameOf, handlerNameOf, type HandlerNames } from '../base/tasks/task-names.ts'
+import { isTaskNamed } from '../base/tasks/task.ts'
 
 /** All tasks that nodes have, or had before they died. A call of such a task waits for a node. */
 export class KnownTasks {

@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
-import { AuditTrail } from '../audit/audit-trail.ts'
-import { ClusterLayout } from '../znodes/layout.ts'
-import { isWritten } from '../znodes/requests.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { AuditTrail } from '../base/audit/audit-trail.ts'
+import { ClusterLayout } from '../base/znodes/layout.ts'
+import { isWritten } from '../base/znodes/requests.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 
 /**
  * Tells the leaders that a node of 0.3.0 will join, or that none will. `OldNodeWatch` reads this. Resolves to whether the cluster

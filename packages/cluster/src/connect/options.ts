@@ -18,11 +18,11 @@ import {
   type Logger,
   type Platform,
 } from '@conclave/core'
-import type { OpenS3 } from '../store/object-store.ts'
-import { checkedStoreUrl } from '../store/store-url.ts'
+import type { OpenS3 } from '../storage/store/object-store.ts'
+import { checkedStoreUrl } from '../storage/store/store-url.ts'
 import type { CronParser } from '../schedules/schedule-record.ts'
-import { ClusterLayout } from '../znodes/layout.ts'
-import { checkValueStore, type ValueStore } from '../values/value-store.ts'
+import { ClusterLayout } from '../base/znodes/layout.ts'
+import { checkValueStore, type ValueStore } from '../storage/values/value-store.ts'
 
 /**
  * How long a process that shuts down tries to close its session, in milliseconds. Without that, the session ends by its

@@ -1,12 +1,12 @@
 import { messageOf } from '@conclave/core'
-import { listAll } from '../store/checked-store.ts'
-import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from '../store/cluster-store.ts'
-import { HELD, PAGES, VALUES } from '../store/object-names.ts'
-import { readKeeping, type StoreKeeping } from '../store/store-keeping.ts'
-import type { StorePlace, StoreSetting } from '../store/store-setting.ts'
-import { decodeUnused } from '../store/unused-objects.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
-import type { StoreSource } from '../values/store-source.ts'
+import { listAll } from '../storage/store/checked-store.ts'
+import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from '../storage/store/cluster-store.ts'
+import { HELD, PAGES, VALUES } from '../storage/store/object-names.ts'
+import { readKeeping, type StoreKeeping } from '../storage/store/store-keeping.ts'
+import type { StorePlace, StoreSetting } from '../storage/store/store-setting.ts'
+import { decodeUnused } from '../storage/store/unused-objects.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
+import type { StoreSource } from '../storage/values/store-source.ts'
 
 /** The store of a cluster, as this process sees it. */
 export interface StoreInfo {

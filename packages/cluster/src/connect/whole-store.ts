@@ -1,13 +1,13 @@
-import { claimsAmong } from '../store/claims.ts'
-import { CommandObjects } from '../store/command-objects.ts'
-import { PAGES, VALUES } from '../store/object-names.ts'
-import { PlaceHistory } from '../store/place-history.ts'
-import type { PresentSetting, StoreSetting } from '../store/store-setting.ts'
+import { claimsAmong } from '../storage/store/claims.ts'
+import { CommandObjects } from '../storage/store/command-objects.ts'
+import { PAGES, VALUES } from '../storage/store/object-names.ts'
+import { PlaceHistory } from '../storage/store/place-history.ts'
+import type { PresentSetting, StoreSetting } from '../storage/store/store-setting.ts'
 import { loadLedger } from '../queues/leader/records/ledger-loader.ts'
 import { namedObjects } from '../queues/leader/repair/named-objects.ts'
 import { RecordReader } from '../queues/leader/records/record-reader.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
-import type { StoreSource } from '../values/store-source.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
+import type { StoreSource } from '../storage/values/store-source.ts'
 
 /** Tells a moved place from a copy by hand that lacks what the cluster has written since. */
 export async function isWholeStore(

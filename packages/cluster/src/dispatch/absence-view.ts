@@ -1,11 +1,11 @@
 import { formatEndpoint, type Clock, type Logger, type Timer } from '@conclave/core'
-import { nodeIdOf } from '../link/messages.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
 import {
   absenceAt,
   type PublishedAbsences,
   type UnreachableWorker,
   type WorkerAbsence,
-} from '../members/unreachable-workers.ts'
+} from '../base/members/unreachable-workers.ts'
 import { supposedTenure, type Holdings, type Tenure } from './holdings.ts'
 import type { Leases } from './leases.ts'
 import type { WorkerLinks } from './worker-links.ts'

@@ -1,8 +1,8 @@
 // A broken link is no death. An absent worker keeps its exclusive tasks until its lease ends or it is gone, and its other tasks
 // until another worker can run them. A new leader does not know the tasks of an absent worker, so queues and jobs reserve what it may have.
 
-import { servesQueue, type WorkerPayload } from '../members/worker-payload.ts'
-import type { Loss } from '../tasks/retry-rules.ts'
+import { servesQueue, type WorkerPayload } from '../base/members/worker-payload.ts'
+import type { Loss } from '../base/tasks/retry-rules.ts'
 import type { Agenda } from './agenda.ts'
 import type { Backlog, BacklogSpec } from './backlog.ts'
 import type { Lapse } from './dispatch-events.ts'

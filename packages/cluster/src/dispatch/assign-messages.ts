@@ -1,6 +1,6 @@
-import { batchesOf } from '../link/link.ts'
-import type { LeaderMessage } from '../link/messages.ts'
-import type { TermTokens } from '../znodes/term-tokens.ts'
+import { batchesOf } from '../base/link/link.ts'
+import type { LeaderMessage } from '../base/link/messages.ts'
+import type { TermTokens } from '../base/znodes/term-tokens.ts'
 import type { Assignment } from './dispatch-events.ts'
 
 export interface AssignPorts {

@@ -1,4 +1,4 @@
-import { moduleAwaited } from '../members/module-claims.ts'
+import { moduleAwaited } from '../base/members/module-claims.ts'
 import type { Entry } from './agenda.ts'
 import type { BacklogSpec } from './backlog.ts'
 import type { WorkerLoad } from './worker-load.ts'

@@ -1,6 +1,6 @@
-import type { AttemptResult } from '../tasks/outcome.ts'
-import type { Loss } from '../tasks/retry-rules.ts'
-import type { TaskError } from '../tasks/task-error.ts'
+import type { AttemptResult } from '../base/tasks/outcome.ts'
+import type { Loss } from '../base/tasks/retry-rules.ts'
+import type { TaskError } from '../base/tasks/task-error.ts'
 
 /** `paused`: no further tasks start. `cancelled` is final. */
 export type BacklogState = 'open' | 'paused' | 'cancelled'

@@ -1,5 +1,5 @@
 import { mapPacked } from '@conclave/core'
-import { LAZY_RESULTS_MS } from '../link/messages.ts'
+import { LAZY_RESULTS_MS } from '../base/link/messages.ts'
 import type { Entry } from './agenda.ts'
 import type { Backlog, Item } from './backlog.ts'
 import type { Assignment } from './dispatch-events.ts'

@@ -1,9 +1,9 @@
 import type { Logger, Timer } from '@conclave/core'
-import { decodeClaims, shiftClaims, type ModuleClaims } from '../members/module-claims.ts'
-import type { Term } from '../znodes/duty.ts'
-import { FencedValue } from '../znodes/fenced-value.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { decodeClaims, shiftClaims, type ModuleClaims } from '../base/members/module-claims.ts'
+import type { Term } from '../base/znodes/duty.ts'
+import { FencedValue } from '../base/znodes/fenced-value.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 
 /** A job that ends within this time costs no write. */
 const JOB_DELAY_MS = 200

@@ -1,5 +1,5 @@
 import { mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
-import { LinkError } from '../link/link.ts'
+import { LinkError } from '../base/link/link.ts'
 import {
   nodeIdOf,
   poolIdOf,
@@ -7,10 +7,10 @@ import {
   type JobName,
   type LeaderMessage,
   type WorkerIntroduction,
-} from '../link/messages.ts'
-import type { RegisteredWorker } from '../members/presence.ts'
-import type { Begun } from '../znodes/segment.ts'
-import type { TermTokens } from '../znodes/term-tokens.ts'
+} from '../base/link/messages.ts'
+import type { RegisteredWorker } from '../base/members/presence.ts'
+import type { Begun } from '../base/znodes/segment.ts'
+import type { TermTokens } from '../base/znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, Lapse, LinkedWorker } from './dispatch-events.ts'
 import { AbsenceView, type AbsenceSources } from './absence-view.ts'
 import { sendAssignment, type AssignPorts } from './assign-messages.ts'

@@ -1,5 +1,5 @@
 import { assert } from '@conclave/core'
-import { MAX_SEGMENT_BYTES } from '../znodes/segment.ts'
+import { MAX_SEGMENT_BYTES } from '../base/znodes/segment.ts'
 import type { Confirmed } from './backlog.ts'
 
 /** Workers get no tasks while more than this waits to be written. They could be faster than the servers. */

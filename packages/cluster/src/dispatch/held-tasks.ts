@@ -1,7 +1,7 @@
 // A worker may hold more tasks than it has slots. It reports the starts late, or never if it dies or is old.
 // These functions conclude which of its tasks have begun.
 
-import type { Loss } from '../tasks/retry-rules.ts'
+import type { Loss } from '../base/tasks/retry-rules.ts'
 import { IN_SLOT } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
 import type { WorkerLoad } from './worker-load.ts'

@@ -1,5 +1,5 @@
-import { nodeIdOf } from '../link/messages.ts'
-import type { Begun } from '../znodes/segment.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
+import type { Begun } from '../base/znodes/segment.ts'
 import { mayHaveTasksOf, type Absences } from './absences.ts'
 import type { Agenda } from './agenda.ts'
 import type { Backlog, Holder, Item } from './backlog.ts'

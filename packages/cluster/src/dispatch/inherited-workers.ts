@@ -1,6 +1,6 @@
 import { deferred } from '@conclave/core'
-import type { RegisteredWorker } from '../members/presence.ts'
-import { servesQueue } from '../members/worker-payload.ts'
+import type { RegisteredWorker } from '../base/members/presence.ts'
+import { servesQueue } from '../base/members/worker-payload.ts'
 
 /** The nodes that were in the registry at the start of a term. They may have served an earlier leader. */
 export class InheritedWorkers {

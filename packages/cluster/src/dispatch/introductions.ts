@@ -1,4 +1,9 @@
-import { CODE_VERSION, poolIdOf, type PoolIntroduction, type WorkerIntroduction } from '../link/messages.ts'
+import {
+  CODE_VERSION,
+  poolIdOf,
+  type PoolIntroduction,
+  type WorkerIntroduction,
+} from '../base/link/messages.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
 
 export type Standing = Pick<LinkedWorker, 'isSelf' | 'isReserve' | 'wasGivenUp'>

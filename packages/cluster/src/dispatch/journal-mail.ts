@@ -1,5 +1,5 @@
-import { batchesOf } from '../link/link.ts'
-import type { LeaderMessage } from '../link/messages.ts'
+import { batchesOf } from '../base/link/link.ts'
+import type { LeaderMessage } from '../base/link/messages.ts'
 
 /** Durable entries of its journal, for a running attempt. */
 interface Letter {

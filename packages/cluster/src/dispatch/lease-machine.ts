@@ -2,7 +2,7 @@
 // task. So a deposed leader can do neither, and the next leader may count every lease from taking office.
 
 import { assert, type Machine } from '@conclave/core'
-import { leaseMsOf, type LeaseRequest, type LeaseTerms, type Moment } from '../link/lease-messages.ts'
+import { leaseMsOf, type LeaseRequest, type LeaseTerms, type Moment } from '../base/link/lease-messages.ts'
 import type { Lapse } from './dispatch-events.ts'
 import type { LeaseRecord } from './lease-record.ts'
 

@@ -1,6 +1,6 @@
 import { isCount, isRecord } from '@conclave/core'
-import type { LeaseTerms } from '../link/lease-messages.ts'
-import { decodeRecord } from '../znodes/record-format.ts'
+import type { LeaseTerms } from '../base/link/lease-messages.ts'
+import { decodeRecord } from '../base/znodes/record-format.ts'
 
 /** What a leader tells the next leader about the leases that it has given. It writes this before it answers a renewal. */
 export interface LeaseRecord {

@@ -6,15 +6,15 @@ import {
   type LeaseOffer,
   type LeaseRequest,
   type LeaseTerms,
-} from '../link/lease-messages.ts'
-import { LinkError, type LinkEnd } from '../link/link.ts'
-import type { OfferedLinks } from '../link/offered-links.ts'
-import { applyFenced } from '../znodes/apply-fenced.ts'
-import type { Term } from '../znodes/duty.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import { HUB_NODE_ID } from '../znodes/layout.ts'
-import { encodeRecord } from '../znodes/record-format.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+} from '../base/link/lease-messages.ts'
+import { LinkError, type LinkEnd } from '../base/link/link.ts'
+import type { OfferedLinks } from '../base/link/offered-links.ts'
+import { applyFenced } from '../base/znodes/apply-fenced.ts'
+import type { Term } from '../base/znodes/duty.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import { HUB_NODE_ID } from '../base/znodes/layout.ts'
+import { encodeRecord } from '../base/znodes/record-format.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 import type { Lapse } from './dispatch-events.ts'
 import {
   LeaseMachine,

@@ -1,4 +1,4 @@
-import { LENT_DEPTH } from '../link/messages.ts'
+import { LENT_DEPTH } from '../base/link/messages.ts'
 import type { Agenda } from './agenda.ts'
 import { isSuitable } from './assignment.ts'
 import { Batches } from './batches.ts'

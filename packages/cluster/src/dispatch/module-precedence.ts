@@ -1,5 +1,5 @@
-import type { ModuleClaim, ModuleClaims } from '../members/module-claims.ts'
-import { ambiguityOf, functionNameOf, isTaskNamed } from '../tasks/task.ts'
+import type { ModuleClaim, ModuleClaims } from '../base/members/module-claims.ts'
+import { ambiguityOf, functionNameOf, isTaskNamed } from '../base/tasks/task.ts'
 import type { BacklogSpec } from './backlog.ts'
 import type { DispatchEvent } from './dispatch-events.ts'
 import type { Demand, WorkerLoad } from './worker-load.ts'

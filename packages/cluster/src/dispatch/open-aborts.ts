@@ -1,5 +1,5 @@
 import { deferred } from '@conclave/core'
-import { nodeIdOf } from '../link/messages.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
 import type { Lapse } from './dispatch-events.ts'
 import type { InheritedWorkers } from './inherited-workers.ts'
 

@@ -1,5 +1,5 @@
 import { deferred, type Clock, type Deferred } from '@conclave/core'
-import { nodeIdOf } from '../link/messages.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
 
 /** A frozen worker must not hold up a pause or a cancellation for longer than this. */
 const PATIENCE_MS = 2_000

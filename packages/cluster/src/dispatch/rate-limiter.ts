@@ -1,4 +1,4 @@
-import type { RateLimit } from '../tasks/task-options.ts'
+import type { RateLimit } from '../base/tasks/task-options.ts'
 import { Fifo } from './fifo.ts'
 
 /** A new leader waits out a period of up to this length. That is cheaper than a record of each start. */

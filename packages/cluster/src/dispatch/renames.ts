@@ -1,4 +1,4 @@
-import { functionNameOf } from '../tasks/task.ts'
+import { functionNameOf } from '../base/tasks/task.ts'
 import type { Entry } from './agenda.ts'
 import type { WorkerLoad } from './worker-load.ts'
 

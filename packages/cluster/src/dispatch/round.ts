@@ -1,5 +1,5 @@
 import { mapPacked } from '@conclave/core'
-import { ambiguityOf } from '../tasks/task.ts'
+import { ambiguityOf } from '../base/tasks/task.ts'
 import type { Agenda, Entry } from './agenda.ts'
 import { isSuitable } from './assignment.ts'
 import type { Taker } from './backlog.ts'

@@ -1,4 +1,4 @@
-import type { WaitItem } from '../link/messages.ts'
+import type { WaitItem } from '../base/link/messages.ts'
 import type { Agenda } from './agenda.ts'
 import { findDeadlocks } from './deadlocks.ts'
 import type { DispatchEffect } from './dispatch-events.ts'

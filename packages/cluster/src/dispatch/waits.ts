@@ -1,4 +1,4 @@
-import type { WaitTarget } from '../tasks/task-wait.ts'
+import type { WaitTarget } from '../base/tasks/task-wait.ts'
 import type { Agenda } from './agenda.ts'
 import type { BacklogSpec } from './backlog.ts'
 

@@ -7,18 +7,18 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
-import type { DeathWatch } from '../death/death-watch.ts'
-import type { MemberProcess } from '../members/member-process.ts'
-import { LeaderLink } from '../link/leader-link.ts'
+import type { DeathWatch } from '../base/death/death-watch.ts'
+import type { MemberProcess } from '../base/members/member-process.ts'
+import { LeaderLink } from '../base/link/leader-link.ts'
 import {
   nodeIdOf,
   type LeaderMessage,
   type WorkerIntroduction,
   type WorkerMessage,
-} from '../link/messages.ts'
-import type { OfferedLinks } from '../link/offered-links.ts'
-import { CUT_OFF_TIMEOUTS, type Presence } from '../members/presence.ts'
-import type { UnreachableWorker } from '../members/unreachable-workers.ts'
+} from '../base/link/messages.ts'
+import type { OfferedLinks } from '../base/link/offered-links.ts'
+import { CUT_OFF_TIMEOUTS, type Presence } from '../base/members/presence.ts'
+import type { UnreachableWorker } from '../base/members/unreachable-workers.ts'
 import type { Leases } from './leases.ts'
 
 /** A worker that is registered but has no link for this long counts as unreachable. */

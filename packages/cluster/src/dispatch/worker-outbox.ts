@@ -1,4 +1,4 @@
-import { nodeIdOf } from '../link/messages.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
 import { Fifo } from './fifo.ts'
 
 interface Message {

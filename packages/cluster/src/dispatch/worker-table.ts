@@ -1,5 +1,5 @@
 import { WorkerHealth } from './worker-health.ts'
-import { nodeIdOf } from '../link/messages.ts'
+import { nodeIdOf } from '../base/link/messages.ts'
 import type { WorkerLoad } from './worker-load.ts'
 import { ModulePrecedence } from './module-precedence.ts'
 

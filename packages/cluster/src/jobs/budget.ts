@@ -1,10 +1,10 @@
 import { deferred, orAborted } from '@conclave/core'
 import type { ZooKeeper } from '@conclave/client'
-import type { ClusterLayout } from '../znodes/layout.ts'
-import { waitLending } from '../tasks/task-wait.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
+import { waitLending } from '../base/tasks/task-wait.ts'
 import { decodeJobRecord, isAboutJob, isOver } from './job-record.ts'
 import { bytesOf, readUsage, USAGE_STEP_BYTES } from './usage.ts'
-import { untilWoken } from '../znodes/until-answered.ts'
+import { untilWoken } from '../base/znodes/until-answered.ts'
 
 /** ZooKeeper keeps all data in memory, so the jobs of a cluster have a size limit. */
 export const DEFAULT_BUDGET_BYTES = 256 * 1024 * 1024

@@ -1,6 +1,6 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
-import { failsChecksum, withChecksum } from '../znodes/checksum.ts'
-import { CorruptSegmentError } from '../znodes/segment.ts'
+import { failsChecksum, withChecksum } from '../base/znodes/checksum.ts'
+import { CorruptSegmentError } from '../base/znodes/segment.ts'
 
 /** How a task has ended, as one byte. */
 export const TaskEndCode = { none: 0, succeeded: 1, failed: 2 } as const

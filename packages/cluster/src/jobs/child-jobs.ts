@@ -1,8 +1,8 @@
 import { orAborted } from '@conclave/core'
 import type { ChildJob, JobAnswer } from '../run/job-questions.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import { CorruptSegmentError } from '../znodes/segment.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import { CorruptSegmentError } from '../base/znodes/segment.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 import { Budget, DEFAULT_BUDGET_BYTES } from './budget.ts'
 import { resolveJobOptions } from './job-options.ts'
 import { isOver } from './job-record.ts'
@@ -10,7 +10,7 @@ import { submitJob } from './job-submission.ts'
 import type { LargeInput } from './job-upload.ts'
 import { JobStateError, StoredJob, type JobSource } from './job.ts'
 import { JobNotFoundError } from './result-reader.ts'
-import { checkTaskName } from '../tasks/task-names.ts'
+import { checkTaskName } from '../base/tasks/task-names.ts'
 
 /** The leader removes such a job when its task has ended. */
 const RETENTION_MS = 100 * 365 * 86_400_000

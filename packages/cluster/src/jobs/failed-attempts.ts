@@ -1,6 +1,6 @@
 import { isCount, isRecord } from '@conclave/core'
-import { decodeRecord, encodeRecord } from '../znodes/record-format.ts'
-import { CorruptSegmentError } from '../znodes/segment.ts'
+import { decodeRecord, encodeRecord } from '../base/znodes/record-format.ts'
+import { CorruptSegmentError } from '../base/znodes/segment.ts'
 
 /** One page holds the failed attempts of this many consecutive tasks. The leader rewrites a page as a whole. */
 export const PAGE_TASKS = 256

@@ -1,6 +1,6 @@
-import { encodeResult, MAX_VALUE_BYTES, type RecordedResult } from '../znodes/segment.ts'
-import type { TaskEnd } from '../tasks/outcome.ts'
-import type { TaskError } from '../tasks/task-error.ts'
+import { encodeResult, MAX_VALUE_BYTES, type RecordedResult } from '../base/znodes/segment.ts'
+import type { TaskEnd } from '../base/tasks/outcome.ts'
+import type { TaskError } from '../base/tasks/task-error.ts'
 
 /** A worker may run another version, so the leader rejects results that are too large to write. */
 const MAX_LINE_BYTES = MAX_VALUE_BYTES + 4_096

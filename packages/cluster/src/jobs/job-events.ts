@@ -1,11 +1,11 @@
 import { AsyncQueue, messageOf, type Network, type OptionNames } from '@conclave/core'
-import { ClusterNodes, type ReachableNode } from '../members/cluster-nodes.ts'
-import type { LinkSource } from '../secret/cluster-network.ts'
-import { ignoring } from '../znodes/ignoring.ts'
+import { ClusterNodes, type ReachableNode } from '../base/members/cluster-nodes.ts'
+import type { LinkSource } from '../base/secret/cluster-network.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
 import { lastRecord } from './job-ending.ts'
-import { ServiceLink } from '../link/service-link.ts'
-import type { EventsAnswer, EventsQuestion, TaskEvent } from '../tasks/task-event.ts'
-import { reviewOptions } from '../tasks/ignored-options.ts'
+import { ServiceLink } from '../base/link/service-link.ts'
+import type { EventsAnswer, EventsQuestion, TaskEvent } from '../base/tasks/task-event.ts'
+import { reviewOptions } from '../base/tasks/ignored-options.ts'
 
 export interface EventsOptions {
   /** Whether to wait for further events until the end of the job or of the queued task. Default `true`. */

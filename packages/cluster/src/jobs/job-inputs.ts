@@ -1,5 +1,5 @@
-import type { ClusterZnodes } from '../znodes/layout.ts'
-import { CorruptSegmentError, splitLines } from '../znodes/segment.ts'
+import type { ClusterZnodes } from '../base/znodes/layout.ts'
+import { CorruptSegmentError, splitLines } from '../base/znodes/segment.ts'
 
 /**
  * How many segments the leader keeps for each job. Tasks start nearly in order, so a segment is usually read only once.

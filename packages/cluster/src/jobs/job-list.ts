@@ -1,7 +1,7 @@
 import { UnimplementedError, type PersistentWatch, type Watcher, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 
 export interface JobListHandler {
   onCreated(jobId: string): void

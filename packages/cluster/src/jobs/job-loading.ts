@@ -1,10 +1,10 @@
 import type { ZooKeeper } from '@conclave/client'
 import { isCount, parseJson } from '@conclave/core'
 import { baseName, type Stat } from '@conclave/protocol'
-import { readAhead } from '../znodes/in-parallel.ts'
-import { type ClusterZnodes, attemptsPageOf } from '../znodes/layout.ts'
+import { readAhead } from '../base/znodes/in-parallel.ts'
+import { type ClusterZnodes, attemptsPageOf } from '../base/znodes/layout.ts'
 import { isLongLimit, type PastStarts } from '../dispatch/rate-limiter.ts'
-import type { TermClock } from '../znodes/term-clock.ts'
+import type { TermClock } from '../base/znodes/term-clock.ts'
 import { decodeRows } from './failed-attempts.ts'
 import type { LoadedJob } from './job-backlog.ts'
 import { applyCheckpoint, decodeCheckpoint, TaskEndCode } from './checkpoint.ts'
@@ -18,7 +18,7 @@ import {
   linesBytesOf,
   peekResult,
   splitLines,
-} from '../znodes/segment.ts'
+} from '../base/znodes/segment.ts'
 
 /** How many segments are read at a time: enough to hide the latency, few enough to limit the memory for copies. */
 const READS_IN_FLIGHT = 16

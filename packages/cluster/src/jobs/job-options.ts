@@ -5,10 +5,10 @@ import {
   orNull,
   TASK_RULES,
   type Rules,
-} from '../tasks/option-rules.ts'
-import { DEFAULT_ATTEMPTS } from '../tasks/retry-rules.ts'
-import type { RateLimit, TaskBackoff } from '../tasks/task-options.ts'
-import type { ValueEncoding } from '../tasks/value-encoding.ts'
+} from '../base/tasks/option-rules.ts'
+import { DEFAULT_ATTEMPTS } from '../base/tasks/retry-rules.ts'
+import type { RateLimit, TaskBackoff } from '../base/tasks/task-options.ts'
+import type { ValueEncoding } from '../base/tasks/value-encoding.ts'
 
 /**
  * How the tasks of a job find their workers. Only `elected` survives the death of any process. The other two show what goes

@@ -1,8 +1,8 @@
 import { MultiError, NoAuthError, NoNodeError } from '@conclave/client'
 import { ConclaveError, isCount, isRecord, NewerFormatError } from '@conclave/core'
-import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
+import { decodeRecord, encodeRecord, RecordFormat } from '../base/znodes/record-format.ts'
 import { fromStored, hasJobOptions, toStored, type JobOptions } from './job-options.ts'
-import { CorruptSegmentError } from '../znodes/segment.ts'
+import { CorruptSegmentError } from '../base/znodes/segment.ts'
 
 /**
  * `uploading`: the submitter is still writing the inputs. `submitted`: the job is durable, and the workers run its

@@ -1,11 +1,11 @@
 import { deferred, orAborted, UsageError } from '@conclave/core'
 import { NoNodeError } from '@conclave/client'
 import { pathProblem } from '@conclave/protocol'
-import { MAX_VALUE_BYTES, SegmentBuilder } from '../znodes/segment.ts'
-import { encodeInput } from '../tasks/job-input.ts'
+import { MAX_VALUE_BYTES, SegmentBuilder } from '../base/znodes/segment.ts'
+import { encodeInput } from '../base/tasks/job-input.ts'
 import { decodeJobRecord } from './job-record.ts'
 import { JobUpload, LargeInput, type JobSpecification, type SubmissionContext } from './job-upload.ts'
-import { untilWoken } from '../znodes/until-answered.ts'
+import { untilWoken } from '../base/znodes/until-answered.ts'
 
 export interface SubmittedJob {
   readonly jobId: string

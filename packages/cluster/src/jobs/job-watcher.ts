@@ -1,6 +1,6 @@
 import { NoNodeError, type Watcher } from '@conclave/client'
 import { baseName, type Stat } from '@conclave/protocol'
-import type { ClusterSource } from '../members/cluster-nodes.ts'
+import type { ClusterSource } from '../base/members/cluster-nodes.ts'
 import { JobList } from './job-list.ts'
 import { decodeJobRecord, isAboutJob, type JobRecord } from './job-record.ts'
 

@@ -1,10 +1,10 @@
 import { ConclaveError } from '@conclave/core'
 import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import type { LinkSource } from '../secret/cluster-network.ts'
-import { type ValueSource, ValueClient } from '../values/value-client.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { LinkSource } from '../base/secret/cluster-network.ts'
+import { type ValueSource, ValueClient } from '../storage/values/value-client.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
 import { jobEvents, type EventsOptions } from './job-events.ts'
-import type { TaskEvent } from '../tasks/task-event.ts'
+import type { TaskEvent } from '../base/tasks/task-event.ts'
 import {
   decodeJobRecord,
   encodeJobRecord,
@@ -17,10 +17,15 @@ import type { SubmittedJob } from './job-submission.ts'
 import { readOutcomes, type ReadableJob } from './read-outcomes.ts'
 import { intactRecordOf, removeJob } from './remove-job.ts'
 import { followResults, JobNotFoundError } from './result-reader.ts'
-import { resultsOf, type ResultOptions, type TaskOutcome, type TaskResult } from '../tasks/job-outcomes.ts'
-import { readLending } from '../tasks/task-wait.ts'
-import { replaceOps, withTree, type Examined, type IsMeant } from '../znodes/deletion.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import {
+  resultsOf,
+  type ResultOptions,
+  type TaskOutcome,
+  type TaskResult,
+} from '../base/tasks/job-outcomes.ts'
+import { readLending } from '../base/tasks/task-wait.ts'
+import { replaceOps, withTree, type Examined, type IsMeant } from '../base/znodes/deletion.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 
 /** The job is in a state that does not allow this operation. Nothing was changed. */
 export class JobStateError extends ConclaveError {

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Stat } from '@conclave/protocol'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
 
 /**
  * Whether a page of failed attempts is gone from a submitted job. Nothing lists these pages, but the servers count the children

@@ -5,13 +5,13 @@ import {
   toOutcome,
   type ResultOptions,
   type TaskOutcome,
-} from '../tasks/job-outcomes.ts'
-import { readLending } from '../tasks/task-wait.ts'
-import type { ValueReference } from '../values/value-reference.ts'
-import type { ParsedResult } from '../znodes/segment.ts'
+} from '../base/tasks/job-outcomes.ts'
+import { readLending } from '../base/tasks/task-wait.ts'
+import type { ValueReference } from '../storage/values/value-reference.ts'
+import type { ParsedResult } from '../base/znodes/segment.ts'
 import { TaskEndCode } from './checkpoint.ts'
 import { CorruptJobError, type JobRecord } from './job-record.ts'
-import { reviewOptions } from '../tasks/ignored-options.ts'
+import { reviewOptions } from '../base/tasks/ignored-options.ts'
 
 /** The results of a job, from the servers or from a hub. */
 export interface ReadableJob {

@@ -1,6 +1,6 @@
 import type { Stat } from '@conclave/protocol'
-import type { ClusterZnodes } from '../znodes/layout.ts'
-import type { ParsedResult } from '../znodes/segment.ts'
+import type { ClusterZnodes } from '../base/znodes/layout.ts'
+import type { ParsedResult } from '../base/znodes/segment.ts'
 import type { JobRecord } from './job-record.ts'
 
 /**

@@ -6,11 +6,11 @@ import {
   type Apply,
   type Examined,
   type IsMeant,
-} from '../znodes/deletion.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterZnodes } from '../znodes/layout.ts'
-import type { Znode } from '../znodes/requests.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+} from '../base/znodes/deletion.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import type { ClusterZnodes } from '../base/znodes/layout.ts'
+import type { Znode } from '../base/znodes/requests.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 import { CorruptJobError, decodeJobRecord, encodeJobRecord, type JobRecord } from './job-record.ts'
 
 /**

@@ -1,12 +1,12 @@
 import { ConclaveError, deferred, type Deferred } from '@conclave/core'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
-import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
-import { untilAnswered, untilWoken } from '../znodes/until-answered.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
+import { untilAnswered, untilWoken } from '../base/znodes/until-answered.ts'
 import { decodeJobRecord, isOver, type JobRecord } from './job-record.ts'
 import { ReadProgress } from './read-progress.ts'
-import { MISSING } from '../znodes/damage.ts'
-import { CorruptSegmentError, parseResult, splitLines, type ParsedResult } from '../znodes/segment.ts'
+import { MISSING } from '../base/znodes/damage.ts'
+import { CorruptSegmentError, parseResult, splitLines, type ParsedResult } from '../base/znodes/segment.ts'
 
 /** The job does not exist. Its submitter removed it, or its retention has ended. */
 export class JobNotFoundError extends ConclaveError {

@@ -1,12 +1,12 @@
 import { MultiError, type TransactionOp } from '@conclave/client'
-import type { Term } from '../znodes/duty.ts'
+import type { Term } from '../base/znodes/duty.ts'
 import type { JobWrite } from './job-write.ts'
 import { encodePage } from './failed-attempts.ts'
-import { applyFenced } from '../znodes/apply-fenced.ts'
-import { replaceOps, withTree, type Examined } from '../znodes/deletion.ts'
+import { applyFenced } from '../base/znodes/apply-fenced.ts'
+import { replaceOps, withTree, type Examined } from '../base/znodes/deletion.ts'
 import { encodeCheckpoint } from './checkpoint.ts'
 import { decodeJobRecord, encodeJobRecord, isAboutJob, isActive, type JobRecord } from './job-record.ts'
-import { encodeBegun, joinLines, type Begun } from '../znodes/segment.ts'
+import { encodeBegun, joinLines, type Begun } from '../base/znodes/segment.ts'
 
 /** A job that the leader has loaded. */
 export interface WrittenJob extends Pick<Examined, 'identity'> {

@@ -11,7 +11,7 @@ import {
   type FailureCause,
   type PlannedRetry,
   type RetryPolicy,
-} from '../tasks/retry-rules.ts'
+} from '../base/tasks/retry-rules.ts'
 import type { JobWrite } from './job-write.ts'
 import { TaskState, type TaskStates } from './task-states.ts'
 

@@ -1,7 +1,7 @@
 import type { Random } from '@conclave/core'
 import type { Item, Placement } from '../dispatch/backlog.ts'
 import { FIRST_LINKS_MS } from '../dispatch/worker-table.ts'
-import type { TaskError } from '../tasks/task-error.ts'
+import type { TaskError } from '../base/tasks/task-error.ts'
 import { JobBacklog, type LoadedJob } from './job-backlog.ts'
 import { TaskState } from './task-states.ts'
 

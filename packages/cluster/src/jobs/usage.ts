@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
 import { isCount, isRecord, parseJson } from '@conclave/core'
-import type { Term } from '../znodes/duty.ts'
-import { FencedValue } from '../znodes/fenced-value.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { Term } from '../base/znodes/duty.ts'
+import { FencedValue } from '../base/znodes/fenced-value.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
 import type { JobRecord } from './job-record.ts'
 
 /** The leader publishes the usage when it has changed by this much, so small jobs rarely cause a write. */

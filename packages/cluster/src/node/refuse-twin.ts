@@ -1,8 +1,8 @@
 import { formatEndpoint, UsageError, type Endpoint, type Network, type Platform } from '@conclave/core'
 import type { ServiceRegistry } from '@conclave/discovery'
-import { WORKERS_SERVICE, type ClusterZnodes } from '../znodes/layout.ts'
-import { probe } from '../link/probe.ts'
-import { currentLeader } from '../members/observe-leader.ts'
+import { WORKERS_SERVICE, type ClusterZnodes } from '../base/znodes/layout.ts'
+import { probe } from '../base/link/probe.ts'
+import { currentLeader } from '../base/members/observe-leader.ts'
 
 export interface NewNode extends ClusterZnodes {
   readonly registry: ServiceRegistry

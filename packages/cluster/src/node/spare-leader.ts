@@ -3,7 +3,7 @@ import { messageOf, sleep } from '@conclave/core'
 import type { Stat } from '@conclave/protocol'
 import type { ResolvedConnection } from '../connect/options.ts'
 import type { LeaderOnDemand } from '../queues/client/queue-route.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 import type { StartNode } from './handlers/handler-node.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
 

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { parseJson, UsageError, type Logger, messageOf } from '@conclave/core'
 import { Partitioner, type Lease } from '@conclave/recipes'
-import type { ClusterLayout } from '../znodes/layout.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
 import type { PartitionTokens } from './partition-tokens.ts'
 
 /** The context that the owner of a partition receives. */

@@ -1,11 +1,11 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Lease } from '@conclave/recipes'
-import { Candidates } from '../members/candidates.ts'
-import { numberAt, reserveNumbers } from '../znodes/counter.ts'
-import { coalesced } from '../znodes/in-parallel.ts'
-import type { ClusterLayout } from '../znodes/layout.ts'
-import { keepsZxids } from '../znodes/term-tokens.ts'
-import { untilAnswered } from '../znodes/until-answered.ts'
+import { Candidates } from '../base/members/candidates.ts'
+import { numberAt, reserveNumbers } from '../base/znodes/counter.ts'
+import { coalesced } from '../base/znodes/in-parallel.ts'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
+import { keepsZxids } from '../base/znodes/term-tokens.ts'
+import { untilAnswered } from '../base/znodes/until-answered.ts'
 
 /** Takes the fencing tokens of a node's partitions from the cluster's counter. Partitions that arrive together share a token. */
 export class PartitionTokens {

@@ -1,5 +1,5 @@
 import { mapPacked, deferred, MachineRunner, type Clock } from '@conclave/core'
-import { batchesOf, LinkError } from '../link/link.ts'
+import { batchesOf, LinkError } from '../base/link/link.ts'
 import type {
   AwaitedTask,
   HeldBacklogs,
@@ -7,11 +7,11 @@ import type {
   LeaderMessage,
   ResultItem,
   WaitItem,
-} from '../link/messages.ts'
-import type { WorkerLink } from '../link/worker-link.ts'
-import { RETURNED, type AttemptResult } from '../tasks/outcome.ts'
-import { decodeQueuedInput } from '../tasks/queued-input.ts'
-import { holdsOthers, postponementOf } from '../tasks/retry-later.ts'
+} from '../base/link/messages.ts'
+import type { WorkerLink } from '../base/link/worker-link.ts'
+import { RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
+import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
+import { holdsOthers, postponementOf } from '../base/tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
 import { ProgressReports } from './progress-reports.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'

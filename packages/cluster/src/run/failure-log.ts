@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '@conclave/core'
-import { hasFailed } from '../tasks/outcome.ts'
-import { decodeQueuedInput } from '../tasks/queued-input.ts'
-import { summaryOf, type TaskError } from '../tasks/task-error.ts'
+import { hasFailed } from '../base/tasks/outcome.ts'
+import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
+import { summaryOf, type TaskError } from '../base/tasks/task-error.ts'
 import type { Attempt, AttemptOutcome } from './run-events.ts'
 
 /** A million tasks can fail within a minute, so the log gets at most this many failures per period. */

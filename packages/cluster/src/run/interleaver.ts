@@ -1,4 +1,4 @@
-import type { Interleaving } from '../link/messages.ts'
+import type { Interleaving } from '../base/link/messages.ts'
 import { areAlike, type Attempt } from './run-events.ts'
 
 /** Puts the attempts of several assignments into the order in which the leader has chosen them. */

@@ -1,7 +1,7 @@
 // What a worker must respect when it interrupts an attempt that has done nothing wrong.
 
-import type { Ending } from '../tasks/outcome.ts'
-import { decodeQueuedInput } from '../tasks/queued-input.ts'
+import type { Ending } from '../base/tasks/outcome.ts'
+import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
 import type { Attempt } from './run-events.ts'
 
 /** The end of an interrupted attempt that must not begin again. */

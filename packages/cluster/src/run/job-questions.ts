@@ -1,6 +1,6 @@
-import type { MapOptions } from '../tasks/mapped-job.ts'
-import { decodeValue } from '../tasks/value-encoding.ts'
-import { parseResult, splitLines, type ParsedResult } from '../znodes/segment.ts'
+import type { MapOptions } from '../base/tasks/mapped-job.ts'
+import { decodeValue } from '../base/tasks/value-encoding.ts'
+import { parseResult, splitLines, type ParsedResult } from '../base/znodes/segment.ts'
 
 /** A job that an attempt starts with `map`. */
 export interface ChildJob {

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@conclave/core'
-import { LAZY_RESULTS_MS } from '../link/messages.ts'
+import { LAZY_RESULTS_MS } from '../base/link/messages.ts'
 import type { RunningThread } from './thread-handle.ts'
 
 type Thread = Pick<RunningThread, 'memory' | 'look'>

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { leaseMsOf, type LeaseAnswer, type LeaseTerms, type Moment } from '../link/lease-messages.ts'
+import { leaseMsOf, type LeaseAnswer, type LeaseTerms, type Moment } from '../base/link/lease-messages.ts'
 import { NO_GRACE, type LeaseLeft } from './stop-terms.ts'
 
 /** This part of a lease remains for aborted attempts to stop, and for the drift of the clocks. */

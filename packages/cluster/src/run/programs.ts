@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { nodeClock, type Timer } from '@conclave/core'
-import { PROGRAM_GRACE_MS, PROGRAM_VARIABLE } from '../tasks/task-abort.ts'
+import { PROGRAM_GRACE_MS, PROGRAM_VARIABLE } from '../base/tasks/task-abort.ts'
 
 type Signal = 'SIGTERM' | 'SIGKILL'
 

@@ -1,10 +1,10 @@
-import type { ServiceHandler, ServiceSender } from '../link/worker-link.ts'
+import type { ServiceHandler, ServiceSender } from '../base/link/worker-link.ts'
 import {
   isQueuedEventsId,
   type EventsAnswer,
   type EventsQuestion,
   type TaskEvent,
-} from '../tasks/task-event.ts'
+} from '../base/tasks/task-event.ts'
 
 /** A node keeps the last events of its last jobs, so that people can read them afterwards. */
 const MAX_JOBS = 16

@@ -1,6 +1,6 @@
-import type { AttemptRecorder } from '../tasks/attempt-log.ts'
-import type { Ending } from '../tasks/outcome.ts'
-import type { AbortReason } from '../tasks/task-abort.ts'
+import type { AttemptRecorder } from '../base/tasks/attempt-log.ts'
+import type { Ending } from '../base/tasks/outcome.ts'
+import type { AbortReason } from '../base/tasks/task-abort.ts'
 
 /**
  * Each lane has its own slots, so calls never wait for the tasks that a leader has assigned. `lent` has the tasks that a leader has

@@ -9,12 +9,12 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
-import { AttemptRecorder } from '../tasks/attempt-log.ts'
-import { crashOf } from '../tasks/task-abort.ts'
-import { describeThrown, summaryOf } from '../tasks/task-error.ts'
-import { RetryLaterError } from '../tasks/retry-later.ts'
-import type { NodeValues } from '../values/node-values.ts'
-import type { RemoteValues, ValueAnswer, ValueQuestion } from '../values/thread-values.ts'
+import { AttemptRecorder } from '../base/tasks/attempt-log.ts'
+import { crashOf } from '../base/tasks/task-abort.ts'
+import { describeThrown, summaryOf } from '../base/tasks/task-error.ts'
+import { RetryLaterError } from '../base/tasks/retry-later.ts'
+import type { NodeValues } from '../storage/values/node-values.ts'
+import type { RemoteValues, ValueAnswer, ValueQuestion } from '../storage/values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
 import type { JobResponder } from './job-questions.ts'
 import { LazyResults } from './lazy-results.ts'

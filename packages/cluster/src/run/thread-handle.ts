@@ -1,6 +1,6 @@
 import type { Worker } from 'node:worker_threads'
 import { codeOf, deferred, messageOf, nodeClock, shippedFile } from '@conclave/core'
-import { describeThrown, failureOf, type TaskError } from '../tasks/task-error.ts'
+import { describeThrown, failureOf, type TaskError } from '../base/tasks/task-error.ts'
 import { startThread } from './heap-limit.ts'
 import { HostChannel } from './host-channel.ts'
 import { preloadsWithoutTsx } from './preloads.ts'

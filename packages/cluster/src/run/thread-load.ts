@@ -1,6 +1,6 @@
 import { YoungMap } from '@conclave/core'
-import type { Ending } from '../tasks/outcome.ts'
-import { ABORT_GRACE_MS, type AbortReason } from '../tasks/task-abort.ts'
+import type { Ending } from '../base/tasks/outcome.ts'
+import { ABORT_GRACE_MS, type AbortReason } from '../base/tasks/task-abort.ts'
 import {
   IDLE,
   type Attempt,

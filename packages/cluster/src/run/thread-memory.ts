@@ -1,4 +1,4 @@
-import type { AttemptEnd } from '../tasks/outcome.ts'
+import type { AttemptEnd } from '../base/tasks/outcome.ts'
 import type { Pulse, ThreadOutcome } from './run-events.ts'
 
 /** The positions of the counters. All of them wrap at 32 bits. */

@@ -1,5 +1,5 @@
-import type { BegunItem } from '../link/messages.ts'
-import type { AttemptResult } from '../tasks/outcome.ts'
+import type { BegunItem } from '../base/link/messages.ts'
+import type { AttemptResult } from '../base/tasks/outcome.ts'
 import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 
 /** The events of a worker. A backlog is known by the `ownerId` of its attempts. */

@@ -1,8 +1,8 @@
 import { assert, type Machine, YoungMap } from '@conclave/core'
-import type { BegunItem } from '../link/messages.ts'
-import { isLogWanted } from '../tasks/attempt-log.ts'
-import { isInterrupted, type AttemptResult } from '../tasks/outcome.ts'
-import { ABORT_GRACE_MS } from '../tasks/task-abort.ts'
+import type { BegunItem } from '../base/link/messages.ts'
+import { isLogWanted } from '../base/tasks/attempt-log.ts'
+import { isInterrupted, type AttemptResult } from '../base/tasks/outcome.ts'
+import { ABORT_GRACE_MS } from '../base/tasks/task-abort.ts'
 import type { Attempt, AttemptOutcome, AttemptStart } from './run-events.ts'
 import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
 

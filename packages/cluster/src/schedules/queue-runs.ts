@@ -9,9 +9,9 @@ import { DEADLINES } from '../queues/client/new-features.ts'
 import { isEnding } from '../queues/client/outcome-watch.ts'
 import { QueueConnection } from '../queues/client/queue-connection.ts'
 import { Registration } from '../queues/client/registration.ts'
-import { kindOf, placingOf } from '../tasks/queue-options.ts'
-import { formatTaskId, parseTaskId, type TaskId } from '../tasks/task-id.ts'
-import { encodeValue } from '../tasks/value-encoding.ts'
+import { kindOf, placingOf } from '../base/tasks/queue-options.ts'
+import { formatTaskId, parseTaskId, type TaskId } from '../base/tasks/task-id.ts'
+import { encodeValue } from '../base/tasks/value-encoding.ts'
 import type { StoredSchedule } from './schedule-record.ts'
 
 /** The task of a schedule's newest run. */

@@ -6,7 +6,7 @@ import {
   kindOf,
   type ExpiryOptions,
   type QueuedTaskOptions,
-} from '../tasks/queue-options.ts'
+} from '../base/tasks/queue-options.ts'
 
 const KEY_NAMES = ['orderKey', 'key', 'dedupKey', 'dedupMs', 'debounceKey', 'maxLosses'] as const
 const ONLY_FOR_JOBS = ['deadlineMs', 'distribution'] as const

@@ -1,9 +1,9 @@
 import { ConclaveError, definedOf, isCount, isRecord } from '@conclave/core'
 import type { ScheduleTimes } from '@conclave/recipes'
 import { hasJobOptions, type JobOptions, toStored, fromStored } from '../jobs/job-options.ts'
-import { decodeRecord, encodeRecord, RecordFormat } from '../znodes/record-format.ts'
+import { decodeRecord, encodeRecord, RecordFormat } from '../base/znodes/record-format.ts'
 import { hasQueueTarget, type StoredKeys } from './queue-target.ts'
-import { decodeValue, encodeValue } from '../tasks/value-encoding.ts'
+import { decodeValue, encodeValue } from '../base/tasks/value-encoding.ts'
 
 /**
  * Returns the times of a cron expression. The package `conclave` has one: `cron`. `isStored` marks an expression that was

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { FreezeWatch } from '../../src/agent/freeze-watch.ts'
 import { Stage, StartTimeout, whyNotUp, type StartFacts } from '../../src/agent/readiness.ts'
-import { isEmpty, shareOf, type FleetState, type ListedAgent } from '../../src/fleet/shares.ts'
+import { isEmpty, shareOf, type FleetState, type ListedAgent } from '../../src/operations/fleet/shares.ts'
 
 const NEW: StartFacts = {
   stage: Stage.runs,

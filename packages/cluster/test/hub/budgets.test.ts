@@ -6,7 +6,7 @@ import { inputLines } from '../../src/hub/service/input-lines.ts'
 import { RequestBudget } from '../../src/hub/service/request-budget.ts'
 import { Spool } from '../../src/hub/service/spool.ts'
 import { ValueLanes } from '../../src/hub/service/value-lanes.ts'
-import { concat } from '../../src/values/stored-values.ts'
+import { concat } from '../../src/storage/values/stored-values.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { expect, test } from 'vitest'
 import { encodeJobRecord } from '../../src/jobs/job-record.ts'
 import { followResults, JobNotFoundError } from '../../src/jobs/result-reader.ts'
-import type { ClusterLayout } from '../../src/znodes/layout.ts'
+import type { ClusterLayout } from '../../src/base/znodes/layout.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'
 import { jobRecord, storeJob } from '../support/stored-jobs.ts'
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { batched } from '../../src/node/handlers/batched.ts'
 import { Batcher } from '../../src/node/handlers/batcher.ts'
 import { HandlerTable } from '../../src/node/handlers/handler-table.ts'
-import { TaskAbortedError } from '../../src/tasks/task-abort.ts'
+import { TaskAbortedError } from '../../src/base/tasks/task-abort.ts'
 
 const storage = new AsyncLocalStorage()
 

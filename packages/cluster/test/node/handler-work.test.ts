@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { handlerNameOf } from '../../src/tasks/task-names.ts'
+import { handlerNameOf } from '../../src/base/tasks/task-names.ts'
 import { refusalOf, withApplications } from '../support/applications.ts'
 
 async function valuesOf(job) {

@@ -2,7 +2,7 @@ import { ConclaveError, deferred } from '@conclave/core'
 import { expect, test, vi } from 'vitest'
 import { RetryLaterError, UnrecoverableError } from '../../src/index.ts'
 import { startNode } from '../../src/node/node.ts'
-import { definedResources, defineResource } from '../../src/tasks/resource.ts'
+import { definedResources, defineResource } from '../../src/base/tasks/resource.ts'
 import { DAY_MS, refusalOf, withApplications } from '../support/applications.ts'
 
 const forEver = () => new Promise(() => {})

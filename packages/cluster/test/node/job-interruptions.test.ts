@@ -3,7 +3,7 @@
 import { LeaderElection } from '@conclave/recipes'
 import { expect, test } from 'vitest'
 import { decodeRows } from '../../src/jobs/failed-attempts.ts'
-import { interruptionOf } from '../../src/tasks/task-abort.ts'
+import { interruptionOf } from '../../src/base/tasks/task-abort.ts'
 import { electLeader, submit } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'

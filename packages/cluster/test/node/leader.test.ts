@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { DeposedError } from '../../src/znodes/apply-fenced.ts'
+import { DeposedError } from '../../src/base/znodes/apply-fenced.ts'
 import { SELF_AFTER_MS } from '../../src/dispatch/assignment.ts'
 import { electLeader, submit } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'

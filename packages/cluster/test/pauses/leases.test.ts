@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { deferred } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
-import { MAX_LAPSES } from '../../src/tasks/retry-rules.ts'
+import { MAX_LAPSES } from '../../src/base/tasks/retry-rules.ts'
 import { story } from '../support/pauses/hub/lease-scene.ts'
 
 const KEY = { orderKey: 'k' }

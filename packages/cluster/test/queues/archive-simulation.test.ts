@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest'
-import { resultOwnerOf } from '../../src/values/queued-owner.ts'
+import { resultOwnerOf } from '../../src/storage/values/queued-owner.ts'
 import {
   killArchivistAtStep,
   simulateArchive,

@@ -9,8 +9,8 @@ import type { Outcome } from '../../src/queues/ledger/outcome.ts'
 import { LOST } from '../../src/queues/model/lost.ts'
 import type { Search } from '../../src/queues/model/questions.ts'
 import type { Filter } from '../../src/queues/model/task-filter.ts'
-import { CHANGED, MISSING } from '../../src/znodes/damage.ts'
-import { BLOCK_IDS, formatTaskId, parseTaskId, type TaskId } from '../../src/tasks/task-id.ts'
+import { CHANGED, MISSING } from '../../src/base/znodes/damage.ts'
+import { BLOCK_IDS, formatTaskId, parseTaskId, type TaskId } from '../../src/base/tasks/task-id.ts'
 import { ArchiveRig, HOUR_MS, SMALL, type Ending } from '../support/queues/archive-rig.ts'
 
 const FIRST_ID = 400_000_000 * BLOCK_IDS

@@ -4,7 +4,7 @@ import { FRAME_PATIENCE_MS } from '../../src/queues/leader/cold/cold-tasks.ts'
 import { sendCommand } from '../../src/queues/client/commands.ts'
 import type { AddOptions } from '../../src/queues/client/queue.ts'
 import type { QueuedTask } from '../../src/queues/client/queued-task.ts'
-import { parseTaskId } from '../../src/tasks/task-id.ts'
+import { parseTaskId } from '../../src/base/tasks/task-id.ts'
 import { die, startScene, type Context } from '../support/queues/control-scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { UnrecoverableError } from '../../src/tasks/unrecoverable-error.ts'
+import { UnrecoverableError } from '../../src/base/tasks/unrecoverable-error.ts'
 import { FlowScene } from '../support/queues/flow-scene.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { WaitHook, WaitTarget } from '../../src/tasks/task-wait.ts'
+import type { WaitHook, WaitTarget } from '../../src/base/tasks/task-wait.ts'
 import { FlowScene } from '../support/queues/flow-scene.ts'
 
 test('waits for one event - get the events in their order, also if each is chained at once', async () => {

@@ -1,7 +1,7 @@
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'
-import type { AnyTaskModule } from '../../src/tasks/task.ts'
+import type { AnyTaskModule } from '../../src/base/tasks/task.ts'
 import { startScene, type Work } from '../support/queues/coded-scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_INLINE_BYTES } from '../../src/values/value-reference.ts'
+import { MAX_INLINE_BYTES } from '../../src/storage/values/value-reference.ts'
 import { startScene } from '../support/queues/scene.ts'
 
 const LARGE = 'x'.repeat(MAX_INLINE_BYTES)

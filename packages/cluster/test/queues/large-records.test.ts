@@ -6,8 +6,8 @@ import type { LogRecord } from '../../src/queues/ledger/records.ts'
 import { MAX_RECORD_BYTES } from '../../src/queues/model/limits.ts'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
 import { ensureQueues } from '../../src/queues/client/registration.ts'
-import type { Term } from '../../src/znodes/duty.ts'
-import type { TaskId } from '../../src/tasks/task-id.ts'
+import type { Term } from '../../src/base/znodes/duty.ts'
+import type { TaskId } from '../../src/base/tasks/task-id.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
 
 const ID = 7 as TaskId

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { OUTCOME_WAIT_MS } from '../../src/queues/state/commit-log.ts'
 import type { AddOptions } from '../../src/queues/client/queue.ts'
-import { parseTaskId } from '../../src/tasks/task-id.ts'
+import { parseTaskId } from '../../src/base/tasks/task-id.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
 import { addSleeper, finish, FOLD_AGE_MS } from '../support/queues/scenarios.ts'
 import type { NodeRole } from '../support/queues/simulated-node.ts'

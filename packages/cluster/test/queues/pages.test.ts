@@ -9,7 +9,7 @@ import { pagesToMerge } from '../../src/queues/ledger/compaction.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { BlockCache, PackedInputs, packInputs } from '../../src/queues/ledger/packed-inputs.ts'
 import { Page } from '../../src/queues/ledger/page.ts'
-import { ClusterLayout } from '../../src/znodes/layout.ts'
+import { ClusterLayout } from '../../src/base/znodes/layout.ts'
 
 const KIND = { queue: 'q', task: 'work', attempts: 1 }
 const MIB = 1024 * 1024

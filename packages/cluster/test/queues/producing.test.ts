@@ -5,7 +5,7 @@ import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'
 import { LeaderConnection } from '../../src/queues/client/leader-connection.ts'
 import type { QueueOptions } from '../../src/queues/client/queue.ts'
 import { TaskHandle } from '../../src/queues/client/queued-task.ts'
-import { parseTaskId } from '../../src/tasks/task-id.ts'
+import { parseTaskId } from '../../src/base/tasks/task-id.ts'
 import { startScene } from '../support/queues/scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -3,9 +3,9 @@ import type { KindBacklog } from '../../src/queues/machine/kind-backlog.ts'
 import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { MAX_KINDS } from '../../src/queues/model/limits.ts'
-import { RETURNED, type Ending } from '../../src/tasks/outcome.ts'
-import { RetryLaterError } from '../../src/tasks/retry-later.ts'
-import { describeThrown, failureOf } from '../../src/tasks/task-error.ts'
+import { RETURNED, type Ending } from '../../src/base/tasks/outcome.ts'
+import { RetryLaterError } from '../../src/base/tasks/retry-later.ts'
+import { describeThrown, failureOf } from '../../src/base/tasks/task-error.ts'
 
 const KIND = { queue: 'q', task: 'work', attempts: 3 }
 const LINK = 1

@@ -2,7 +2,7 @@ import { codeOf } from '@conclave/core'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { REWRITE_MS } from '../../src/queues/shelf/shelf-limits.ts'
-import { ignoring } from '../../src/znodes/ignoring.ts'
+import { ignoring } from '../../src/base/znodes/ignoring.ts'
 import { ALL_STATES, startRemovalScene } from '../support/queues/removal-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
 

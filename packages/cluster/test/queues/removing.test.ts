@@ -4,7 +4,7 @@ import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { REMOVALS_PER_STEP } from '../../src/queues/leader/admin/remover.ts'
 import { REWRITE_MS } from '../../src/queues/shelf/shelf-limits.ts'
-import { resultOwnerOf } from '../../src/values/queued-owner.ts'
+import { resultOwnerOf } from '../../src/storage/values/queued-owner.ts'
 import { ALL_STATES, PLACES, startRemovalScene } from '../support/queues/removal-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
 

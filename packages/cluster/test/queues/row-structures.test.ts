@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { NONE } from '../../src/queues/ledger/columns.ts'
 import { RowIndex } from '../../src/queues/ledger/row-index.ts'
 import { RowTimers } from '../../src/queues/ready/row-timers.ts'
-import { BLOCK_IDS } from '../../src/tasks/task-id.ts'
+import { BLOCK_IDS } from '../../src/base/tasks/task-id.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'
 
 test('row index - finds what a Map finds, while it grows and shrinks', () => {

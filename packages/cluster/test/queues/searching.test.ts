@@ -9,7 +9,7 @@ import type { FrameItem } from '../../src/queues/model/messages.ts'
 import type { Search } from '../../src/queues/model/questions.ts'
 import type { Filter } from '../../src/queues/model/task-filter.ts'
 import { queuesOf } from '../../src/queues/client/queues.ts'
-import { formatTaskId, type TaskId } from '../../src/tasks/task-id.ts'
+import { formatTaskId, type TaskId } from '../../src/base/tasks/task-id.ts'
 import { bareMachine, failure, KIND } from '../support/queues/bare-machine.ts'
 import { startScene } from '../support/queues/scene.ts'
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { TermStore } from '../../src/store/term-store.ts'
+import { TermStore } from '../../src/storage/store/term-store.ts'
 import { ShelfWaits } from '../../src/queues/ready/shelf-waits.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
 

@@ -18,7 +18,7 @@ import {
   type KeyEntry,
   type ShelfSummary,
 } from '../../src/queues/ledger/shelf.ts'
-import type { TaskId, Ticket } from '../../src/tasks/task-id.ts'
+import type { TaskId, Ticket } from '../../src/base/tasks/task-id.ts'
 import { between } from '../support/seeds.ts'
 
 const queue = new QueueEntry('q')

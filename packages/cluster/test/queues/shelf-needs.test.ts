@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { TaskId } from '../../src/tasks/task-id.ts'
+import type { TaskId } from '../../src/base/tasks/task-id.ts'
 import { ShelfMachine } from '../support/queues/shelf-machine.ts'
 
 /** The dispatcher asks again whenever a backlog has changed. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_INLINE_BYTES } from '../../src/values/value-reference.ts'
+import { MAX_INLINE_BYTES } from '../../src/storage/values/value-reference.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
 import { addSleeper } from '../support/queues/scenarios.ts'
 

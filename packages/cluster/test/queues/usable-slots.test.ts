@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MAX_COUNTED_KEYS } from '../../src/queues/admin/usable-slots.ts'
 import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
-import type { TaskPlacing } from '../../src/tasks/step-request.ts'
+import type { TaskPlacing } from '../../src/base/tasks/step-request.ts'
 import { bareMachine, failure, KIND } from '../support/queues/bare-machine.ts'
 import { ShelfMachine } from '../support/queues/shelf-machine.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { AddOptions } from '../../src/queues/client/queue.ts'
 import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
-import { RetryLaterError } from '../../src/tasks/retry-later.ts'
+import { RetryLaterError } from '../../src/base/tasks/retry-later.ts'
 import { DAY_MS, withApplications, type Applications } from '../support/applications.ts'
 import { startScene } from '../support/queues/scene.ts'
 

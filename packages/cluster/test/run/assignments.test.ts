@@ -1,6 +1,6 @@
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { LinkError } from '../../src/link/link.ts'
+import { LinkError } from '../../src/base/link/link.ts'
 import { Assignments } from '../../src/run/assignments.ts'
 
 function start() {

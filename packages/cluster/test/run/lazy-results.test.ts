@@ -1,7 +1,7 @@
 import { onNextTurn } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { LAZY_RESULTS_MS } from '../../src/link/messages.ts'
+import { LAZY_RESULTS_MS } from '../../src/base/link/messages.ts'
 import { LazyResults } from '../../src/run/lazy-results.ts'
 import { HostChannel } from '../../src/run/host-channel.ts'
 import { AttemptHost } from '../../src/run/thread/attempt-host.ts'

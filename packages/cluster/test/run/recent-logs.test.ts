@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { EventsAnswer, EventsQuestion, TaskEvent } from '../../src/tasks/task-event.ts'
+import type { EventsAnswer, EventsQuestion, TaskEvent } from '../../src/base/tasks/task-event.ts'
 import { RecentLogs } from '../../src/run/recent-logs.ts'
 
 const event = (index: number): TaskEvent => ({

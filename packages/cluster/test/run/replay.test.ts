@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { ReplayMachine } from '../../src/run/steps/replay-machine.ts'
 import { Replay } from '../../src/run/steps/replay.ts'
-import { EventTimeoutError } from '../../src/tasks/step-errors.ts'
-import { describeThrown, failureOf } from '../../src/tasks/task-error.ts'
+import { EventTimeoutError } from '../../src/base/tasks/step-errors.ts'
+import { describeThrown, failureOf } from '../../src/base/tasks/task-error.ts'
 
 const entry = (kind, name, order?, value: unknown = name, status = 'succeeded') => ({
   kind,

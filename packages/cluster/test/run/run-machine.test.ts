@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { NO_ATTEMPT } from '../../src/run/run-events.ts'
 import { BLOCKED_MS, RETIRE_MS } from '../../src/run/thread-load.ts'
-import { ABORT_GRACE_MS } from '../../src/tasks/task-abort.ts'
+import { ABORT_GRACE_MS } from '../../src/base/tasks/task-abort.ts'
 import { CRASH, RunDriver } from '../support/run-driver.ts'
 
 const effectsOf = (driver: RunDriver, type: string) => driver.effects.filter(effect => effect.type === type)

@@ -3,7 +3,7 @@ import { newJournal } from '../../src/queues/ledger/journal.ts'
 import { addUnread, hasRoomForUnread } from '../../src/queues/ledger/unread-events.ts'
 import { ReplayMachine } from '../../src/run/steps/replay-machine.ts'
 import { jobCall, stepCall } from '../../src/run/steps/step-calls.ts'
-import { ENTRY_BYTES, MAX_JOURNAL_BYTES } from '../../src/tasks/journal-entry.ts'
+import { ENTRY_BYTES, MAX_JOURNAL_BYTES } from '../../src/base/tasks/journal-entry.ts'
 
 test.for([{ attempts: 0 }, { backoff: 5 }, { timeoutMs: -1 }, { encoding: 'xml' }])(
   'step - refuses the option %j',

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import type { Attempt } from '../../src/run/run-events.ts'
 import type { WorkerEffect, WorkerEvent } from '../../src/run/worker-events.ts'
 import { WorkerMachine } from '../../src/run/worker-machine.ts'
-import type { AttemptEnd } from '../../src/tasks/outcome.ts'
-import { ABORT_GRACE_MS } from '../../src/tasks/task-abort.ts'
+import type { AttemptEnd } from '../../src/base/tasks/outcome.ts'
+import { ABORT_GRACE_MS } from '../../src/base/tasks/task-abort.ts'
 import { attemptsOf } from '../support/run-driver.ts'
 
 /** A linked worker with a clock, which checks itself after each step. */

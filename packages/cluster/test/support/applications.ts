@@ -6,7 +6,7 @@ import { resolveConnection, type ClusterOptions } from '../../src/connect/option
 import { HandlerWorkers } from '../../src/node/handlers/handler-workers.ts'
 import { startNode } from '../../src/node/node.ts'
 import { SHELF_LIMITS } from '../../src/queues/shelf/shelf-limits.ts'
-import { ClusterLayout } from '../../src/znodes/layout.ts'
+import { ClusterLayout } from '../../src/base/znodes/layout.ts'
 import { World } from './pauses/world.ts'
 
 export const layout = new ClusterLayout('test')

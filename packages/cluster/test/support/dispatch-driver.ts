@@ -6,7 +6,7 @@ import { DispatchMachine } from '../../src/dispatch/dispatch-machine.ts'
 import type { JobBacklog, LoadedJob } from '../../src/jobs/job-backlog.ts'
 import type { JobWrite } from '../../src/jobs/job-write.ts'
 import { backlogOf } from '../../src/jobs/static-backlog.ts'
-import type { AttemptResult } from '../../src/tasks/outcome.ts'
+import type { AttemptResult } from '../../src/base/tasks/outcome.ts'
 
 export type Event = DispatchEvent<JobWrite>
 export type Effect = DispatchEffect<JobWrite>

@@ -1,8 +1,8 @@
 import { sleep, type Clock } from '@conclave/core'
-import { ClusterStore, type ClusterStoreOptions } from '../../src/store/cluster-store.ts'
-import { HISTORY, MARKER } from '../../src/store/object-names.ts'
-import type { ObjectStore, OpenS3 } from '../../src/store/object-store.ts'
-import { settingAt } from '../../src/store/setting-changes.ts'
+import { ClusterStore, type ClusterStoreOptions } from '../../src/storage/store/cluster-store.ts'
+import { HISTORY, MARKER } from '../../src/storage/store/object-names.ts'
+import type { ObjectStore, OpenS3 } from '../../src/storage/store/object-store.ts'
+import { settingAt } from '../../src/storage/store/setting-changes.ts'
 
 export const MEMORY_URL = 's3://memory'
 

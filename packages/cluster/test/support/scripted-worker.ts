@@ -1,9 +1,9 @@
 import type { Clock, Endpoint, Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
-import type { HostProcess, SharedSession, Testimony } from '../../src/members/member-process.ts'
-import type { HeldJobs, LeaderMessage } from '../../src/link/messages.ts'
-import type { NodeReport } from '../../src/members/node-report.ts'
-import { WorkerLink } from '../../src/link/worker-link.ts'
+import type { HostProcess, SharedSession, Testimony } from '../../src/base/members/member-process.ts'
+import type { HeldJobs, LeaderMessage } from '../../src/base/link/messages.ts'
+import type { NodeReport } from '../../src/base/members/node-report.ts'
+import { WorkerLink } from '../../src/base/link/worker-link.ts'
 
 /** A worker with real links that does only what the test says. */
 export class ScriptedWorker {

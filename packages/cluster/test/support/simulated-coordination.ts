@@ -1,6 +1,6 @@
 import { ZooKeeper } from '@conclave/client'
 import { eventually, SimulatedServer, type RequestHooks, type SimulatedProcess } from '@conclave/testing'
-import { ClusterLayout } from '../../src/znodes/layout.ts'
+import { ClusterLayout } from '../../src/base/znodes/layout.ts'
 
 /** The virtual time between two checks of a condition. */
 const STEP_MS = 10

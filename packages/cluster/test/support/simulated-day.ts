@@ -1,10 +1,10 @@
 import { seededRandom } from '@conclave/testing'
 import type { BacklogSpec } from '../../src/dispatch/backlog.ts'
 import { WorkerLoad } from '../../src/dispatch/worker-load.ts'
-import { FleetMachine, type FleetEvent } from '../../src/fleet/fleet-machine.ts'
-import { neededNodes } from '../../src/fleet/needed-nodes.ts'
+import { FleetMachine, type FleetEvent } from '../../src/operations/fleet/fleet-machine.ts'
+import { neededNodes } from '../../src/operations/fleet/needed-nodes.ts'
 import type { FrameItem } from '../../src/queues/model/messages.ts'
-import type { FleetTarget } from '../../src/znodes/fleet-records.ts'
+import type { FleetTarget } from '../../src/base/znodes/fleet-records.ts'
 import { bareMachine, KIND } from './queues/bare-machine.ts'
 
 export const SLOTS = 4

@@ -2,7 +2,7 @@ import { assert } from '@conclave/core'
 import { TaskEndCode } from '../../src/jobs/checkpoint.ts'
 import type { JobOptions } from '../../src/jobs/job-options.ts'
 import type { ActiveJobState } from '../../src/jobs/job-record.ts'
-import { parseResult, withBegun, type Begun } from '../../src/znodes/segment.ts'
+import { parseResult, withBegun, type Begun } from '../../src/base/znodes/segment.ts'
 import type { LoadedJob } from '../../src/jobs/job-backlog.ts'
 import type { JobWrite } from '../../src/jobs/job-write.ts'
 

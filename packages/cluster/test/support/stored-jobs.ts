@@ -1,8 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { encodeJobRecord, type JobRecord } from '../../src/jobs/job-record.ts'
-import type { ClusterLayout } from '../../src/znodes/layout.ts'
-import { ClusterNetwork } from '../../src/secret/cluster-network.ts'
+import type { ClusterLayout } from '../../src/base/znodes/layout.ts'
+import { ClusterNetwork } from '../../src/base/secret/cluster-network.ts'
 
 /** What a job needs to read from the servers. */
 export function sourceOf(zk: ZooKeeper, layout: ClusterLayout) {

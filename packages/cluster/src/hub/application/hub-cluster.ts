@@ -1,25 +1,25 @@
 import { ClosedError, TimeoutError, uuid } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
-import type { BackupOptions } from '../../backup/back-up.ts'
-import type { BackupInfo } from '../../backup/backup-records.ts'
-import { checkBackup } from '../../backup/check-backup.ts'
-import type { RestoreInfo, RestoreOptions } from '../../backup/restore.ts'
+import type { BackupOptions } from '../../operations/backup/back-up.ts'
+import type { BackupInfo } from '../../operations/backup/backup-records.ts'
+import { checkBackup } from '../../operations/backup/check-backup.ts'
+import type { RestoreInfo, RestoreOptions } from '../../operations/backup/restore.ts'
 import type { CallRequest } from '../../calls/caller.ts'
 import { BaseCluster, submittedJobOf, type ConnectionWorkers } from '../../connect/base-cluster.ts'
 import type { Cluster, SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreControl } from '../../connect/store-control.ts'
 import { warnOfUnused } from '../../connect/unused-options.ts'
-import type { ClusterRestartOptions } from '../../fleet/restart-fleet.ts'
+import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
 import type { Job } from '../../jobs/job.ts'
-import type { LeaderInfo } from '../../members/observe-leader.ts'
-import type { ClusterObserver } from '../../observe/cluster-observer.ts'
-import type { ClusterStatus } from '../../observe/status.ts'
+import type { LeaderInfo } from '../../base/members/observe-leader.ts'
+import type { ClusterObserver } from '../../operations/observe/cluster-observer.ts'
+import type { ClusterStatus } from '../../operations/observe/status.ts'
 import type { QueueSource } from '../../queues/client/leader-connection.ts'
 import { QueueConnection } from '../../queues/client/queue-connection.ts'
 import type { ScheduleDefinition, Schedules } from '../../schedules/schedules.ts'
-import { ClusterNetwork } from '../../secret/cluster-network.ts'
-import { encodeInput } from '../../tasks/job-input.ts'
-import type { FleetTarget } from '../../znodes/fleet-records.ts'
+import { ClusterNetwork } from '../../base/secret/cluster-network.ts'
+import { encodeInput } from '../../base/tasks/job-input.ts'
+import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
 import { fileChunks } from '../protocol/file-chunks.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
@@ -30,8 +30,8 @@ import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
 import { HubSchedules } from './hub-schedules.ts'
 import { sentInputs } from './job-inputs.ts'
-import { checkNodeName, limitsOfTarget } from '../../fleet/fleet-control.ts'
-import { commandOptions } from '../../tasks/command-options.ts'
+import { checkNodeName, limitsOfTarget } from '../../operations/fleet/fleet-control.ts'
+import { commandOptions } from '../../base/tasks/command-options.ts'
 
 interface Abortable {
   readonly signal?: AbortSignal | undefined
@@ -140,7 +140,7 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
   async backup(file: string, given: BackupOptions = {}): Promise<BackupInfo> {
     const { signal, ...options } = commandOptions('backup', given)
     warnOfUnused(options, this.#hub.options)
-    const { receiveBackup } = await import('../../backup/back-up.ts')
+    const { receiveBackup } = await import('../../operations/backup/back-up.ts')
     return receiveBackup(this.#source.platform, file, signal, onItem =>
       this.#requests.ask('backup', [options], { ...ONCE, signal, onItem }),
     )

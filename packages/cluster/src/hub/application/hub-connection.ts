@@ -12,7 +12,7 @@ import {
 } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { ResolvedConnection } from '../../connect/options.ts'
-import { ownHostProcess } from '../../death/local-witness.ts'
+import { ownHostProcess } from '../../base/death/local-witness.ts'
 import { HubRequests } from './hub-requests.ts'
 import { HubValues } from './hub-values.ts'
 import { Seat } from './seat.ts'

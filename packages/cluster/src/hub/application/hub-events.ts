@@ -1,7 +1,7 @@
 import type { EventsOptions } from '../../jobs/job-events.ts'
-import type { TaskEvent } from '../../tasks/task-event.ts'
+import type { TaskEvent } from '../../base/tasks/task-event.ts'
 import type { HubRequestOptions, HubRequests } from './hub-requests.ts'
-import { reviewOptions } from '../../tasks/ignored-options.ts'
+import { reviewOptions } from '../../base/tasks/ignored-options.ts'
 
 /** Yields the events of a job or a task. After an outage, the hub begins again, so this skips what each worker has said. */
 export async function* hubEvents(

@@ -4,9 +4,14 @@ import type { JobRecord } from '../../jobs/job-record.ts'
 import type { SubmittedJob } from '../../jobs/job-submission.ts'
 import type { Job } from '../../jobs/job.ts'
 import { readOutcomes, type ReadableJob } from '../../jobs/read-outcomes.ts'
-import { resultsOf, type ResultOptions, type TaskOutcome, type TaskResult } from '../../tasks/job-outcomes.ts'
-import type { TaskEvent } from '../../tasks/task-event.ts'
-import { readLending } from '../../tasks/task-wait.ts'
+import {
+  resultsOf,
+  type ResultOptions,
+  type TaskOutcome,
+  type TaskResult,
+} from '../../base/tasks/job-outcomes.ts'
+import type { TaskEvent } from '../../base/tasks/task-event.ts'
+import { readLending } from '../../base/tasks/task-wait.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { hubEvents } from './hub-events.ts'

@@ -3,8 +3,8 @@ import {
   ClusterObserver,
   type ClusterObserverEvents,
   type ClusterObserverOptions,
-} from '../../observe/cluster-observer.ts'
-import type { ClusterStatus } from '../../observe/status.ts'
+} from '../../operations/observe/cluster-observer.ts'
+import type { ClusterStatus } from '../../operations/observe/status.ts'
 import type { HubRequests } from './hub-requests.ts'
 
 type NamedEvent = {

@@ -1,6 +1,6 @@
 import { abortAfter } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
-import { credentialsOf } from '../../members/member-process.ts'
+import { credentialsOf } from '../../base/members/member-process.ts'
 import type {
   LeaderFinder,
   LeaderListener,
@@ -8,8 +8,8 @@ import type {
   QueueHub,
   QueueRoute,
 } from '../../queues/client/queue-route.ts'
-import type { TaskEvent } from '../../tasks/task-event.ts'
-import type { ValueReference } from '../../values/value-reference.ts'
+import type { TaskEvent } from '../../base/tasks/task-event.ts'
+import type { ValueReference } from '../../storage/values/value-reference.ts'
 import { queueRefusal } from '../protocol/scopes.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { hubEvents } from './hub-events.ts'

@@ -8,8 +8,8 @@ import {
   type ScheduleInfo,
   type ScheduleRun,
 } from '../../schedules/schedules.ts'
-import { encodeInput } from '../../tasks/job-input.ts'
-import { decodeValue } from '../../tasks/value-encoding.ts'
+import { encodeInput } from '../../base/tasks/job-input.ts'
+import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { RESUMED, type HubRequests } from './hub-requests.ts'
 

@@ -1,5 +1,5 @@
 import { orAborted } from '@conclave/core'
-import { chunksOf } from '../../values/value-files.ts'
+import { chunksOf } from '../../storage/values/value-files.ts'
 import type { HubRequestOptions } from './hub-requests.ts'
 
 /** A submission can begin again after an outage, until it has read this much from a stream. */

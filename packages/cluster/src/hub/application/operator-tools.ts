@@ -2,9 +2,12 @@
 // format, which applications need not load.
 
 import { hubOf, type ZooKeeper } from '@conclave/client'
-import type { DamageOptions } from '../../repair/store-check.ts'
-import { findSingleCopies as findOwnSingleCopies, type SingleCopies } from '../../values/single-copies.ts'
-import type { Damage } from '../../znodes/damage.ts'
+import type { DamageOptions } from '../../operations/repair/store-check.ts'
+import {
+  findSingleCopies as findOwnSingleCopies,
+  type SingleCopies,
+} from '../../storage/values/single-copies.ts'
+import type { Damage } from '../../base/znodes/damage.ts'
 import { HubRequests, ONCE } from './hub-requests.ts'
 
 /** Returns the damaged records and objects of a cluster. @internal */
@@ -15,7 +18,7 @@ export async function findDamage(
   options?: DamageOptions,
 ): Promise<Damage[]> {
   if (hubOf(zk) === undefined)
-    return (await import('../../repair/find-damage.ts')).findDamage(zk, cluster, signal, options)
+    return (await import('../../operations/repair/find-damage.ts')).findDamage(zk, cluster, signal, options)
   return new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
     signal,
     onItem: options?.onUnchecked,
@@ -30,7 +33,12 @@ export async function repairCluster(
   options?: DamageOptions,
 ): Promise<Damage[]> {
   if (hubOf(zk) === undefined)
-    return (await import('../../repair/repair-cluster.ts')).repairCluster(zk, cluster, signal, options)
+    return (await import('../../operations/repair/repair-cluster.ts')).repairCluster(
+      zk,
+      cluster,
+      signal,
+      options,
+    )
   return new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
     ...ONCE,
     signal,

@@ -9,8 +9,8 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
-import { Link } from '../../link/link.ts'
-import type { SharedSession } from '../../members/member-process.ts'
+import { Link } from '../../base/link/link.ts'
+import type { SharedSession } from '../../base/members/member-process.ts'
 import type { SeatAnswer, Seated, SeatRequest } from '../protocol/seat-messages.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }

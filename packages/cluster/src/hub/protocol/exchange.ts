@@ -1,6 +1,6 @@
 import { deferred, orAborted, UsageError, type Connection, type Deferred } from '@conclave/core'
 import { FrameDecoder } from '@conclave/protocol'
-import { decodeValue, encodeValue } from '../../tasks/value-encoding.ts'
+import { decodeValue, encodeValue } from '../../base/tasks/value-encoding.ts'
 
 /** Above the largest input or result of a call. Larger values travel as many parts of bytes. */
 const MAX_PART_BYTES = 64 * 1024 * 1024

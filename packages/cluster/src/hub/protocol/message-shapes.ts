@@ -1,8 +1,8 @@
 // The leader trusts its links. It writes their messages into its log as they are, and ends its term if one of them makes it throw.
 // So a hub checks the form of each message of an application. The leader itself answers or ignores messages of an unknown type.
 
-import type { WorkerMessage } from '../../link/messages.ts'
-import { isWorkerPayload } from '../../members/worker-payload.ts'
+import type { WorkerMessage } from '../../base/link/messages.ts'
+import { isWorkerPayload } from '../../base/members/worker-payload.ts'
 import { SETTING_RULES } from '../../queues/client/connected-queue.ts'
 import {
   isCommand,
@@ -12,11 +12,11 @@ import {
   type Request,
 } from '../../queues/model/messages.ts'
 import { encodeFilter } from '../../queues/model/task-filter.ts'
-import { OWN_ID, parseAddress } from '../../tasks/own-id.ts'
-import { checkQueueName, QUEUED_TASK_RULES } from '../../tasks/queue-options.ts'
-import { MAX_TIME_MS } from '../../tasks/start-time.ts'
-import { decodeValue } from '../../tasks/value-encoding.ts'
-import { decodeReference, isReference } from '../../values/value-reference.ts'
+import { OWN_ID, parseAddress } from '../../base/tasks/own-id.ts'
+import { checkQueueName, QUEUED_TASK_RULES } from '../../base/tasks/queue-options.ts'
+import { MAX_TIME_MS } from '../../base/tasks/start-time.ts'
+import { decodeValue } from '../../base/tasks/value-encoding.ts'
+import { decodeReference, isReference } from '../../storage/values/value-reference.ts'
 import {
   among,
   amount,

@@ -1,7 +1,7 @@
 import { HUB_SCOPES, type HubGrant, type HubScope } from '@conclave/client'
 import { ConclaveError } from '@conclave/core'
 import { READING_REQUESTS } from '../../queues/model/messages.ts'
-import type { TaskKind } from '../../tasks/step-request.ts'
+import type { TaskKind } from '../../base/tasks/step-request.ts'
 import type { ProcedureName } from './procedures.ts'
 
 /** `add` also admits `work` and `operate`. Any other scope admits itself and the later scopes. */

@@ -1,7 +1,7 @@
 // A seat is a session that the hub keeps on the servers for one connection of an application. It owns the znodes of that
 // connection's producer and workers, and outlasts tunnels and restarts of the hub.
 
-import type { SharedSession } from '../../members/member-process.ts'
+import type { SharedSession } from '../../base/members/member-process.ts'
 
 export type SeatRequest =
   /** The first message. Without a living `session`, the hub opens a new one. */

@@ -1,7 +1,7 @@
 // The parts from which `message-shapes.ts` describes messages. A shape ignores unknown fields, which later releases may add.
 
 import { isCount, isRecord } from '@conclave/core'
-import type { Rule } from '../../tasks/option-rules.ts'
+import type { Rule } from '../../base/tasks/option-rules.ts'
 
 export type Shape = (value: unknown) => boolean
 

@@ -1,6 +1,6 @@
-import { JobInputError } from '../../tasks/job-input.ts'
+import { JobInputError } from '../../base/tasks/job-input.ts'
 import { LargeInput } from '../../jobs/job-upload.ts'
-import { MAX_VALUE_BYTES } from '../../znodes/segment.ts'
+import { MAX_VALUE_BYTES } from '../../base/znodes/segment.ts'
 import { isDiskFull, type Spool } from './spool.ts'
 import type { ValueLanes } from './value-lanes.ts'
 

@@ -1,6 +1,6 @@
 import type { HubGrant } from '@conclave/client'
-import { LinkError } from '../../link/link.ts'
-import type { Greeting, WorkerMessage } from '../../link/messages.ts'
+import { LinkError } from '../../base/link/link.ts'
+import type { Greeting, WorkerMessage } from '../../base/link/messages.ts'
 import { limitOf } from '../../queues/client/list-tasks.ts'
 import {
   guard,

@@ -1,10 +1,10 @@
 import { formatEndpoint, messageOf, sleep, type Endpoint } from '@conclave/core'
-import { probe, type ProbeAnswer, type ProbeContext } from '../../link/probe.ts'
-import { Candidates } from '../../members/candidates.ts'
+import { probe, type ProbeAnswer, type ProbeContext } from '../../base/link/probe.ts'
+import { Candidates } from '../../base/members/candidates.ts'
 import type { LeaderAddress } from '../../queues/model/leader-address.ts'
-import type { ClusterStore } from '../../store/cluster-store.ts'
-import { probeStore } from '../../store/store-probe.ts'
-import { HUB_NODE_ID, type ClusterZnodes } from '../../znodes/layout.ts'
+import type { ClusterStore } from '../../storage/store/cluster-store.ts'
+import { probeStore } from '../../storage/store/store-probe.ts'
+import { HUB_NODE_ID, type ClusterZnodes } from '../../base/znodes/layout.ts'
 
 const TICK_MS = 1_000
 /** The ticks between two looks at the store and at the candidates. */

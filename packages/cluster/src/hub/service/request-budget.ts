@@ -1,5 +1,5 @@
-import { Limiter } from '../../store/limiter.ts'
-import { OverloadedError } from '../../tasks/overloaded-error.ts'
+import { Limiter } from '../../storage/store/limiter.ts'
+import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 
 /** The limit of a tunnel's streams bounds requests of this size. */
 const SMALL_BYTES = 4 * 1024

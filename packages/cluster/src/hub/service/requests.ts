@@ -1,6 +1,6 @@
 import type { HubGrant, TunnelStream } from '@conclave/client'
 import { actingDuring, ConclaveError, sleep, type Clock } from '@conclave/core'
-import type { ClusterLayout } from '../../znodes/layout.ts'
+import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { Exchange } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
 import { PROCEDURE_NEEDS, scopeRefusal } from '../protocol/scopes.ts'

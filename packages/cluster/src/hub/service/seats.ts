@@ -2,10 +2,10 @@ import { SessionExpiredError, ZooKeeper, type HubGrant, type TunnelStream } from
 import { codeOf, ConclaveError, messageOf } from '@conclave/core'
 import type { Registration } from '@conclave/discovery'
 import type { ResolvedConnection } from '../../connect/options.ts'
-import { Link, LinkError } from '../../link/link.ts'
-import { credentialsOf, shareSession, type SharedSession } from '../../members/member-process.ts'
+import { Link, LinkError } from '../../base/link/link.ts'
+import { credentialsOf, shareSession, type SharedSession } from '../../base/members/member-process.ts'
 import { NEWEST_QUEUE_FORMAT } from '../../queues/model/stored-lines.ts'
-import type { ClusterLayout } from '../../znodes/layout.ts'
+import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import type { SeatAnswer, SeatRequest } from '../protocol/seat-messages.ts'
 
 /** Then the application gets the reason, and tries again. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { codeOf, type Disk } from '@conclave/core'
-import { ignoring } from '../../znodes/ignoring.ts'
+import { ignoring } from '../../base/znodes/ignoring.ts'
 import { fileChunks } from '../protocol/file-chunks.ts'
 
 const STORE_CHUNK_BYTES = 1024 * 1024

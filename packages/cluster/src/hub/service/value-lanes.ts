@@ -1,5 +1,5 @@
-import { Limiter } from '../../store/limiter.ts'
-import { PART_BYTES } from '../../store/object-parts.ts'
+import { Limiter } from '../../storage/store/limiter.ts'
+import { PART_BYTES } from '../../storage/store/object-parts.ts'
 
 /** The largest value of each lane, and its transfers in flight. A bucket takes only whole values, so each may be in the memory. */
 const LANES = [

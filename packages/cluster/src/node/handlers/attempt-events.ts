@@ -4,12 +4,12 @@ import { INTERRUPTED } from '../../run/interruptions.ts'
 import type { ThreadOutcome } from '../../run/run-events.ts'
 import type { AttemptObserver } from '../../run/thread/attempt-host.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
-import type { AttemptEvent, QueueWorkerEvents } from '../../tasks/queue-worker.ts'
-import { postponementOf } from '../../tasks/retry-later.ts'
-import { reviveError } from '../../tasks/step-errors.ts'
-import { TaskTimeoutError, type AbortReason } from '../../tasks/task-abort.ts'
-import { describeThrown, type TaskError } from '../../tasks/task-error.ts'
-import type { HandlerContext } from '../../tasks/task.ts'
+import type { AttemptEvent, QueueWorkerEvents } from '../../base/tasks/queue-worker.ts'
+import { postponementOf } from '../../base/tasks/retry-later.ts'
+import { reviveError } from '../../base/tasks/step-errors.ts'
+import { TaskTimeoutError, type AbortReason } from '../../base/tasks/task-abort.ts'
+import { describeThrown, type TaskError } from '../../base/tasks/task-error.ts'
+import type { HandlerContext } from '../../base/tasks/task.ts'
 
 /** Turns what happens to attempts into the events of their worker. */
 export class AttemptEvents implements AttemptObserver {

@@ -1,6 +1,6 @@
 import { realClock, UsageError } from '@conclave/core'
-import { AMOUNT, checkByRules, DELAY, type Rules } from '../../tasks/option-rules.ts'
-import type { TaskContext } from '../../tasks/task.ts'
+import { AMOUNT, checkByRules, DELAY, type Rules } from '../../base/tasks/option-rules.ts'
+import type { TaskContext } from '../../base/tasks/task.ts'
 import { Batcher, type Batch, type BatchTerms } from './batcher.ts'
 
 /** The options of `batched`. */

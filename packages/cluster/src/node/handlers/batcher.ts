@@ -1,9 +1,9 @@
 import { AsyncResource } from 'node:async_hooks'
 import { deferred, type Clock, type Deferred, type Timer } from '@conclave/core'
 import { attemptScope, currentAttempt } from '../../run/thread/current-attempt.ts'
-import type { StepFunctions } from '../../tasks/step-functions.ts'
-import type { TaskContext } from '../../tasks/task.ts'
-import { UnrecoverableError } from '../../tasks/unrecoverable-error.ts'
+import type { StepFunctions } from '../../base/tasks/step-functions.ts'
+import type { TaskContext } from '../../base/tasks/task.ts'
+import { UnrecoverableError } from '../../base/tasks/unrecoverable-error.ts'
 
 /** What the function of `batched` gets beside the inputs. */
 export interface Batch {

@@ -1,7 +1,7 @@
 import { isHubUrl } from '@conclave/client'
 import { deferred } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
-import { poolIdOf } from '../../link/messages.ts'
+import { poolIdOf } from '../../base/link/messages.ts'
 import type { Port } from '../../run/borrowed-thread.ts'
 import type { StartGate } from '../../run/thread/attempt-host.ts'
 import { resolveJoin, type ResolvedJoin } from '../worker/options.ts'

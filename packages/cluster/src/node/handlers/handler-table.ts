@@ -8,8 +8,8 @@ import {
   plainNameOf,
   type HandlerNames,
   type WantedTask,
-} from '../../tasks/task-names.ts'
-import { functionNameOf } from '../../tasks/task.ts'
+} from '../../base/tasks/task-names.ts'
+import { functionNameOf } from '../../base/tasks/task.ts'
 import { batchTermsOf } from './batched.ts'
 import { Batcher, type BatchTerms } from './batcher.ts'
 

@@ -7,7 +7,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { ConnectOptions } from '@conclave/client'
 import type { Endpoint, LogFields, LogLevel, TlsOptions } from '@conclave/core'
 import type { StartGate } from '../../run/thread/attempt-host.ts'
-import type { WorkOptions } from '../../tasks/queue-worker.ts'
+import type { WorkOptions } from '../../base/tasks/queue-worker.ts'
 import type { PoolSpec } from '../worker/pool.ts'
 import type { SentError } from './port-calls.ts'
 

@@ -3,7 +3,7 @@
 import { withoutSecret } from '@conclave/client'
 import { nodePlatform, warnOnce } from '@conclave/core'
 import type { ResolvedConnection } from '../../connect/options.ts'
-import { ANY_TASK } from '../../tasks/task-names.ts'
+import { ANY_TASK } from '../../base/tasks/task-names.ts'
 
 /** Plain data, because other copies of this module read it. */
 interface OpenWork {

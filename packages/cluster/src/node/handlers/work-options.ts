@@ -1,10 +1,10 @@
 import { unknownOptionError, UsageError } from '@conclave/core'
-import { CODE_VERSION } from '../../link/messages.ts'
-import type { TaskMiddleware } from '../../tasks/middleware.ts'
-import type { CloseWorkerOptions, WorkOptions } from '../../tasks/queue-worker.ts'
-import { isLabels } from '../../tasks/task-options.ts'
+import { CODE_VERSION } from '../../base/link/messages.ts'
+import type { TaskMiddleware } from '../../base/tasks/middleware.ts'
+import type { CloseWorkerOptions, WorkOptions } from '../../base/tasks/queue-worker.ts'
+import { isLabels } from '../../base/tasks/task-options.ts'
 import { NODE_SETTINGS, type NodeSettings } from './node-calls.ts'
-import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
+import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
 
 const OPTIONS: readonly string[] = [
   'concurrency',

@@ -1,7 +1,7 @@
-import type { Candidates } from '../../members/candidates.ts'
-import type { Failures, Probe } from '../../store/store-probe.ts'
-import type { StorePlace } from '../../store/store-setting.ts'
-import type { ValueClient } from '../../values/value-client.ts'
+import type { Candidates } from '../../base/members/candidates.ts'
+import type { Failures, Probe } from '../../storage/store/store-probe.ts'
+import type { StorePlace } from '../../storage/store/store-setting.ts'
+import type { ValueClient } from '../../storage/values/value-client.ts'
 
 /** Lets the candidates behind the leader probe the store. A drained node would give the lead back at once. */
 export async function askCandidates(

@@ -1,14 +1,14 @@
 import { Backoff, messageOf, sleep, type Network } from '@conclave/core'
 import { LeaderElection, type Lease } from '@conclave/recipes'
-import type { DeathWatch } from '../../death/death-watch.ts'
-import { untilUnlinked } from '../../link/probe.ts'
-import type { Candidates, CandidatePlace } from '../../members/candidates.ts'
-import type { MemberProcess } from '../../members/member-process.ts'
-import type { CandidateData } from '../../members/observe-leader.ts'
-import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../../members/unencrypted-nodes.ts'
-import { CONCLAVE_VERSION } from '../../members/version.ts'
-import type { ClusterNetworkOptions } from '../../secret/cluster-network.ts'
-import { standIn, type OfficeWork } from '../../znodes/office.ts'
+import type { DeathWatch } from '../../base/death/death-watch.ts'
+import { untilUnlinked } from '../../base/link/probe.ts'
+import type { Candidates, CandidatePlace } from '../../base/members/candidates.ts'
+import type { MemberProcess } from '../../base/members/member-process.ts'
+import type { CandidateData } from '../../base/members/observe-leader.ts'
+import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
+import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import type { ClusterNetworkOptions } from '../../base/secret/cluster-network.ts'
+import { standIn, type OfficeWork } from '../../base/znodes/office.ts'
 
 const RELINK_BACKOFF = { baseMs: 20, maxMs: 2_000 }
 

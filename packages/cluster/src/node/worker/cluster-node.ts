@@ -1,8 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Endpoint } from '@conclave/core'
 import type { Cluster } from '../../connect/cluster.ts'
-import type { NodeRole } from '../../members/node-report.ts'
-import type { AnyTaskModule } from '../../tasks/task.ts'
+import type { NodeRole } from '../../base/members/node-report.ts'
+import type { AnyTaskModule } from '../../base/tasks/task.ts'
 
 /** A change of a node's role. */
 export interface RoleChange {

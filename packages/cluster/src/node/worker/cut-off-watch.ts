@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@conclave/core'
-import { CUT_OFF_TIMEOUTS } from '../../members/presence.ts'
+import { CUT_OFF_TIMEOUTS } from '../../base/members/presence.ts'
 import type { NodeSession } from '../../run/session-permits.ts'
 
 const LOOKS_PER_TIMEOUT = 4

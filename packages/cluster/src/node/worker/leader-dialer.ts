@@ -1,9 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
 import { formatEndpoint, messageOf, type Endpoint, type Logger, type Platform } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
-import { observeLeader, type LeaderInfo } from '../../members/observe-leader.ts'
+import { observeLeader, type LeaderInfo } from '../../base/members/observe-leader.ts'
 import { decodeLeaderAddress } from '../../queues/model/leader-address.ts'
-import type { ClusterLayout } from '../../znodes/layout.ts'
+import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { keepOffering, watchLink } from './offering.ts'
 import type { Worker } from './worker.ts'
 

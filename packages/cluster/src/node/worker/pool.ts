@@ -5,15 +5,15 @@ import {
   type LeaderMessage,
   type PoolIntroduction,
   type WorkerMessage,
-} from '../../link/messages.ts'
-import type { ServedQueue } from '../../members/node-report.ts'
+} from '../../base/link/messages.ts'
+import type { ServedQueue } from '../../base/members/node-report.ts'
 import { CALLS_QUEUE } from '../../queues/model/calls-queue.ts'
 import { Assignments, type LinkToLeader } from '../../run/assignments.ts'
 import type { HostPort } from '../../run/borrowed-thread.ts'
 import type { AttemptOutcome, Lane } from '../../run/run-events.ts'
 import type { LoadedCode } from '../../run/task-code.ts'
 import type { TaskRunner, TaskRunnerHandler, TaskRunnerOptions } from '../../run/task-runner.ts'
-import { handlerNameOf } from '../../tasks/task-names.ts'
+import { handlerNameOf } from '../../base/tasks/task-names.ts'
 
 /** How long a pool that closes waits for a leader to record its last results. */
 const RECORD_MS = 10_000

@@ -1,5 +1,5 @@
-import type { LeaderMessage, PoolIntroduction } from '../../link/messages.ts'
-import type { NodeReport, ServedQueue } from '../../members/node-report.ts'
+import type { LeaderMessage, PoolIntroduction } from '../../base/link/messages.ts'
+import type { NodeReport, ServedQueue } from '../../base/members/node-report.ts'
 import type { LinkToLeader } from '../../run/assignments.ts'
 import { Pool, type PoolHome, type PoolSpec } from './pool.ts'
 

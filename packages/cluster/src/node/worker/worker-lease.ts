@@ -1,6 +1,6 @@
 import type { Clock, Connection, Timer } from '@conclave/core'
-import { LeaseLink } from '../../link/lease-link.ts'
-import type { LeaseOffer, Moment } from '../../link/lease-messages.ts'
+import { LeaseLink } from '../../base/link/lease-link.ts'
+import type { LeaseOffer, Moment } from '../../base/link/lease-messages.ts'
 import { LeaseState } from '../../run/lease-state.ts'
 import type { LeaseLeft } from '../../run/stop-terms.ts'
 

@@ -1,7 +1,7 @@
 // An action on many tasks has two passes: the caller selects the targets, and then sends them back in slices.
 // The leader keeps nothing between two requests. So each request is short, and the next leader can go on.
 
-import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type {

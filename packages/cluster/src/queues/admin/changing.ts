@@ -1,8 +1,8 @@
 // Changes single tasks that do not run.
 
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
-import { formatTaskId } from '../../tasks/task-id.ts'
-import { decodeReference, isReference } from '../../values/value-reference.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
+import { formatTaskId } from '../../base/tasks/task-id.ts'
+import { decodeReference, isReference } from '../../storage/values/value-reference.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import { findEntry } from '../ledger/journal.ts'

@@ -1,5 +1,5 @@
-import type { TaskId } from '../../tasks/task-id.ts'
-import { decodeReference, isReference } from '../../values/value-reference.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
+import { decodeReference, isReference } from '../../storage/values/value-reference.ts'
 import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue.ts'
 import { FIRST_ROW, NONE } from '../ledger/columns.ts'
 import type { Outcome } from '../ledger/outcome.ts'

@@ -1,5 +1,5 @@
 import { UsageError, type AuditEntry } from '@conclave/core'
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import { audit } from '../rules/tasks/actions.ts'
 import { expireTask, removeTask } from '../rules/tasks/dead-letters.ts'

@@ -1,5 +1,5 @@
 import { deferred } from '@conclave/core'
-import { isLarge } from '../../values/value-reference.ts'
+import { isLarge } from '../../storage/values/value-reference.ts'
 import type { LargeInputs } from './large-inputs.ts'
 import type { Entry } from './outbox.ts'
 

@@ -1,19 +1,19 @@
 import { currentActor, orAborted, sleep, unknownOptionError, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
-import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../tasks/option-rules.ts'
-import { addressOf, OWN_ID, parseAddress } from '../../tasks/own-id.ts'
-import { diagnoseAdd } from '../../tasks/queue-diagnostics.ts'
+import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../base/tasks/option-rules.ts'
+import { addressOf, OWN_ID, parseAddress } from '../../base/tasks/own-id.ts'
+import { diagnoseAdd } from '../../base/tasks/queue-diagnostics.ts'
 import {
   checkQueueName,
   checkTaskOptions,
   FAILURE_TASK,
   QUEUED_TASK_RULES,
-} from '../../tasks/queue-options.ts'
-import type { TaskId } from '../../tasks/task-id.ts'
-import type { QueueWorker, StartWorker, WorkOptions } from '../../tasks/queue-worker.ts'
-import { waitLending } from '../../tasks/task-wait.ts'
-import type { TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
-import type { ValueEncoding } from '../../tasks/value-encoding.ts'
+} from '../../base/tasks/queue-options.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
+import type { QueueWorker, StartWorker, WorkOptions } from '../../base/tasks/queue-worker.ts'
+import { waitLending } from '../../base/tasks/task-wait.ts'
+import type { TaskInput, TaskName, TaskOutput } from '../../base/tasks/task.ts'
+import type { ValueEncoding } from '../../base/tasks/value-encoding.ts'
 import type {
   FailureGroup,
   KeyBacklog,
@@ -50,7 +50,7 @@ import type {
 } from './queue.ts'
 import { TaskHandle, type QueuedTask } from './queued-task.ts'
 import { TaskPreparer, withTrace, type PreparedTask } from './task-preparer.ts'
-import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
+import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
 
 /** The longest time between two questions of `drained`. */
 const MAX_POLL_MS = 50

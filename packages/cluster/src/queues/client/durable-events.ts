@@ -1,4 +1,4 @@
-import type { TaskEvent } from '../../tasks/task-event.ts'
+import type { TaskEvent } from '../../base/tasks/task-event.ts'
 import type { Note } from '../model/notes.ts'
 
 /** A durable line may be cut, so only its start identifies it. */

@@ -1,5 +1,5 @@
-import type { TaskKind } from '../../tasks/step-request.ts'
-import { decodeReference } from '../../values/value-reference.ts'
+import type { TaskKind } from '../../base/tasks/step-request.ts'
+import { decodeReference } from '../../storage/values/value-reference.ts'
 import { digestOf, type Tally, type Unread, type Usage } from '../model/inbox-usage.ts'
 import {
   CAPACITY,

@@ -1,7 +1,7 @@
 // The leader lists tasks and outcomes apart. This file joins their pages, and reads and writes `next`.
 
 import { UsageError } from '@conclave/core'
-import { formatTaskId, parseTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { formatTaskId, parseTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
 import { isAboutOutcomes } from '../model/task-filter.ts'

@@ -1,7 +1,7 @@
 import { isCount, UsageError, warnOnce } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
-import { AMOUNT } from '../../tasks/option-rules.ts'
-import { within } from '../../znodes/within.ts'
+import { AMOUNT } from '../../base/tasks/option-rules.ts'
+import { within } from '../../base/znodes/within.ts'
 import type { FailureGroup } from '../model/insights.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
@@ -18,7 +18,7 @@ import { continued, joinPages } from './list-pages.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, PageOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
-import { reviewOptions, warnOfIgnored } from '../../tasks/ignored-options.ts'
+import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
 
 // These functions throw `UsageError` and `NoQueueLeaderError`.
 

@@ -1,4 +1,4 @@
-import { hasDeadline, type TaskKind, type TaskPlacing } from '../../tasks/step-request.ts'
+import { hasDeadline, type TaskKind, type TaskPlacing } from '../../base/tasks/step-request.ts'
 import type { Command } from '../model/messages.ts'
 
 /** An add or a command. */

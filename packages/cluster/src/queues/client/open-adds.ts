@@ -1,4 +1,4 @@
-import { OverloadedError } from '../../tasks/overloaded-error.ts'
+import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 import type { Entry } from './outbox.ts'
 
 /** An open `add` needs about 1 KB besides its input. */

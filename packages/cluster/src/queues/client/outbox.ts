@@ -1,7 +1,7 @@
 import { TimeoutError, UsageError, type Clock } from '@conclave/core'
 import { Fifo } from '../../dispatch/fifo.ts'
-import type { TaskKind } from '../../tasks/step-request.ts'
-import { taskIdAt, type TaskId } from '../../tasks/task-id.ts'
+import type { TaskKind } from '../../base/tasks/step-request.ts'
+import { taskIdAt, type TaskId } from '../../base/tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
 import { BATCH_BYTES, isLastingRefusal, MALFORMED_ADD, jsonBytes, TOO_MANY_QUEUES } from '../model/limits.ts'
 import {

@@ -1,7 +1,7 @@
 import { deferred, onNextTurn, type Deferred, YoungMap } from '@conclave/core'
-import { batchesOf } from '../../link/link.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
-import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { batchesOf } from '../../base/link/link.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { TaskCancelledError, TaskFailedError, TaskNotFoundError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
 

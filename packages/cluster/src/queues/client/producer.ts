@@ -8,9 +8,9 @@ import {
   type Deferred,
   type Timer,
 } from '@conclave/core'
-import { Candidates } from '../../members/candidates.ts'
-import type { NodeRelease } from '../../members/releases.ts'
-import { untilAnswered } from '../../znodes/until-answered.ts'
+import { Candidates } from '../../base/members/candidates.ts'
+import type { NodeRelease } from '../../base/members/releases.ts'
+import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
 import { FORMAT_3_RELEASE, queueFormatOf, whileRuns } from '../model/old-nodes.ts'

@@ -15,9 +15,9 @@ import {
   type Deferred,
 } from '@conclave/core'
 import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
-import { untilAnswered } from '../../znodes/until-answered.ts'
-import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
-import { within } from '../../znodes/within.ts'
+import { untilAnswered } from '../../base/znodes/until-answered.ts'
+import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
+import { within } from '../../base/znodes/within.ts'
 import { ChangeFeed } from '../model/change-feed.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
 import {
@@ -45,7 +45,7 @@ import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
 import { Producer } from './producer.ts'
 import type { LeaderOnDemand, QueueRoute } from './queue-route.ts'
 import { StallWatch } from './stall-watch.ts'
-import { warnOfIgnored } from '../../tasks/ignored-options.ts'
+import { warnOfIgnored } from '../../base/tasks/ignored-options.ts'
 
 /** How long an add waits for room or for the servers. */
 export const DEFAULT_WAIT_MS = 30_000

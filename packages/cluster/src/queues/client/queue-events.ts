@@ -1,13 +1,13 @@
 import { AsyncQueue, ClosedError } from '@conclave/core'
-import { checkByRules, FLAG } from '../../tasks/option-rules.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
-import { formatTaskId } from '../../tasks/task-id.ts'
+import { checkByRules, FLAG } from '../../base/tasks/option-rules.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import { formatTaskId } from '../../base/tasks/task-id.ts'
 import type { QueueEvent, QueueEventsOptions, TaskProgress } from '../model/insights.ts'
 import type { QueueFailure } from '../model/views.ts'
 import type { Change, FeedTopic } from '../model/questions.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import { resultOf } from './task-info.ts'
-import { reviewOptions } from '../../tasks/ignored-options.ts'
+import { reviewOptions } from '../../base/tasks/ignored-options.ts'
 
 /** A slow reader of `failures` misses the failures beyond this backlog. */
 const MAX_UNREAD_FAILURES = 10_000

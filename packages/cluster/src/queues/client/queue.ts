@@ -1,9 +1,9 @@
 import type { StandardSchemaV1, WaitOptions } from '@conclave/recipes'
-import type { Omissible } from '../../tasks/step-functions.ts'
-import type { ExpiryOptions, QueuedTaskOptions } from '../../tasks/queue-options.ts'
-import type { Handler, Handlers, QueueWorker, WorkOptions } from '../../tasks/queue-worker.ts'
-import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../../tasks/task.ts'
-import type { ValueEncoding } from '../../tasks/value-encoding.ts'
+import type { Omissible } from '../../base/tasks/step-functions.ts'
+import type { ExpiryOptions, QueuedTaskOptions } from '../../base/tasks/queue-options.ts'
+import type { Handler, Handlers, QueueWorker, WorkOptions } from '../../base/tasks/queue-worker.ts'
+import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../../base/tasks/task.ts'
+import type { ValueEncoding } from '../../base/tasks/value-encoding.ts'
 import type {
   FailureGroup,
   KeyBacklog,

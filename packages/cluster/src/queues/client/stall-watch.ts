@@ -1,5 +1,5 @@
 import type { Timer } from '@conclave/core'
-import { formatTaskId } from '../../tasks/task-id.ts'
+import { formatTaskId } from '../../base/tasks/task-id.ts'
 import { NoQueueLeaderError, TaskStalledError } from '../model/errors.ts'
 import type { Request, StalledWaits } from '../model/messages.ts'
 import type { QueueSource } from './leader-connection.ts'

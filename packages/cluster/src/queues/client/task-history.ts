@@ -1,4 +1,4 @@
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 import { EXPIRED } from '../model/expired.ts'
 import type { AttemptInfo, FailedStepAttempt, HistoryEntry } from '../model/history.ts'
 import type { TaskView } from '../model/messages.ts'

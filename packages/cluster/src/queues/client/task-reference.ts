@@ -1,6 +1,6 @@
 import type { WaitOptions } from '@conclave/recipes'
-import { innerAddressOf, splitAddress, type TaskAddress } from '../../tasks/own-id.ts'
-import { formatTaskId, parseTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { innerAddressOf, splitAddress, type TaskAddress } from '../../base/tasks/own-id.ts'
+import { formatTaskId, parseTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { NoQueueLeaderError, TaskNotFoundError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
 import type { QueueConnection } from './queue-connection.ts'

@@ -1,5 +1,5 @@
 import { uuid, type Random } from '@conclave/core'
-import { inputOwnerOf, ownerNameOf } from '../../values/queued-owner.ts'
+import { inputOwnerOf, ownerNameOf } from '../../storage/values/queued-owner.ts'
 import type { QueueRoute } from './queue-route.ts'
 
 /**

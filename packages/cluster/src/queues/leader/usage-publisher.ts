@@ -1,6 +1,6 @@
 import { codeOf, type Timer } from '@conclave/core'
-import { applyFenced } from '../../znodes/apply-fenced.ts'
-import type { Term } from '../../znodes/duty.ts'
+import { applyFenced } from '../../base/znodes/apply-fenced.ts'
+import type { Term } from '../../base/znodes/duty.ts'
 import type { QueueMachine } from '../machine/queue-machine.ts'
 import { digestOf, encodeUsage, type Usage } from '../model/inbox-usage.ts'
 

@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { expiryOfOutcome } from './expiry.ts'
 import { coversAny } from './id-ranges.ts'
 import type { Summary } from './outcome-summary.ts'

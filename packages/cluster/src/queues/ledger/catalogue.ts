@@ -1,5 +1,5 @@
-import type { Begun } from '../../znodes/segment.ts'
-import type { TaskKind } from '../../tasks/step-request.ts'
+import type { Begun } from '../../base/znodes/segment.ts'
+import type { TaskKind } from '../../base/tasks/step-request.ts'
 import { kindIdOf } from '../model/kind-id.ts'
 import { DEFAULT_SETTINGS, type QueueSettings } from '../model/queue-settings.ts'
 import type { Row } from './columns.ts'

@@ -1,4 +1,4 @@
-import { decodeValue } from '../../tasks/value-encoding.ts'
+import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import { splitHeader } from '../model/stored-lines.ts'
 import type { Ledger } from './ledger.ts'

@@ -1,6 +1,6 @@
 // The parts of a shelf's summary that lists and aggregates use. Times are by the clock of the queues.
 
-import type { Ticket } from '../../tasks/task-id.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 
 /** The tasks with one key or one pattern of errors. The times are those of their adds or failures. */
 export type DigestGroup = readonly [

@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from './columns.ts'
 import { keepLateResult } from './journal.ts'
 import { isTask, type TaskTable } from './task-table.ts'

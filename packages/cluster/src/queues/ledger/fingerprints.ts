@@ -1,6 +1,6 @@
 // Shelves store these numbers, so the functions must never change.
 
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from './catalogue.ts'
 
 /** A short hash of a key. Collisions are rare, but possible. */

@@ -1,4 +1,4 @@
-import type { Ticket } from '../../tasks/task-id.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { Capacity } from '../model/limits.ts'
 import type { StoredAmendments } from './amendments.ts'
 import type { StoredCatalogue } from './catalogue.ts'

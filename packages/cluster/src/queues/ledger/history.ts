@@ -1,5 +1,5 @@
-import { clip } from '../../tasks/attempt-log.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
+import { clip } from '../../base/tasks/attempt-log.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 import { canFail, type Note } from '../model/notes.ts'
 
 /** With the input, an error and a journal, a history must fit into one znode. */

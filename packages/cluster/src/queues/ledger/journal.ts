@@ -1,5 +1,5 @@
-import { ENTRY_BYTES, isReadyStep, MAX_JOURNAL_BYTES, storedBytes } from '../../tasks/journal-entry.ts'
-import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
+import { ENTRY_BYTES, isReadyStep, MAX_JOURNAL_BYTES, storedBytes } from '../../base/tasks/journal-entry.ts'
+import type { EntryEnd, JournalEntry } from '../../base/tasks/journal-entry.ts'
 import { addUnread, evictUnread, recordedBytes, takeUnread } from './unread-events.ts'
 
 /** The replay time for one entry. A parent gathers children's ends for that long, so replays stay rare. */

@@ -3,9 +3,9 @@
 // packs rows and outcomes into pages, so that the log can be deleted. Nothing here does I/O.
 
 import { assert } from '@conclave/core'
-import { withBegun } from '../../znodes/segment.ts'
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import { withBegun } from '../../base/znodes/segment.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import { Catalogue, type KindEntry, type QueueEntry } from './catalogue.ts'
 import { NONE, type Row } from './columns.ts'

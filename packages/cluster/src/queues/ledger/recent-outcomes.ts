@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import { FIRST_ROW, grown, NONE, type Column, type Row } from './columns.ts'
 import type { Outcome } from './outcome.ts'

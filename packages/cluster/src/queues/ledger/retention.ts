@@ -1,6 +1,6 @@
 // Applies the records that change how long ended tasks stay.
 
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
 import type { QueueEntry } from './catalogue.ts'

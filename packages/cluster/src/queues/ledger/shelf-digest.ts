@@ -1,7 +1,7 @@
 // Derives the digest of a shelf, which lets lists and aggregates avoid reading its object.
 
-import type { TaskError } from '../../tasks/task-error.ts'
-import type { Ticket } from '../../tasks/task-id.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 import { errorPatternOf } from '../model/error-pattern.ts'
 import { canFail } from '../model/notes.ts'
 import type { Bounds, Digest, DigestGroup, DigestGroups } from './digest-fields.ts'

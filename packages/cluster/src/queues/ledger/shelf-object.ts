@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { encodeLines, splitHeader } from '../model/stored-lines.ts'
 import type { Row } from './columns.ts'
 import { columnsOf, idsOf, type TaskColumns } from './task-columns.ts'

@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import { nameFingerprint, rangeFingerprint, type NameType } from './fingerprints.ts'

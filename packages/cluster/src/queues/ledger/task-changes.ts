@@ -1,7 +1,7 @@
 // Applies the records `change` and `rewind`. Both need format version 2.
 
-import type { RunOptions } from '../../tasks/step-request.ts'
-import { decodeReference, isReference } from '../../values/value-reference.ts'
+import type { RunOptions } from '../../base/tasks/step-request.ts'
+import { decodeReference, isReference } from '../../storage/values/value-reference.ts'
 import type { KindEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import type { Family } from './family.ts'

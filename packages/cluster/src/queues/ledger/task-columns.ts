@@ -1,4 +1,4 @@
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { KindEntry } from './catalogue.ts'
 import type { Row } from './columns.ts'
 import type { Details, TaskFields, TaskTable } from './task-table.ts'

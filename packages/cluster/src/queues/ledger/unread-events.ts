@@ -1,4 +1,4 @@
-import { ENTRY_BYTES, MAX_JOURNAL_BYTES, storedBytes } from '../../tasks/journal-entry.ts'
+import { ENTRY_BYTES, MAX_JOURNAL_BYTES, storedBytes } from '../../base/tasks/journal-entry.ts'
 
 /** The part of a journal that this file keeps. */
 interface Journal {

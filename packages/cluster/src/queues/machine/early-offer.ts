@@ -1,4 +1,4 @@
-import type { Ticket } from '../../tasks/task-id.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { Row } from '../ledger/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { EndingState } from '../state/queue-state.ts'

@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { NONE } from '../ledger/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { WaitState } from '../state/queue-state.ts'

@@ -11,19 +11,19 @@ import type {
 } from '../../dispatch/backlog.ts'
 import { EvenPlacement, MIN_QUEUE_SHARE_MS } from '../../dispatch/even-placement.ts'
 import { assert } from '@conclave/core'
-import { splitCauses } from '../../tasks/failure-causes.ts'
-import { isInterrupted, type AttemptResult } from '../../tasks/outcome.ts'
+import { splitCauses } from '../../base/tasks/failure-causes.ts'
+import { isInterrupted, type AttemptResult } from '../../base/tasks/outcome.ts'
 import {
   hasOneAttempt,
   isAtMostOnce,
   mayRunAgain,
   workerLostError,
   type Loss,
-} from '../../tasks/retry-rules.ts'
-import { postponementOf } from '../../tasks/retry-later.ts'
-import type { StepRequests } from '../../tasks/step-request.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
-import type { Ticket } from '../../tasks/task-id.ts'
+} from '../../base/tasks/retry-rules.ts'
+import { postponementOf } from '../../base/tasks/retry-later.ts'
+import type { StepRequests } from '../../base/tasks/step-request.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import { Phase, type Track } from '../ready/ready-tasks.ts'

@@ -1,5 +1,5 @@
 import type { Need, Wait } from '../../dispatch/waits.ts'
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import { Phase } from '../ready/ready-tasks.ts'

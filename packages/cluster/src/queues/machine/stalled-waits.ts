@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 import type { StalledWaits } from '../model/messages.ts'

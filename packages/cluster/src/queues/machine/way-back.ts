@@ -2,7 +2,7 @@
 // states, so one fold is usually enough. Tasks of mixed kinds first move to plain kinds. For the states in
 // `CAUSES`, the leader must wait.
 
-import { formatTaskId } from '../../tasks/task-id.ts'
+import { formatTaskId } from '../../base/tasks/task-id.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
 import { MAX_KINDS, MAX_RECORD_BYTES } from '../model/limits.ts'
 import { applyChanges } from '../admin/changing.ts'

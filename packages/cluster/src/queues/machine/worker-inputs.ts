@@ -1,7 +1,7 @@
 import { mapPacked } from '@conclave/core'
-import { encodeQueuedInput, plainExtrasOf } from '../../tasks/queued-input.ts'
-import { mayRunAgain } from '../../tasks/retry-rules.ts'
-import { formatTaskId, type Ticket } from '../../tasks/task-id.ts'
+import { encodeQueuedInput, plainExtrasOf } from '../../base/tasks/queued-input.ts'
+import { mayRunAgain } from '../../base/tasks/retry-rules.ts'
+import { formatTaskId, type Ticket } from '../../base/tasks/task-id.ts'
 import { inlineBytesForChild } from '../rules/journals/journal-news.ts'
 import type { AdmissionState } from '../state/queue-state.ts'
 

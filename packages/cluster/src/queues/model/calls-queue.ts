@@ -1,4 +1,4 @@
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 
 /** The queue of durable calls. Its callers get the errors, so it keeps no dead letters. */
 export const CALLS_QUEUE = 'conclave.calls'

@@ -1,7 +1,7 @@
 // The requests with which people find and change tasks. Leaders of 0.3.0 answer each with `null`.
 
-import type { TaskAddress } from '../../tasks/own-id.ts'
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { TaskAddress } from '../../base/tasks/own-id.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { Filter } from './task-filter.ts'
 
 /** The parts of a task that get new values. */

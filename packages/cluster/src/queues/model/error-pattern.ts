@@ -1,4 +1,4 @@
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 
 const MAX_NAME_CHARS = 100
 const MAX_MESSAGE_CHARS = 300

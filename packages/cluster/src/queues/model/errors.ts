@@ -1,5 +1,5 @@
 import { ConclaveError } from '@conclave/core'
-import { summaryOf, type TaskError } from '../../tasks/task-error.ts'
+import { summaryOf, type TaskError } from '../../base/tasks/task-error.ts'
 import { isLastingRefusal } from './limits.ts'
 
 /** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */

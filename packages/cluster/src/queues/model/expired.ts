@@ -1,4 +1,4 @@
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 
 /** The error of a task that has missed its deadline, as JSON. It belongs to no attempt. */
 export const EXPIRED: string = JSON.stringify({

@@ -1,4 +1,4 @@
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 
 /** A line that an attempt has logged or printed. */
 export interface AttemptLine {

@@ -1,5 +1,5 @@
-import type { WorkerAbsence } from '../../members/unreachable-workers.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
+import type { WorkerAbsence } from '../../base/members/unreachable-workers.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
 import type { QueueFailure } from './views.ts'
 
 /** The tasks of one name whose last errors are alike. The filter `{ task, errorPattern }` chooses them. */

@@ -1,4 +1,4 @@
-import type { TaskKind } from '../../tasks/step-request.ts'
+import type { TaskKind } from '../../base/tasks/step-request.ts'
 
 /** Identifies a kind to the workers, so every leader must compute the same id. */
 export function kindIdOf({

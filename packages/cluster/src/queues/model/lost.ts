@@ -1,4 +1,4 @@
-import type { Damage } from '../../znodes/damage.ts'
+import type { Damage } from '../../base/znodes/damage.ts'
 
 /** Describes the loss for each type of damaged record. */
 export const LOST = {

@@ -3,10 +3,10 @@
 // `insights.ts` have the public forms of the answers. Without a leader, frames go to the inbox
 // (`inbox-*.ts`).
 
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
-import type { TaskAddress } from '../../tasks/own-id.ts'
-import type { TaskKind, TaskPlacing } from '../../tasks/step-request.ts'
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
+import type { TaskAddress } from '../../base/tasks/own-id.ts'
+import type { TaskKind, TaskPlacing } from '../../base/tasks/step-request.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { ControlRequest, RemoveOutcomesRequest } from './control.ts'
 import type { Note } from './notes.ts'
 import type { Question, Search } from './questions.ts'

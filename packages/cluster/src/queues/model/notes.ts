@@ -1,5 +1,5 @@
-import type { TaskError } from '../../tasks/task-error.ts'
-import type { AttemptLog } from '../../tasks/task-event.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import type { AttemptLog } from '../../base/tasks/task-event.ts'
 import type { ActionInfo, AttemptInfo, FailedStepAttempt, OmittedEntries } from './history.ts'
 
 interface Failing {

@@ -1,4 +1,4 @@
-import { isBefore, type NodeRelease } from '../../members/releases.ts'
+import { isBefore, type NodeRelease } from '../../base/members/releases.ts'
 
 /** The first release that reads version 2 of the queues. */
 export const FORMAT_2_RELEASE = '0.4.0'

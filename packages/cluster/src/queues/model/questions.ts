@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { Selection } from './control.ts'
 import type { TaskTransition } from './insights.ts'
 import type { Filter } from './task-filter.ts'

@@ -1,4 +1,4 @@
-import type { RateLimit } from '../../tasks/task-options.ts'
+import type { RateLimit } from '../../base/tasks/task-options.ts'
 
 /** The settings of a queue. The servers store them, so they hold in the whole cluster. */
 export interface QueueSettings {

@@ -1,6 +1,6 @@
 import { acceptFormat, isRecord, parseJson } from '@conclave/core'
-import { failsChecksum, withChecksum } from '../../znodes/checksum.ts'
-import { JoinedLines } from '../../znodes/joined-lines.ts'
+import { failsChecksum, withChecksum } from '../../base/znodes/checksum.ts'
+import { JoinedLines } from '../../base/znodes/joined-lines.ts'
 import { CorruptQueueError } from './errors.ts'
 
 /** The default format version of the znodes below `queues`. See docs/reference/rules/formats.md. */

@@ -1,6 +1,6 @@
 import { parseDay, parseTime, UsageError, type OptionNames } from '@conclave/core'
-import { describeInvalid, FLAG } from '../../tasks/option-rules.ts'
-import { isStartTime } from '../../tasks/start-time.ts'
+import { describeInvalid, FLAG } from '../../base/tasks/option-rules.ts'
+import { isStartTime } from '../../base/tasks/start-time.ts'
 import type { QueuedTaskState } from './views.ts'
 
 /** Chooses tasks of a queue. A task must match each field that is given. */

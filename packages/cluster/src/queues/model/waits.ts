@@ -1,4 +1,4 @@
-import type { WorkerAbsence } from '../../members/unreachable-workers.ts'
+import type { WorkerAbsence } from '../../base/members/unreachable-workers.ts'
 
 /**
  * - `paused`: the queue is paused. `Queue.resume` ends that.

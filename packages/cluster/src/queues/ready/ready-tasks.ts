@@ -4,8 +4,8 @@
 // task.
 
 import { assert } from '@conclave/core'
-import { hasOneAttempt, isAtMostOnce, isSuspect } from '../../tasks/retry-rules.ts'
-import type { Ticket } from '../../tasks/task-id.ts'
+import { hasOneAttempt, isAtMostOnce, isSuspect } from '../../base/tasks/retry-rules.ts'
+import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
 import { FIRST_ROW, grown, NONE, type Row } from '../ledger/columns.ts'
 import { presentDueAtMs } from '../ledger/expiry.ts'

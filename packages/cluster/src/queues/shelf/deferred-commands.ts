@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { Fingerprint } from '../ledger/fingerprints.ts'
 import type { Shelf } from '../ledger/shelf.ts'
 

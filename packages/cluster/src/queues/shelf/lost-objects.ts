@@ -1,5 +1,5 @@
 import { NewerFormatError } from '@conclave/core'
-import { formatTaskId, type TaskId } from '../../tasks/task-id.ts'
+import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 
 /** How often the leader looks again for an object that is missing or damaged. */

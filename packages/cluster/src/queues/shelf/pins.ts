@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { Row } from '../ledger/columns.ts'
 import { nameFingerprintsOf } from '../ledger/fingerprints.ts'
 import type { TaskTable } from '../ledger/task-table.ts'

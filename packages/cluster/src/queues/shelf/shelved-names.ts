@@ -1,4 +1,4 @@
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import { ownIdUntilMsOf } from '../ledger/expiry.ts'
 import type { NameType } from '../ledger/fingerprints.ts'
 import type { PeriodChanges } from '../ledger/period-change.ts'

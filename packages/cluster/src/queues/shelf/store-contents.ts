@@ -1,4 +1,4 @@
-import type { NodeReport } from '../../members/node-report.ts'
+import type { NodeReport } from '../../base/members/node-report.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { storedOf } from './shelf-counts.ts'
 

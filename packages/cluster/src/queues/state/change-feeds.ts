@@ -1,4 +1,4 @@
-import type { TaskId } from '../../tasks/task-id.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import { NONE, type Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'

@@ -1,5 +1,5 @@
 import { mapPacked, assert } from '@conclave/core'
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import type { Row } from '../ledger/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'

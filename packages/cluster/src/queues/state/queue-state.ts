@@ -5,8 +5,8 @@
 
 import type { QueueAbsences } from '../../dispatch/absence-view.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/worker-table.ts'
-import type { TaskId, Ticket } from '../../tasks/task-id.ts'
-import type { Begun } from '../../znodes/segment.ts'
+import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
+import type { Begun } from '../../base/znodes/segment.ts'
 import type { KindEntry } from '../ledger/catalogue.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/task-table.ts'

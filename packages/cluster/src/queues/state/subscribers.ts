@@ -1,6 +1,6 @@
 import { mapPacked } from '@conclave/core'
-import { batchesOf } from '../../link/link.ts'
-import type { TaskId } from '../../tasks/task-id.ts'
+import { batchesOf } from '../../base/link/link.ts'
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import type { Effects, QueueEffect } from './effects.ts'
 

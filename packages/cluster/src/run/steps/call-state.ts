@@ -1,5 +1,5 @@
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
-import { subjectOf, type StepRequests } from '../../tasks/step-request.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
+import { subjectOf, type StepRequests } from '../../base/tasks/step-request.ts'
 import type { StepCall } from './replay-events.ts'
 
 /** What an attempt knows about one of its calls. Its moments count the ends that the task had got by then. */

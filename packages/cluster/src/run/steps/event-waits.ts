@@ -1,4 +1,4 @@
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
 import type { CallState } from './call-state.ts'
 
 /**

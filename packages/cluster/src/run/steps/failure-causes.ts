@@ -1,4 +1,4 @@
-import type { FailureCauses } from '../../tasks/failure-causes.ts'
+import type { FailureCauses } from '../../base/tasks/failure-causes.ts'
 import { isOpen, type CallState } from './call-state.ts'
 
 /**

@@ -1,6 +1,6 @@
 import type { Timer } from '@conclave/core'
-import { StepTimeoutError } from '../../tasks/step-errors.ts'
-import type { StepContext, StepOptions } from '../../tasks/step-functions.ts'
+import { StepTimeoutError } from '../../base/tasks/step-errors.ts'
+import type { StepContext, StepOptions } from '../../base/tasks/step-functions.ts'
 
 export type StepRun = (context: StepContext) => unknown
 

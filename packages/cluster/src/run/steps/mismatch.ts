@@ -1,7 +1,7 @@
-import type { EntryKind, JournalEntry } from '../../tasks/journal-entry.ts'
-import { JournalMismatchError } from '../../tasks/step-errors.ts'
-import { subjectOf } from '../../tasks/step-request.ts'
-import { functionNameOf } from '../../tasks/task.ts'
+import type { EntryKind, JournalEntry } from '../../base/tasks/journal-entry.ts'
+import { JournalMismatchError } from '../../base/tasks/step-errors.ts'
+import { subjectOf } from '../../base/tasks/step-request.ts'
+import { functionNameOf } from '../../base/tasks/task.ts'
 import type { StepCall } from './replay-events.ts'
 
 /** Returns an error if the entry with the name of this call stands for something else. Inputs, times and the files of tasks may differ. */

@@ -1,8 +1,8 @@
-import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
-import type { MapOptions } from '../../tasks/mapped-job.ts'
-import type { Ending, TaskEnd } from '../../tasks/outcome.ts'
-import type { TaskBackoff } from '../../tasks/task-options.ts'
-import type { Restart, StepRequest, StepRequests, Submission } from '../../tasks/step-request.ts'
+import type { EntryEnd, JournalEntry } from '../../base/tasks/journal-entry.ts'
+import type { MapOptions } from '../../base/tasks/mapped-job.ts'
+import type { Ending, TaskEnd } from '../../base/tasks/outcome.ts'
+import type { TaskBackoff } from '../../base/tasks/task-options.ts'
+import type { Restart, StepRequest, StepRequests, Submission } from '../../base/tasks/step-request.ts'
 
 type Unplaced<Request> = Request extends unknown ? Omit<Request, 'after'> : never
 

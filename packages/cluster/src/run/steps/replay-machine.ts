@@ -1,17 +1,17 @@
 import { assert, type ConclaveError, type Machine } from '@conclave/core'
-import { withCauses } from '../../tasks/failure-causes.ts'
+import { withCauses } from '../../base/tasks/failure-causes.ts'
 import {
   ENTRIES_LIMIT,
   ENTRY_BYTES,
   isReadyStep,
   isRepeatable,
   MAX_JOURNAL_ENTRIES,
-} from '../../tasks/journal-entry.ts'
-import type { EntryEnd, JournalEntry } from '../../tasks/journal-entry.ts'
-import { RETURNED, type Ending } from '../../tasks/outcome.ts'
-import { DuplicateStepError, JournalLimitError, withoutStack } from '../../tasks/step-errors.ts'
-import type { Restart, StepRequest, StepRequests } from '../../tasks/step-request.ts'
-import { isLarge, isReference } from '../../values/value-reference.ts'
+} from '../../base/tasks/journal-entry.ts'
+import type { EntryEnd, JournalEntry } from '../../base/tasks/journal-entry.ts'
+import { RETURNED, type Ending } from '../../base/tasks/outcome.ts'
+import { DuplicateStepError, JournalLimitError, withoutStack } from '../../base/tasks/step-errors.ts'
+import type { Restart, StepRequest, StepRequests } from '../../base/tasks/step-request.ts'
+import { isLarge, isReference } from '../../storage/values/value-reference.ts'
 import { openCallsOf, type CallState } from './call-state.ts'
 import { EventWaits } from './event-waits.ts'
 import { causesOf, rivalsOfSleep } from './failure-causes.ts'

@@ -5,23 +5,23 @@ import {
   inlineBytesOf,
   type EntryEnd,
   type JournalEntry,
-} from '../../tasks/journal-entry.ts'
-import type { JobSummary, MapInputs, MapOptions, MappedJob } from '../../tasks/mapped-job.ts'
-import type { Ending, TaskEnd } from '../../tasks/outcome.ts'
-import { postponementOf, RetryLaterError } from '../../tasks/retry-later.ts'
-import { reviveError } from '../../tasks/step-errors.ts'
+} from '../../base/tasks/journal-entry.ts'
+import type { JobSummary, MapInputs, MapOptions, MappedJob } from '../../base/tasks/mapped-job.ts'
+import type { Ending, TaskEnd } from '../../base/tasks/outcome.ts'
+import { postponementOf, RetryLaterError } from '../../base/tasks/retry-later.ts'
+import { reviveError } from '../../base/tasks/step-errors.ts'
 import type {
   RestartOptions,
   SpawnOptions,
   StepFunctions,
   StepOptions,
   WaitForOptions,
-} from '../../tasks/step-functions.ts'
-import type { StepRequests, Submission } from '../../tasks/step-request.ts'
-import { TaskAbortedError } from '../../tasks/task-abort.ts'
-import { describeThrown, failureOf, type TaskError } from '../../tasks/task-error.ts'
-import { decodeValue, encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
-import { decodeReference, isLarge } from '../../values/value-reference.ts'
+} from '../../base/tasks/step-functions.ts'
+import type { StepRequests, Submission } from '../../base/tasks/step-request.ts'
+import { TaskAbortedError } from '../../base/tasks/task-abort.ts'
+import { describeThrown, failureOf, type TaskError } from '../../base/tasks/task-error.ts'
+import { decodeValue, encodeValue, type ValueEncoding } from '../../base/tasks/value-encoding.ts'
+import { decodeReference, isLarge } from '../../storage/values/value-reference.ts'
 import { hasLimits, LimitedRuns, type StepRun } from './limited-runs.ts'
 import type { ChildCall, JobCall, ReplayEvent, StepCall } from './replay-events.ts'
 import { ReplayMachine } from './replay-machine.ts'

@@ -1,5 +1,5 @@
-import type { JournalEntry } from '../../tasks/journal-entry.ts'
-import type { StepRequest } from '../../tasks/step-request.ts'
+import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
+import type { StepRequest } from '../../base/tasks/step-request.ts'
 
 /** The inputs and values of one message. A thousand children with large inputs would not fit into a frame. */
 const MAX_REQUEST_CHARS = 1024 * 1024

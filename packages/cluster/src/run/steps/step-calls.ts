@@ -1,6 +1,6 @@
 import { UsageError } from '@conclave/core'
-import { traceOfSpawn } from '../../tasks/queue-diagnostics.ts'
-import type { MapOptions } from '../../tasks/mapped-job.ts'
+import { traceOfSpawn } from '../../base/tasks/queue-diagnostics.ts'
+import type { MapOptions } from '../../base/tasks/mapped-job.ts'
 import {
   checkByRules,
   FLAG,
@@ -8,19 +8,24 @@ import {
   JOB_LIMIT_RULES,
   TASK_RULES,
   type Rules,
-} from '../../tasks/option-rules.ts'
+} from '../../base/tasks/option-rules.ts'
 import {
   checkQueueName,
   checkTaskOptions,
   kindOf,
   placingOf,
   QUEUED_TASK_RULES,
-} from '../../tasks/queue-options.ts'
-import type { RestartOptions, SpawnOptions, StepOptions, WaitForOptions } from '../../tasks/step-functions.ts'
-import type { Restart } from '../../tasks/step-request.ts'
-import { encodeValue, type ValueEncoding } from '../../tasks/value-encoding.ts'
+} from '../../base/tasks/queue-options.ts'
+import type {
+  RestartOptions,
+  SpawnOptions,
+  StepOptions,
+  WaitForOptions,
+} from '../../base/tasks/step-functions.ts'
+import type { Restart } from '../../base/tasks/step-request.ts'
+import { encodeValue, type ValueEncoding } from '../../base/tasks/value-encoding.ts'
 import type { ChildCall, JobCall, StepCall } from './replay-events.ts'
-import { reviewOptions } from '../../tasks/ignored-options.ts'
+import { reviewOptions } from '../../base/tasks/ignored-options.ts'
 
 // These functions check the arguments of a task's calls. They throw `UsageError`.
 

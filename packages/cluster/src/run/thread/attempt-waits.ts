@@ -1,5 +1,5 @@
 import { realClock } from '@conclave/core'
-import { addWaitHook, type WaitHook, type WaitTarget } from '../../tasks/task-wait.ts'
+import { addWaitHook, type WaitHook, type WaitTarget } from '../../base/tasks/task-wait.ts'
 import type { AttemptWait } from '../thread-messages.ts'
 import type { OpenWait, RunningAttempt } from './attempt.ts'
 import { currentAttempt } from './current-attempt.ts'

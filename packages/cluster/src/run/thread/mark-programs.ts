@@ -1,6 +1,6 @@
 import childProcess, { ChildProcess } from 'node:child_process'
 import { syncBuiltinESMExports } from 'node:module'
-import { PROGRAM_VARIABLE } from '../../tasks/task-abort.ts'
+import { PROGRAM_VARIABLE } from '../../base/tasks/task-abort.ts'
 import type { RunningAttempt } from './attempt.ts'
 
 type Options = { readonly env?: NodeJS.ProcessEnv | undefined } | null | undefined

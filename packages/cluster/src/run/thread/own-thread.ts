@@ -1,7 +1,7 @@
 // What a host does only in a thread of its own. Handlers share their thread with an application, which must not notice them.
 
-import { crashOf } from '../../tasks/task-abort.ts'
-import { describeThrown } from '../../tasks/task-error.ts'
+import { crashOf } from '../../base/tasks/task-abort.ts'
+import { describeThrown } from '../../base/tasks/task-error.ts'
 import type { ThreadData, ThreadMessage } from '../thread-messages.ts'
 import { currentAttempt } from './current-attempt.ts'
 import { markPrograms } from './mark-programs.ts'

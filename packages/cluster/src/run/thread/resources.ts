@@ -1,5 +1,5 @@
-import { definedResources } from '../../tasks/resource.ts'
-import { describeThrown, type TaskError } from '../../tasks/task-error.ts'
+import { definedResources } from '../../base/tasks/resource.ts'
+import { describeThrown, type TaskError } from '../../base/tasks/task-error.ts'
 
 /** Opens and closes the resources that the modules of this thread have defined. */
 export class ThreadResources {

@@ -1,6 +1,6 @@
 import { realClock, type Timer } from '@conclave/core'
-import { MAX_EVENT_CHARS, queuedEventsId } from '../../tasks/task-event.ts'
-import type { TaskContext } from '../../tasks/task.ts'
+import { MAX_EVENT_CHARS, queuedEventsId } from '../../base/tasks/task-event.ts'
+import type { TaskContext } from '../../base/tasks/task.ts'
 import type { AttemptSpec } from '../run-events.ts'
 import type { ThreadMemory } from '../thread-memory.ts'
 import type { LoggedTask, OwnedEvents, Printed, ThreadMessage } from '../thread-messages.ts'

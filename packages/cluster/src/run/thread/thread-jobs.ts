@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { deferred, realClock, orAborted, type Deferred } from '@conclave/core'
-import { encodeInput } from '../../tasks/job-input.ts'
+import { encodeInput } from '../../base/tasks/job-input.ts'
 import {
   inOrder,
   RESULT_OPTIONS,
@@ -8,18 +8,18 @@ import {
   toOutcome,
   type ResultOptions,
   type TaskOutcome,
-} from '../../tasks/job-outcomes.ts'
-import type { JobSummary, MapInputs, MappedJob } from '../../tasks/mapped-job.ts'
-import { reviveError } from '../../tasks/step-errors.ts'
-import type { TaskError } from '../../tasks/task-error.ts'
-import { waitLending } from '../../tasks/task-wait.ts'
-import { decodeValue } from '../../tasks/value-encoding.ts'
-import type { ThreadValues } from '../../values/thread-values.ts'
+} from '../../base/tasks/job-outcomes.ts'
+import type { JobSummary, MapInputs, MappedJob } from '../../base/tasks/mapped-job.ts'
+import { reviveError } from '../../base/tasks/step-errors.ts'
+import type { TaskError } from '../../base/tasks/task-error.ts'
+import { waitLending } from '../../base/tasks/task-wait.ts'
+import { decodeValue } from '../../base/tasks/value-encoding.ts'
+import type { ThreadValues } from '../../storage/values/thread-values.ts'
 import { parsedResultsOf, type JobAnswer, type JobQuestion } from '../job-questions.ts'
 import type { JobPorts } from '../steps/replay.ts'
 import type { JobCall } from '../steps/replay-events.ts'
 import type { RunningAttempt } from './attempt.ts'
-import { reviewOptions } from '../../tasks/ignored-options.ts'
+import { reviewOptions } from '../../base/tasks/ignored-options.ts'
 
 /** The limits of one message with inputs. The node handles it without a pause. */
 const BATCH_INPUTS = 4_096

@@ -1,6 +1,6 @@
 import type { QueueChanges, QueueSettings } from '../../../src/queues/model/queue-settings.ts'
 import type { QueuedTaskState } from '../../../src/queues/model/views.ts'
-import type { RateLimit } from '../../../src/tasks/task-options.ts'
+import type { RateLimit } from '../../../src/base/tasks/task-options.ts'
 import {
   HOUR_MS,
   nameOf,

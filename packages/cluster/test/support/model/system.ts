@@ -1,6 +1,6 @@
 import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import { NONE } from '../../../src/queues/ledger/columns.ts'
-import { parseTaskId } from '../../../src/tasks/task-id.ts'
+import { parseTaskId } from '../../../src/base/tasks/task-id.ts'
 import { QueueWorld } from '../queues/queue-world.ts'
 import type { SimulatedNode } from '../queues/simulated-node.ts'
 import type { SimulatedProducer } from '../queues/simulated-producer.ts'

@@ -1,7 +1,7 @@
 import { deferred, onNextTurn, type Connection, type Disk, type Network, type Platform } from '@conclave/core'
 import { FrameDecoder, OpCode } from '@conclave/protocol'
 import type { SimulatedProcess } from '@conclave/testing'
-import type { OpenS3 } from '../../../src/store/object-store.ts'
+import type { OpenS3 } from '../../../src/storage/store/object-store.ts'
 
 const OPERATIONS = new Map<number, string>(Object.entries(OpCode).map(([name, code]) => [code, name]))
 

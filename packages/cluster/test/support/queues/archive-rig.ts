@@ -1,5 +1,5 @@
 import { VirtualClock } from '@conclave/testing'
-import type { Found, TermObjects } from '../../../src/store/term-objects.ts'
+import type { Found, TermObjects } from '../../../src/storage/store/term-objects.ts'
 import { ARCHIVE_LIMITS, type ArchiveLimits } from '../../../src/queues/archive/archive-machine.ts'
 import { QueueMachine } from '../../../src/queues/machine/queue-machine.ts'
 import { Archivist } from '../../../src/queues/leader/outcomes/archivist.ts'
@@ -12,9 +12,9 @@ import { foldLedger, restoreManifest, type Manifest } from '../../../src/queues/
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import type { Outcome } from '../../../src/queues/ledger/outcome.ts'
 import { CAPACITY, type Capacity } from '../../../src/queues/model/limits.ts'
-import { MISSING, type Damage } from '../../../src/znodes/damage.ts'
-import { ClusterLayout } from '../../../src/znodes/layout.ts'
-import type { TaskId } from '../../../src/tasks/task-id.ts'
+import { MISSING, type Damage } from '../../../src/base/znodes/damage.ts'
+import { ClusterLayout } from '../../../src/base/znodes/layout.ts'
+import type { TaskId } from '../../../src/base/tasks/task-id.ts'
 
 export const HOUR_MS = 3_600_000
 export const SMALL: ArchiveLimits = {

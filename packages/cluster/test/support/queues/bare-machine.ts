@@ -9,10 +9,10 @@ import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import type { FrameItem } from '../../../src/queues/model/messages.ts'
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
 import { infoOf } from '../../../src/queues/client/task-info.ts'
-import { ClusterLayout } from '../../../src/znodes/layout.ts'
-import type { AttemptResult } from '../../../src/tasks/outcome.ts'
-import type { TaskKind } from '../../../src/tasks/step-request.ts'
-import type { TaskId } from '../../../src/tasks/task-id.ts'
+import { ClusterLayout } from '../../../src/base/znodes/layout.ts'
+import type { AttemptResult } from '../../../src/base/tasks/outcome.ts'
+import type { TaskKind } from '../../../src/base/tasks/step-request.ts'
+import type { TaskId } from '../../../src/base/tasks/task-id.ts'
 
 export const KIND: TaskKind = { queue: 'q', task: 'work', attempts: 3 }
 

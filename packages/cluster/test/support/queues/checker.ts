@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
-import { formatTaskId } from '../../../src/tasks/task-id.ts'
+import { formatTaskId } from '../../../src/base/tasks/task-id.ts'
 import type { Add, History, Run, Script } from './history.ts'
 
 /** Virtual time passes a little while a message is on its way. */

@@ -1,4 +1,4 @@
-import type { StepFunctions } from '../../../src/tasks/step-functions.ts'
+import type { StepFunctions } from '../../../src/base/tasks/step-functions.ts'
 import { between, choose } from '../seeds.ts'
 
 /** A flow as data. The names are unique in a whole tree of tasks. */

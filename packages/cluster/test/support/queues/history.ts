@@ -1,7 +1,7 @@
 import type { Clock } from '@conclave/core'
 import type { LogRecord } from '../../../src/queues/ledger/records.ts'
 import type { QueuedTask } from '../../../src/queues/client/queued-task.ts'
-import type { QueuedTaskOptions } from '../../../src/tasks/queue-options.ts'
+import type { QueuedTaskOptions } from '../../../src/base/tasks/queue-options.ts'
 import type { Plan } from './flow-plan.ts'
 
 /** The input of a simulated task says what the task does. */

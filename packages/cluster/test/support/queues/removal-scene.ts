@@ -4,7 +4,7 @@ import { ARCHIVE_LIMITS } from '../../../src/queues/archive/archive-machine.ts'
 import type { AddOptions } from '../../../src/queues/client/queue.ts'
 import type { QueuedTask } from '../../../src/queues/client/queued-task.ts'
 import type { FoldLimits } from '../../../src/queues/machine/queue-machine.ts'
-import { parseTaskId } from '../../../src/tasks/task-id.ts'
+import { parseTaskId } from '../../../src/base/tasks/task-id.ts'
 import { die, startScene, type Context } from './control-scene.ts'
 import { range } from './shelved-scene.ts'
 

@@ -9,9 +9,9 @@ import { restorePage } from '../../../src/queues/ledger/task-page.ts'
 import type { FrameItem } from '../../../src/queues/model/messages.ts'
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
 import type { ShelfLimits } from '../../../src/queues/shelf/shelf-limits.ts'
-import { MISSING } from '../../../src/znodes/damage.ts'
-import type { TaskKind, TaskPlacing } from '../../../src/tasks/step-request.ts'
-import { parseTaskId, type TaskId, type Ticket } from '../../../src/tasks/task-id.ts'
+import { MISSING } from '../../../src/base/znodes/damage.ts'
+import type { TaskKind, TaskPlacing } from '../../../src/base/tasks/step-request.ts'
+import { parseTaskId, type TaskId, type Ticket } from '../../../src/base/tasks/task-id.ts'
 import { KIND } from './bare-machine.ts'
 
 /** A task with `INPUT` takes about 200 bytes. So a shelf has about 10 tasks, a front 40, and the ledger 200. */

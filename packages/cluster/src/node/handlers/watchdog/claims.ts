@@ -1,4 +1,4 @@
-import type { HeldBacklogs } from '../../../link/messages.ts'
+import type { HeldBacklogs } from '../../../base/link/messages.ts'
 import type { AttemptSpec } from '../../../run/run-events.ts'
 import { processMs } from '../../../run/thread/permit.ts'
 import { ROW_CELLS } from './shared-state.ts'

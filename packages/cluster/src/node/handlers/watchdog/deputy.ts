@@ -1,8 +1,8 @@
 import { HubDialer } from '@conclave/client'
 import { nodeClock, nodePlatform } from '@conclave/core'
 import { Seat } from '../../../hub/application/seat.ts'
-import { LeaseLink } from '../../../link/lease-link.ts'
-import { Link } from '../../../link/link.ts'
+import { LeaseLink } from '../../../base/link/lease-link.ts'
+import { Link } from '../../../base/link/link.ts'
 import type {
   BegunItem,
   Greeting,
@@ -12,7 +12,7 @@ import type {
   LeaderMessage,
   PoolIntroduction,
   WorkerMessage,
-} from '../../../link/messages.ts'
+} from '../../../base/link/messages.ts'
 import { LeaseState } from '../../../run/lease-state.ts'
 import { processMs } from '../../../run/thread/permit.ts'
 import { ROW_CELLS, type SharedState } from './shared-state.ts'

@@ -1,8 +1,8 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { HubGrant } from '@conclave/client'
 import type { Endpoint } from '@conclave/core'
-import type { JobName, WorkerIntroduction } from '../../../link/messages.ts'
-import type { SharedSession } from '../../../members/member-process.ts'
+import type { JobName, WorkerIntroduction } from '../../../base/link/messages.ts'
+import type { SharedSession } from '../../../base/members/member-process.ts'
 
 export interface WatchdogData {
   readonly url: string

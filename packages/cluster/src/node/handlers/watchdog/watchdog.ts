@@ -16,15 +16,15 @@ import {
   type Timer,
 } from '@conclave/core'
 import type { HubConnection } from '../../../hub/application/hub-connection.ts'
-import { FilteredLink } from '../../../link/filtered-link.ts'
-import type { LinkEnd, UnstartedLink } from '../../../link/link.ts'
+import { FilteredLink } from '../../../base/link/filtered-link.ts'
+import type { LinkEnd, UnstartedLink } from '../../../base/link/link.ts'
 import type {
   GreetingAnswer,
   LeaderMessage,
   PoolIntroduction,
   WorkerIntroduction,
   WorkerMessage,
-} from '../../../link/messages.ts'
+} from '../../../base/link/messages.ts'
 import type { LeaseState } from '../../../run/lease-state.ts'
 import type { StartGate } from '../../../run/thread/attempt-host.ts'
 import { receiveError, type SentError } from '../port-calls.ts'

@@ -1,7 +1,7 @@
 import { onNextTurn, UsageError } from '@conclave/core'
-import type { TaskError } from '../../../tasks/task-error.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
 import { errorPatternOf } from '../../model/error-pattern.ts'
-import { inParallel } from '../../../znodes/in-parallel.ts'
+import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import { startOf, type Cursor, type Group, type Source, type Topic } from './source.ts'
 import { subjectOf, type FoundTask, type SearchState, type Subject } from './task-views.ts'
 

@@ -1,6 +1,6 @@
 import { onNextTurn } from '@conclave/core'
 import type { Shelf } from '../../ledger/shelf.ts'
-import { inParallel, READS_IN_FLIGHT } from '../../../znodes/in-parallel.ts'
+import { inParallel, READS_IN_FLIGHT } from '../../../base/znodes/in-parallel.ts'
 import { aggregate, newGroup } from './aggregate.ts'
 import type { ShelfAccess } from './live-sources.ts'
 import { MAX_READS } from './merge.ts'

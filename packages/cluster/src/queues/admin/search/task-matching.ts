@@ -1,5 +1,5 @@
-import type { TaskError } from '../../../tasks/task-error.ts'
-import { plainNameOf } from '../../../tasks/task-names.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
+import { plainNameOf } from '../../../base/tasks/task-names.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import type { BulkAction } from '../../model/control.ts'

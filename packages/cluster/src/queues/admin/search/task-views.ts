@@ -1,6 +1,6 @@
 // Converts rows, shelved tasks and outcomes into one form for filters, and one for people.
 
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { presentDueAtMs } from '../../ledger/expiry.ts'
 import type { Ledger } from '../../ledger/ledger.ts'

@@ -1,9 +1,9 @@
 // Explains why tasks do not begin. It only reads: `ready/` makes the decisions.
 
 import type { Absence } from '../../../dispatch/absence-view.ts'
-import { absenceAt, type WorkerAbsence } from '../../../members/unreachable-workers.ts'
-import type { TaskError } from '../../../tasks/task-error.ts'
-import { formatTaskId } from '../../../tasks/task-id.ts'
+import { absenceAt, type WorkerAbsence } from '../../../base/members/unreachable-workers.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
+import { formatTaskId } from '../../../base/tasks/task-id.ts'
 import { WHOLE_QUEUE, type QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { orderFingerprint } from '../../ledger/fingerprints.ts'

@@ -1,6 +1,6 @@
 import { sleep, type Clock } from '@conclave/core'
 import type { Request } from '../../model/messages.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { HeldTasks } from '../../machine/held-tasks.ts'
 
 /** The caller repeats an action that a silent worker blocks, and must not spin. */

@@ -1,4 +1,4 @@
-import { formatTaskId, type TaskId } from '../../../tasks/task-id.ts'
+import { formatTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
 import { MANY_REMOVALS } from '../../archive/archive-machine.ts'
 import { ownIdUntilMsOf } from '../../ledger/expiry.ts'
 import type { RemovedOutcomes, RemoveOutcomesRequest } from '../../model/control.ts'

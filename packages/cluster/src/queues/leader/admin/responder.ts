@@ -2,7 +2,7 @@
 // shelves through the `ShelfReader`, and outcomes through `OutcomeSources`.
 
 import type { Clock, Timer } from '@conclave/core'
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { shelvesWith } from '../../admin/bulk-actions.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
 import type { ChangeFeed } from '../../model/change-feed.ts'

@@ -2,8 +2,8 @@
 // there, through the `ShelfCache`. `store-time.ts` limits how long a request waits for the store.
 
 import { deferred } from '@conclave/core'
-import type { TaskAddress } from '../../../tasks/own-id.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskAddress } from '../../../base/tasks/own-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { ShelfAccess } from '../../admin/search/live-sources.ts'
 import { fullViewOf } from '../../admin/search/task-views.ts'
 import type { TaskFields } from '../../ledger/task-table.ts'

@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
-import { UNREADABLE } from '../../../znodes/damage.ts'
+import type { TermObjects } from '../../../storage/store/term-objects.ts'
+import { UNREADABLE } from '../../../base/znodes/damage.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 
 /** Shorter than a producer waits for an answer, so that the producer learns the reason. */

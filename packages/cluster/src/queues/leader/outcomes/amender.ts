@@ -1,5 +1,5 @@
 import { onNextTurn } from '@conclave/core'
-import { inParallel } from '../../../znodes/in-parallel.ts'
+import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import type { ArchiveMachine } from '../../archive/archive-machine.ts'
 import { amendPage, encodeBundle, type LoosePage } from '../../archive/bundle.ts'
 import { isNamed, objectsOf, type BundleEntry } from '../../archive/contents.ts'

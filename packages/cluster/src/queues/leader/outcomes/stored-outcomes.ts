@@ -16,7 +16,7 @@ import type { Volume } from '../../ledger/outcome-volumes.ts'
 import type { Outcome } from '../../ledger/outcome.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import { withinStoreTime, type StoreView } from '../cold/store-time.ts'
-import { inParallel } from '../../../znodes/in-parallel.ts'
+import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import type { VolumeReader } from './volume-reader.ts'
 
 export interface StoredOutcomesOptions {

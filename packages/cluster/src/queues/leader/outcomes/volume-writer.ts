@@ -1,6 +1,6 @@
 import { onNextTurn } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
-import { awaitedLater } from '../../../znodes/in-parallel.ts'
+import type { TermObjects } from '../../../storage/store/term-objects.ts'
+import { awaitedLater } from '../../../base/znodes/in-parallel.ts'
 import type { ArchiveLimits } from '../../archive/archive-machine.ts'
 import { encodeBundle, groupPages, type MovingPage } from '../../archive/bundle.ts'
 import {

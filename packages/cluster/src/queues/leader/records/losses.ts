@@ -1,8 +1,8 @@
 // Describes the losses from damaged records, and loads the rest of the queues without those records.
 
 import { isRecord, parseJson } from '@conclave/core'
-import type { Loss } from '../../../znodes/damage.ts'
-import { formatTaskId, type TaskId, type Ticket } from '../../../tasks/task-id.ts'
+import type { Loss } from '../../../base/znodes/damage.ts'
+import { formatTaskId, type TaskId, type Ticket } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { isGoneIn } from '../../ledger/page.ts'

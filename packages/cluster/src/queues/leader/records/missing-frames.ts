@@ -1,5 +1,5 @@
 import { isRecord, parseJson } from '@conclave/core'
-import type { Damage } from '../../../znodes/damage.ts'
+import type { Damage } from '../../../base/znodes/damage.ts'
 import { parseInboxName } from '../../model/inbox-frame.ts'
 import { decodeUsage, NO_TALLY, NO_USAGE } from '../../model/inbox-usage.ts'
 import { LOST } from '../../model/lost.ts'

@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import type { ZooKeeper } from '@conclave/client'
 import { orAborted } from '@conclave/core'
-import { ignoring } from '../../../znodes/ignoring.ts'
-import { readAhead } from '../../../znodes/in-parallel.ts'
-import type { QueueLayout } from '../../../znodes/layout.ts'
-import type { Znode } from '../../../znodes/requests.ts'
-import { untilAnswered } from '../../../znodes/until-answered.ts'
+import { ignoring } from '../../../base/znodes/ignoring.ts'
+import { readAhead } from '../../../base/znodes/in-parallel.ts'
+import type { QueueLayout } from '../../../base/znodes/layout.ts'
+import type { Znode } from '../../../base/znodes/requests.ts'
+import { untilAnswered } from '../../../base/znodes/until-answered.ts'
 import { partsOf } from './split-records.ts'
 
 export type Listing = Awaited<ReturnType<ZooKeeper['getChildren']>>

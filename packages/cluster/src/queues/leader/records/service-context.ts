@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
-import type { TermObjects } from '../../../store/term-objects.ts'
-import type { Damage } from '../../../znodes/damage.ts'
+import type { TermObjects } from '../../../storage/store/term-objects.ts'
+import type { Damage } from '../../../base/znodes/damage.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
 

@@ -1,5 +1,5 @@
-import type { Found } from '../../../store/term-objects.ts'
-import type { Loss } from '../../../znodes/damage.ts'
+import type { Found } from '../../../storage/store/term-objects.ts'
+import type { Loss } from '../../../base/znodes/damage.ts'
 import { decodeContents, objectsOf, type Contents } from '../../archive/contents.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { LOST } from '../../model/lost.ts'

@@ -1,6 +1,6 @@
 import { deferred, orAborted, sleep, type Clock } from '@conclave/core'
-import { FIRST_SWEEP_MS, type TermStore } from '../../../store/term-store.ts'
-import { MISSING, UNREADABLE } from '../../../znodes/damage.ts'
+import { FIRST_SWEEP_MS, type TermStore } from '../../../storage/store/term-store.ts'
+import { MISSING, UNREADABLE } from '../../../base/znodes/damage.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { lossesOfObjects } from './named-objects.ts'
 import type { QueueRepair } from './queue-repair.ts'

@@ -3,7 +3,7 @@
 
 import type { Watcher } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
-import { applyFenced } from '../../../znodes/apply-fenced.ts'
+import { applyFenced } from '../../../base/znodes/apply-fenced.ts'
 import {
   decodeDamage,
   encodeDamage,
@@ -13,10 +13,10 @@ import {
   MAX_LISTED,
   MISSING,
   type Damage,
-} from '../../../znodes/damage.ts'
-import type { Term } from '../../../znodes/duty.ts'
-import { ignoring } from '../../../znodes/ignoring.ts'
-import { untilAnswered } from '../../../znodes/until-answered.ts'
+} from '../../../base/znodes/damage.ts'
+import type { Term } from '../../../base/znodes/duty.ts'
+import { ignoring } from '../../../base/znodes/ignoring.ts'
+import { untilAnswered } from '../../../base/znodes/until-answered.ts'
 import { LOST, stopsAllQueues } from '../../model/lost.ts'
 
 /** The content of the znode `repair`. A command writes the paths, and the leader adds its answer. */

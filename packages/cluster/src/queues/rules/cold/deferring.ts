@@ -1,8 +1,8 @@
 // An add or a command that concerns a shelf becomes a deferred command: a row that waits until the shelf is back. So no frame waits for the store.
 
-import { splitAddress } from '../../../tasks/own-id.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
-import { decodeReference, isReference } from '../../../values/value-reference.ts'
+import { splitAddress } from '../../../base/tasks/own-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
+import { decodeReference, isReference } from '../../../storage/values/value-reference.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { nameFingerprint, nameFingerprintsOf } from '../../ledger/fingerprints.ts'
 import { Shelf } from '../../ledger/shelf.ts'

@@ -1,5 +1,5 @@
-import type { Found } from '../../../store/term-objects.ts'
-import { CHANGED } from '../../../znodes/damage.ts'
+import type { Found } from '../../../storage/store/term-objects.ts'
+import { CHANGED } from '../../../base/znodes/damage.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
 import { endTask } from '../tasks/endings.ts'

@@ -1,8 +1,8 @@
 // Finds tasks by their own ids and dedup keys. A function returns a shelf if the answer depends on its
 // content.
 
-import { innerAddressOf, splitAddress, type TaskAddress } from '../../../tasks/own-id.ts'
-import { parseTaskId, type TaskId } from '../../../tasks/task-id.ts'
+import { innerAddressOf, splitAddress, type TaskAddress } from '../../../base/tasks/own-id.ts'
+import { parseTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
 import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { ownIdUntilMsOf } from '../../ledger/expiry.ts'

@@ -2,7 +2,7 @@
 // header replaces the row of the shelf. All releases with shelves can replay these records.
 
 import { assert } from '@conclave/core'
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { placeOf } from '../../ledger/shelf-digest.ts'
 import type { Shelf } from '../../ledger/shelf.ts'

@@ -1,5 +1,5 @@
-import type { TaskAddress } from '../../../tasks/own-id.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskAddress } from '../../../base/tasks/own-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { Shelf } from '../../ledger/shelf.ts'
 import { isCommand, type Frame } from '../../model/messages.ts'
 import type { KnownNames } from '../../shelf/shelved-names.ts'

@@ -3,8 +3,8 @@
 // `name-lookup.ts` and `reach.ts` find tasks on shelves. `deferring.ts` logs the commands for such tasks, and
 // `run-deferred.ts` applies them when the shelf is back.
 
-import type { Found } from '../../../store/term-objects.ts'
-import { CHANGED } from '../../../znodes/damage.ts'
+import type { Found } from '../../../storage/store/term-objects.ts'
+import { CHANGED } from '../../../base/znodes/damage.ts'
 import { changeSinceShelving } from '../../ledger/expiry.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 import { announce } from '../tasks/endings.ts'

@@ -1,4 +1,4 @@
-import type { StepRequests } from '../../../tasks/step-request.ts'
+import type { StepRequests } from '../../../base/tasks/step-request.ts'
 import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
 import { findEntry, RESUME } from '../../ledger/journal.ts'
 import { Phase } from '../../ready/ready-tasks.ts'

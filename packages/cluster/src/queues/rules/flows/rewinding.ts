@@ -1,7 +1,7 @@
 // A flow forgets entries of its journal when it starts afresh, and when a person retries it from a chosen step.
 
-import type { JournalEntry } from '../../../tasks/journal-entry.ts'
-import type { Restart } from '../../../tasks/step-request.ts'
+import type { JournalEntry } from '../../../base/tasks/journal-entry.ts'
+import type { Restart } from '../../../base/tasks/step-request.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { Journal } from '../../ledger/journal.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'

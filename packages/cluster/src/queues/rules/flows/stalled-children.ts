@@ -1,5 +1,5 @@
-import type { TaskError } from '../../../tasks/task-error.ts'
-import { formatTaskId } from '../../../tasks/task-id.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
+import { formatTaskId } from '../../../base/tasks/task-id.ts'
 import { FIRST_ROW } from '../../ledger/columns.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'

@@ -10,11 +10,11 @@ import {
   MAX_JOURNAL_ENTRIES,
   storedBytes,
   type JournalEntry,
-} from '../../../tasks/journal-entry.ts'
-import { subjectOf, type StepRequest, type StepRequests } from '../../../tasks/step-request.ts'
-import { ABORT_GRACE_MS } from '../../../tasks/task-abort.ts'
-import type { TaskError } from '../../../tasks/task-error.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
+} from '../../../base/tasks/journal-entry.ts'
+import { subjectOf, type StepRequest, type StepRequests } from '../../../base/tasks/step-request.ts'
+import { ABORT_GRACE_MS } from '../../../base/tasks/task-abort.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { entryBytes, findEntry, RESUME } from '../../ledger/journal.ts'

@@ -3,7 +3,7 @@ import {
   MAX_JOURNAL_BYTES,
   storedBytes,
   type JournalEntry,
-} from '../../../tasks/journal-entry.ts'
+} from '../../../base/tasks/journal-entry.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { newJournal, type Journal } from '../../ledger/journal.ts'
 import { hasRoomForUnread, MAX_UNREAD_EVENTS, recordedBytes } from '../../ledger/unread-events.ts'

@@ -9,9 +9,9 @@ import {
   MAX_JOURNAL_BYTES,
   storedBytes,
   type JournalEntry,
-} from '../../../tasks/journal-entry.ts'
-import type { TaskEnd } from '../../../tasks/outcome.ts'
-import type { TaskId } from '../../../tasks/task-id.ts'
+} from '../../../base/tasks/journal-entry.ts'
+import type { TaskEnd } from '../../../base/tasks/outcome.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import { recordedBytes } from '../../ledger/unread-events.ts'
 import { Phase } from '../../ready/ready-tasks.ts'

@@ -1,5 +1,5 @@
 import type { AuditEntry } from '@conclave/core'
-import { clip } from '../../../tasks/attempt-log.ts'
+import { clip } from '../../../base/tasks/attempt-log.ts'
 import type { Row } from '../../ledger/columns.ts'
 import type { ActionInfo } from '../../model/history.ts'
 import type { QueueChanges } from '../../model/queue-settings.ts'

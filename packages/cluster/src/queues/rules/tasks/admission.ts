@@ -3,9 +3,9 @@
 // tasks that are too late for one. `dead-letters.ts` expires or revives the tasks that have failed, and
 // `failure-tasks.ts` reports them. `attempt-notes.ts` and `actions.ts` write each task's history.
 
-import { hasDeadline, type RunOptions, type TaskPlacing } from '../../../tasks/step-request.ts'
-import { taskIdAt, type TaskId } from '../../../tasks/task-id.ts'
-import { decodeReference } from '../../../values/value-reference.ts'
+import { hasDeadline, type RunOptions, type TaskPlacing } from '../../../base/tasks/step-request.ts'
+import { taskIdAt, type TaskId } from '../../../base/tasks/task-id.ts'
+import { decodeReference } from '../../../storage/values/value-reference.ts'
 import type { KindEntry, QueueEntry } from '../../ledger/catalogue.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Details } from '../../ledger/task-table.ts'

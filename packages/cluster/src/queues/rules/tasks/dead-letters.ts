@@ -1,4 +1,4 @@
-import type { TaskId } from '../../../tasks/task-id.ts'
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { isRememberedId } from '../../ledger/ledger.ts'

@@ -1,5 +1,5 @@
-import { DEFAULT_ATTEMPTS } from '../../../tasks/retry-rules.ts'
-import { formatTaskId, type TaskId } from '../../../tasks/task-id.ts'
+import { DEFAULT_ATTEMPTS } from '../../../base/tasks/retry-rules.ts'
+import { formatTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
 import type { KindEntry } from '../../ledger/catalogue.ts'
 import type { TaskFields } from '../../ledger/task-table.ts'
 import type { FailedTask } from '../../model/views.ts'

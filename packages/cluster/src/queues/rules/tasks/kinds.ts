@@ -1,5 +1,5 @@
-import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../tasks/retry-rules.ts'
-import type { RunOptions, TaskKind } from '../../../tasks/step-request.ts'
+import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../base/tasks/retry-rules.ts'
+import type { RunOptions, TaskKind } from '../../../base/tasks/step-request.ts'
 import type { Catalogue, KindEntry } from '../../ledger/catalogue.ts'
 import { kindIdOf } from '../../model/kind-id.ts'
 import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS, TOO_MANY_QUEUES, tooManyKinds } from '../../model/limits.ts'

@@ -1,5 +1,5 @@
-import { splitCauses } from '../../../tasks/failure-causes.ts'
-import type { Postponement } from '../../../tasks/retry-later.ts'
+import { splitCauses } from '../../../base/tasks/failure-causes.ts'
+import type { Postponement } from '../../../base/tasks/retry-later.ts'
 import type { Row } from '../../ledger/columns.ts'
 import { WHOLE_QUEUE, type EndedHolds, type QueueEntry } from '../../ledger/catalogue.ts'
 import type { WaitState } from '../../state/queue-state.ts'

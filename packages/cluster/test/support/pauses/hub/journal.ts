@@ -1,5 +1,5 @@
 import { sleep } from '@conclave/core'
-import type { TaskContext } from '../../../../src/tasks/task.ts'
+import type { TaskContext } from '../../../../src/base/tasks/task.ts'
 import type { Host } from './host.ts'
 import type { Hosts } from './hosts.ts'
 

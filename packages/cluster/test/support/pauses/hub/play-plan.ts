@@ -1,5 +1,5 @@
 import { deferred, messageOf } from '@conclave/core'
-import { ignoring } from '../../../../src/znodes/ignoring.ts'
+import { ignoring } from '../../../../src/base/znodes/ignoring.ts'
 import type { Application } from './application.ts'
 import { checkWaits, type Outage, type Stop } from './bounds.ts'
 import { cause } from './faults.ts'

@@ -1,0 +1,147 @@
+import { assert, type Machine } from '@conclave/core'
+import type { CopyInfo } from '../../base/members/agent-record.ts'
+import { NO_SETTINGS, type FleetPlan, type FleetSettings } from '../../base/znodes/fleet-records.ts'
+import { missingCopies } from './shares.ts'
+import { Sizing } from './sizing.ts'
+import { spread, type FleetAgent } from './spread.ts'
+
+type PlannedCopy = Pick<CopyInfo, 'name' | 'place' | 'state' | 'isNode'>
+
+export interface PlannedAgent extends FleetAgent {
+  readonly copies?: readonly PlannedCopy[] | undefined
+}
+
+export type FleetEvent =
+  | { readonly type: 'settings'; readonly settings: FleetSettings }
+  /** The live agents. */
+  | { readonly type: 'agents'; readonly agents: readonly PlannedAgent[] }
+  /** The leader's load sample, taken once per second while the fleet has a target or a drained node. */
+  | {
+      readonly type: 'load'
+      /** See `neededNodes`. */
+      readonly needed: number
+      /** The ids and hosts of all nodes that have tasks, or that lead. */
+      readonly occupied: ReadonlySet<string>
+    }
+
+export type FleetEffect =
+  | { readonly type: 'publish'; readonly plan: FleetPlan | undefined }
+  /** These nodes are surplus, and must get no more tasks. */
+  | { readonly type: 'retire'; readonly nodeIds: ReadonlySet<string> }
+
+/** An agent that keeps a node for this long has not followed the plan. An agent of 0.5.0 may derive another share. */
+export const RELEASE_MS = 30_000
+
+/**
+ * Decides how many nodes each agent keeps alive. The leader has one. A dead agent leaves the list of agents, so the others start
+ * its nodes. An agent stops its highest places first, so their nodes retire before the plan gives them up.
+ */
+export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
+  /** No timer is needed, because `load` events arrive periodically. */
+  readonly wakeAtMs = undefined
+  #settings: FleetSettings = NO_SETTINGS
+  #agents: readonly PlannedAgent[] = []
+  #occupied: ReadonlySet<string> = new Set()
+  /** The names that were drained or retiring when `#occupied` was sampled. Other nodes may have got work since then. */
+  #examined: ReadonlySet<string> = new Set()
+  #retiring: ReadonlySet<string> = new Set()
+  /** The retiring nodes that a plan has given up. Their agents may stop them at any moment, so they must not work again. */
+  #released = new Map<string, { readonly atMs: number }>()
+  /** Set while there is a target. */
+  #sizing: Sizing | undefined
+  #size: number | undefined
+  /** Settings and agents are known before the first `load`. Until then, the plan of the last leader holds. */
+  #isReady = false
+  #published: FleetPlan | undefined
+
+  step(event: FleetEvent & { readonly nowMs: number }): readonly FleetEffect[] {
+    switch (event.type) {
+      case 'settings':
+        this.#settings = event.settings
+        break
+      case 'agents':
+        this.#agents = event.agents
+        break
+      case 'load':
+        this.#occupied = event.occupied
+        this.#examined = new Set([...this.#settings.drained, ...this.#retiring])
+        this.#isReady = true
+        break
+    }
+    if (!this.#isReady) return []
+    this.#resize(event)
+    const effects: FleetEffect[] = []
+    const before = this.#retiring
+    const plan = this.#plan(event.nowMs)
+    if (before.size !== this.#retiring.size || [...before].some(name => !this.#retiring.has(name)))
+      effects.push({ type: 'retire', nodeIds: this.#retiring })
+    if (JSON.stringify(plan) !== JSON.stringify(this.#published)) effects.push({ type: 'publish', plan })
+    this.#published = plan
+    return effects
+  }
+
+  #resize(event: FleetEvent & { readonly nowMs: number }): void {
+    const { target } = this.#settings
+    if (target === null) return (this.#sizing = this.#size = undefined)
+    // A new leader continues with the nodes that it finds.
+    this.#sizing ??= new Sizing(this.#agents.reduce((sum, { nodes }) => sum + nodes, 0))
+    if (event.type === 'load') this.#sizing.follow(event.needed, target, event.nowMs)
+    this.#size = this.#sizing.within(target)
+  }
+
+  #plan(nowMs: number): FleetPlan {
+    for (const [name, { atMs }] of this.#released) if (nowMs - atMs >= RELEASE_MS) this.#released.delete(name)
+    const { drained } = this.#settings
+    const empty = drained.filter(name => this.#isEmpty(name))
+    const usable = this.#agents.filter(({ host }) => !drained.includes(host))
+    const shares = spread(this.#size ?? 0, usable)
+    const missing = missingCopies(shares, usable)
+    const retiring = new Set<string>()
+    const agents: Record<string, number> = {}
+    for (const { agentId, host, nodes, copies = [] } of this.#size === undefined ? [] : this.#agents) {
+      if (drained.includes(host)) {
+        // The nodes of a drained host end after their last task.
+        agents[agentId] = empty.includes(host) ? 0 : nodes
+        continue
+      }
+      const members = copies.filter(({ isNode }) => isNode)
+      // A node that moves to another host works until its successor is up.
+      const kept = shares[agentId]! + missing(agentId)
+      for (const { name, place } of members) if (place >= kept || this.#released.has(name)) retiring.add(name)
+      const count = this.#placesOf(members, shares[agentId]!, retiring)
+      for (const { name, place } of members)
+        if (place >= count && retiring.has(name) && !this.#released.has(name))
+          this.#released.set(name, { atMs: nowMs })
+      agents[agentId] = count
+    }
+    this.#retiring = retiring
+    this.#examined = new Set([...this.#examined].filter(name => retiring.has(name) || drained.includes(name)))
+    return { agents, empty }
+  }
+
+  /** Returns the share of an agent, plus the places up to its last node that may have a task. */
+  #placesOf(members: readonly PlannedCopy[], share: number, retiring: ReadonlySet<string>): number {
+    let [least, most] = [share, Infinity]
+    for (const { name, place, state } of members) {
+      if (state === 'stopping') continue
+      // An agent that missed the lower number would keep a node that gets no tasks.
+      if (this.#released.has(name)) most = Math.min(most, place)
+      else if (!retiring.has(name) || !this.#isEmpty(name)) least = Math.max(least, place + 1)
+    }
+    return Math.min(least, most)
+  }
+
+  #isEmpty(name: string): boolean {
+    return this.#examined.has(name) && !this.#occupied.has(name)
+  }
+
+  validate(): void {
+    const { target } = this.#settings
+    if (target === null || !this.#isReady) return
+    assert(this.#size! >= target.min && this.#size! <= target.max, 'the number of nodes is within its limits')
+  }
+
+  inspect(): { readonly size: number | undefined; readonly plan: FleetPlan | undefined } {
+    return { size: this.#size, plan: this.#published }
+  }
+}

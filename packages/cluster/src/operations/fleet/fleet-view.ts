@@ -1,0 +1,60 @@
+import type { ZooKeeper } from '@conclave/client'
+import { baseName } from '@conclave/protocol'
+import { NodeCache, TreeCache } from '@conclave/recipes'
+import { decodeAgentRecord } from '../../base/members/agent-record.ts'
+import { decodePlan, decodeSettings } from '../../base/znodes/fleet-records.ts'
+import type { ClusterLayout } from '../../base/znodes/layout.ts'
+import type { FleetState, ListedAgent } from './shares.ts'
+
+/** Follows the znodes from which the shares of agents are derived. */
+export class FleetView {
+  readonly #layout: ClusterLayout
+  readonly #caches: readonly [settings: NodeCache, plan: NodeCache, agents: TreeCache, election: TreeCache]
+
+  constructor(zk: ZooKeeper, layout: ClusterLayout) {
+    this.#layout = layout
+    this.#caches = [
+      new NodeCache(zk, layout.fleet),
+      new NodeCache(zk, layout.plan),
+      new TreeCache(zk, layout.agents, { maxDepth: 1 }),
+      new TreeCache(zk, layout.election, { maxDepth: 1 }),
+    ]
+  }
+
+  /** Reports the state now and after each change. `onError` gets the `NewerFormatError` of settings. */
+  async start(onState: (state: FleetState) => void, onError: (error: unknown) => void): Promise<void> {
+    await Promise.all(this.#caches.map(cache => cache.start()))
+    const report = (): void => {
+      try {
+        onState(this.#read())
+      } catch (error) {
+        onError(error)
+      }
+    }
+    for (const cache of this.#caches as readonly Pick<NodeCache, 'on'>[])
+      for (const name of ['added', 'changed', 'removed'] as const) cache.on(name, report)
+    report()
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#caches.map(cache => cache.close()))
+  }
+
+  #read(): FleetState {
+    const [settings, plan, agents, election] = this.#caches
+    return {
+      settings: decodeSettings(settings.current?.data ?? null, this.#layout.fleet),
+      plan: decodePlan(plan.current?.data ?? null),
+      agents: agentsIn(agents),
+      hasCandidates: [...election.current.values()].some(({ stat }) => stat.ephemeralOwner !== 0n),
+    }
+  }
+}
+
+/** Leaves out the znodes of other programs. */
+export function agentsIn(cache: TreeCache): ListedAgent[] {
+  return [...cache.current.values()].flatMap(({ path, data, stat }) => {
+    const record = decodeAgentRecord(data)
+    return record === undefined ? [] : [{ ...record, agentId: baseName(path), since: stat.czxid }]
+  })
+}

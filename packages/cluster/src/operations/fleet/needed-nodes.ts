@@ -1,0 +1,89 @@
+import type { BacklogSpec } from '../../dispatch/backlog.ts'
+import type { WorkerLoad } from '../../dispatch/worker-load.ts'
+
+/** What the leader knows about the work and the workers. */
+export interface FleetWork {
+  readonly workers: readonly WorkerLoad[]
+  readonly backlogs: readonly BacklogSpec[]
+  /** The slots that a job, or some backlogs of one queue, could use now. */
+  usableSlots(backlogs: readonly BacklogSpec[]): number
+}
+
+/** Workers that can run the same tasks. */
+interface Group {
+  readonly number: number
+  readonly sample: WorkerLoad
+  readonly isInFleet: boolean
+  /** Outside of the fleet: the slots that no backlog has claimed yet. */
+  slots: number
+  /** The share of its slots that the backlogs could use. It can exceed 1. */
+  usage: number
+}
+
+/** Keeps a rounding error from costing a node. */
+const EPSILON = 1e-9
+
+/**
+ * Returns how many nodes would give each task a slot that lacks only that. `fleet` has the ids of the agents' nodes. Other workers
+ * take their part first. Tasks that no node of the fleet can run ask for one node, because an empty fleet cannot tell what it could run.
+ */
+export function neededNodes(
+  { workers, backlogs, usableSlots }: FleetWork,
+  fleet: ReadonlySet<string>,
+): number {
+  const linked = workers.filter(worker => worker.linked && worker.tasks.length > 0)
+  const own = linked.filter(({ nodeId }) => fleet.has(nodeId))
+  const groups = groupsOf(linked, fleet)
+  let [hasWork, isShared] = [false, false]
+  for (const { able, specs } of partsOf(backlogs, groups)) {
+    let left = usableSlots(specs)
+    for (const group of able.filter(({ isInFleet }) => !isInFleet)) {
+      const taken = Math.min(left, group.slots)
+      group.slots -= taken
+      left -= taken
+    }
+    if (left === 0) continue
+    const inFleet = able.filter(({ isInFleet }) => isInFleet)
+    const slots = inFleet.reduce((sum, group) => sum + group.slots, 0)
+    for (const group of inFleet) group.usage += left / slots
+    hasWork = true
+    isShared ||= inFleet.length > 0 && inFleet.length < able.length
+  }
+  const usage = groups.reduce((most, group) => Math.max(most, group.usage), 0)
+  const nodes = Math.ceil(usage * new Set(own.map(({ nodeId }) => nodeId)).size - EPSILON)
+  // Such a leader works only while no other worker can.
+  const hasIdleLeader = (nodes > 1 || isShared) && own.some(({ isReserve }) => isReserve)
+  return Math.max(Number(hasWork), nodes) + Number(hasIdleLeader)
+}
+
+function groupsOf(workers: readonly WorkerLoad[], fleet: ReadonlySet<string>): Group[] {
+  const groups = new Map<string, Group>()
+  for (const worker of workers) {
+    const { workerId, nodeId, labels, tasks, slots, isReserve } = worker
+    const isInFleet = fleet.has(nodeId)
+    if (isReserve && !isInFleet) continue
+    const profile = JSON.stringify([isInFleet, workerId.slice(nodeId.length), labels, tasks])
+    if (!groups.has(profile))
+      groups.set(profile, { number: groups.size, sample: worker, isInFleet, slots: 0, usage: 0 })
+    groups.get(profile)!.slots += slots
+  }
+  return [...groups.values()]
+}
+
+/** The backlogs of a queue share its limits. So they stay together, unless they need different workers. */
+function partsOf(
+  backlogs: readonly BacklogSpec[],
+  groups: readonly Group[],
+): Iterable<{ readonly able: readonly Group[]; readonly specs: readonly BacklogSpec[] }> {
+  const parts = new Map<string, { readonly able: readonly Group[]; readonly specs: BacklogSpec[] }>()
+  for (const spec of backlogs) {
+    // `canRun` would leave out a worker whose handler blocks the event loop.
+    const able = groups.filter(
+      ({ sample }) => sample.serves(spec.queue) && sample.knows(spec) && sample.hasLabels(spec.needs),
+    )
+    const name = `${able.map(({ number }) => number).join()} ${spec.queue ?? `/${spec.id}`}`
+    if (!parts.has(name)) parts.set(name, { able, specs: [] })
+    parts.get(name)!.specs.push(spec)
+  }
+  return parts.values()
+}

@@ -1,0 +1,81 @@
+// Copies of a service need not be nodes, so their cluster may have no leader. Where a plan is missing, each agent derives its share
+// from the same znodes with the same rule as a leader. The shares therefore agree. Only a leader's plan stops a copy that is a node.
+
+import type { AgentRecord, CopyInfo } from '../../base/members/agent-record.ts'
+import type { FleetPlan, FleetSettings } from '../../base/znodes/fleet-records.ts'
+import { spread, type FleetAgent } from './spread.ts'
+
+export interface ListedAgent extends AgentRecord {
+  readonly agentId: string
+  /** The zxid of its registration. */
+  readonly since?: bigint | undefined
+}
+
+export interface FleetState {
+  readonly settings: FleetSettings
+  readonly plan: FleetPlan
+  readonly agents: readonly ListedAgent[]
+  /** Some node leads, or will lead soon. */
+  readonly hasCandidates: boolean
+}
+
+/** How many copies an agent should run that has `present` now. `undefined`: its own number. */
+export function shareOf(self: ListedAgent, present: number, state: FleetState): number | undefined {
+  const {
+    settings: { target, drained },
+    plan,
+    agents,
+    hasCandidates,
+  } = state
+  const isDrained = drained.includes(self.host)
+  const hasNodes = self.copies?.some(({ isNode }) => isNode) === true
+  if (isDrained && hasCandidates && hasNodes && !plan.empty.includes(self.host)) return present
+  if (target === null) return isDrained ? 0 : undefined
+  const usable = agents
+    .filter(({ host }) => !drained.includes(host))
+    .map(agent => ({ ...agent, nodes: agent.nodes.length }))
+  // Only a leader knows the load, and which nodes have tasks.
+  const planned = hasCandidates ? plan.agents : {}
+  const total = sum(usable.map(({ agentId }) => planned[agentId] ?? 0))
+  if (hasNodes && !isDrained && self.agentId in planned) return planned[self.agentId]
+  const isPlanned = total >= target.min && usable.every(({ agentId }) => agentId in planned)
+  const least = hasCandidates ? target.min : Math.max(1, target.min)
+  const shares = isPlanned ? planned : spread(Math.min(target.max, Math.max(least, total)), usable)
+  const share = isDrained ? 0 : (shares[self.agentId] ?? 0)
+  if (hasNodes && !isDrained) return Math.max(share, present)
+  // A copy that moves to another host ends only when its successor is up.
+  return Math.max(share, Math.min(present, share + missingCopies(shares, usable)(self.agentId)))
+}
+
+/** Returns a function that tells how many copies the other agents lack for their shares. */
+export function missingCopies(
+  shares: Readonly<Record<string, number>>,
+  agents: readonly (Pick<FleetAgent, 'agentId' | 'nodes'> & {
+    readonly copies?: readonly Pick<CopyInfo, 'state'>[] | undefined
+  })[],
+): (agentId: string) => number {
+  const missing = new Map(
+    agents.map(({ agentId, nodes, copies = [] }) => {
+      const filled = nodes + copies.filter(({ state }) => state === 'drained').length
+      return [agentId, Math.max(0, shares[agentId]! - filled)]
+    }),
+  )
+  const total = sum([...missing.values()])
+  return agentId => total - (missing.get(agentId) ?? 0)
+}
+
+/** Whether a drained node, copy or host has no work left. */
+export function isEmpty(
+  name: string,
+  { plan, agents, hasCandidates }: Omit<FleetState, 'settings'>,
+): boolean {
+  const services = agents.filter(({ runsService }) => runsService)
+  const hasCopy = services.some(({ host, copies = [] }) =>
+    copies.some(copy => copy.state !== 'drained' && (host === name || (copy.name === name && !copy.isNode))),
+  )
+  return !hasCopy && (plan.empty.includes(name) || (services.length > 0 && !hasCandidates))
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0)
+}

@@ -1,0 +1,177 @@
+import { cpus, hostname } from 'node:os'
+import type { Clock, Timer } from '@conclave/core'
+import { hasFailed, type AttemptResult } from '../../base/tasks/outcome.ts'
+import { MAX_RECENT_TASKS, type NodeReport, type RoleReport } from '../../base/members/node-report.ts'
+import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+
+/** The time between two reports. */
+const REPORT_MS = 1_000
+const IDLE_REPORT_MS = 15_000
+
+/** The report fields that the node supplies to the reporter. */
+export type NodeState = Pick<
+  NodeReport,
+  | 'nodeId'
+  | 'isLeaving'
+  | keyof RoleReport
+  | 'slots'
+  | 'threads'
+  | 'codeVersion'
+  | 'modules'
+  | 'fileHashes'
+  | 'loadError'
+  | 'healthProblem'
+  | 'labels'
+  | 'busySlots'
+  | 'queuedTasks'
+  | 'queues'
+  | 'store'
+>
+
+type Observer = (report: NodeReport, isRelayed?: boolean) => void
+
+interface EndedTask {
+  readonly thread: number
+  readonly endedAtMs: number
+  readonly runMs: number
+  readonly hasFailed: boolean
+}
+
+/** Measures a node, and sends reports while somebody observes the node. */
+export class NodeReporter {
+  readonly #clock: Clock
+  readonly #state: () => NodeState
+  /** Whether each observer wants only few reports of an idle node. */
+  readonly #observers = new Map<Observer, boolean>()
+  readonly #startedAtMs: number
+  #endedTasks = 0
+  #failedTasks = 0
+  /** A ring of the last attempts. */
+  #recent: EndedTask[] = []
+  #measured: Measurement
+  #timer: Timer | undefined
+  #idle: { readonly state: string; ticks: number } | undefined
+
+  constructor(clock: Clock, state: () => NodeState) {
+    this.#clock = clock
+    this.#state = state
+    this.#startedAtMs = clock.nowMs()
+    this.#measured = measure(this.#startedAtMs)
+  }
+
+  /** Counts attempts that have ended. */
+  count(thread: number, outcomes: readonly Pick<AttemptResult, 'end' | 'runMs'>[]): void {
+    this.#endedTasks += outcomes.length
+    for (const { end } of outcomes) if (hasFailed(end)) this.#failedTasks++
+    if (this.#observers.size === 0) return
+    const endedAtMs = this.#clock.nowMs()
+    for (const { end, runMs } of outcomes.slice(-MAX_RECENT_TASKS)) {
+      this.#recent.push({ thread, endedAtMs, runMs, hasFailed: hasFailed(end) })
+    }
+    if (this.#recent.length > 2 * MAX_RECENT_TASKS) this.#recent = this.#recent.slice(-MAX_RECENT_TASKS)
+  }
+
+  /** Calls the observer at once, and then with each report. Returns a function that removes the observer. */
+  observe(observer: Observer, isSparse = false): () => void {
+    this.#observers.set(observer, isSparse)
+    this.#idle = undefined
+    // Omit the recent tasks: the next broadcast to all observers includes them.
+    observer({ ...this.#report(), recentTasks: [] })
+    this.#timer ??= this.#schedule()
+    return () => {
+      this.#observers.delete(observer)
+      if (this.#observers.size > 0) return
+      this.#timer?.cancel()
+      this.#timer = undefined
+    }
+  }
+
+  get isObserved(): boolean {
+    return this.#observers.size > 0
+  }
+
+  /** Passes on the report of a node without a port. */
+  relay(report: NodeReport): void {
+    for (const observer of this.#observers.keys()) observer(report, true)
+  }
+
+  /** Sends a report now, because the node's role has changed. */
+  tell(): void {
+    this.#idle = undefined
+    this.#send()
+  }
+
+  #tick(): void {
+    if (![...this.#observers.values()].every(Boolean)) return this.tell()
+    const state = JSON.stringify([this.#state(), this.#endedTasks])
+    if (state !== this.#idle?.state) {
+      this.#idle = { state, ticks: 0 }
+      this.#send()
+    } else if (this.#idle.ticks++ % (IDLE_REPORT_MS / REPORT_MS) === 0)
+      this.#send({ nextReportMs: IDLE_REPORT_MS })
+  }
+
+  #send(more?: Pick<NodeReport, 'nextReportMs'>): void {
+    if (this.#observers.size === 0) return
+    const { fileHashes: _, ...report } = { ...this.#report(), ...more }
+    this.#recent = []
+    for (const observer of this.#observers.keys()) observer(report)
+  }
+
+  #schedule(): Timer {
+    return this.#clock.setTimer(
+      REPORT_MS,
+      () => {
+        this.#timer = this.#schedule()
+        this.#tick()
+      },
+      { unref: true },
+    )
+  }
+
+  #report(): NodeReport {
+    const nowMs = this.#clock.nowMs()
+    const last = this.#measured
+    const now = measure(nowMs)
+    // Back-to-back reports would divide by a near-zero interval.
+    const passedMs = nowMs - last.atMs
+    if (passedMs >= REPORT_MS / 2) this.#measured = now
+    const recentTasks = this.#recent.slice(-MAX_RECENT_TASKS).map(({ endedAtMs, ...task }) => ({
+      ...task,
+      endedAgoMs: nowMs - endedAtMs,
+    }))
+    return {
+      ...this.#state(),
+      host: hostname(),
+      pid: process.pid,
+      version: CONCLAVE_VERSION,
+      uptimeMs: nowMs - this.#startedAtMs,
+      endedTasks: this.#endedTasks,
+      failedTasks: this.#failedTasks,
+      recentTasks,
+      cpu: passedMs > 0 ? (now.processMs - last.processMs) / passedMs : 0,
+      hostCpu: now.hostMs > last.hostMs ? (now.hostBusyMs - last.hostBusyMs) / (now.hostMs - last.hostMs) : 0,
+      memoryBytes: process.memoryUsage.rss(),
+    }
+  }
+}
+
+/** Counters of the operating system, in milliseconds. */
+interface Measurement {
+  readonly atMs: number
+  readonly processMs: number
+  readonly hostBusyMs: number
+  readonly hostMs: number
+}
+
+function measure(atMs: number): Measurement {
+  const { user, system } = process.cpuUsage()
+  let hostBusyMs = 0
+  let hostMs = 0
+  for (const { times } of cpus()) {
+    const busyMs = times.user + times.nice + times.sys + times.irq
+    hostBusyMs += busyMs
+    hostMs += busyMs + times.idle
+  }
+  return { atMs, processMs: (user + system) / 1_000, hostBusyMs, hostMs }
+}

@@ -1,0 +1,42 @@
+// Describes damaged jobs, schedules and settings. `status` and `doctor` share these words.
+
+import { isRecord, NewerFormatError } from '@conclave/core'
+import { baseName } from '@conclave/protocol'
+import type { JobRecord } from '../../jobs/job-record.ts'
+import { CorruptScheduleError, decodeSchedule } from '../../schedules/schedule-record.ts'
+import { CHANGED, LOST_SETTINGS, type Damage } from '../../base/znodes/damage.ts'
+import { decodeRecord } from '../../base/znodes/record-format.ts'
+
+/** `path` is the job's own znode, or a znode below it. `record` is absent if it cannot be read. */
+export function jobDamage(jobId: string, path: string, problem: string, record?: JobRecord): Damage {
+  const tasks =
+    record === undefined ? '' : ` with ${record.taskCount} inputs for ${record.task}, and its results`
+  return { path, problem, lost: `the job ${jobId}${tasks}` }
+}
+
+/** The leader fails a job that it cannot read, and names the znode in the reason. */
+export function failedJobDamage(path: string, record: JobRecord): Damage[] {
+  if (record.state !== 'failed' || record.reason?.includes(path) !== true) return []
+  return [jobDamage(baseName(path), path, `has failed: ${record.reason}`, record)]
+}
+
+export function scheduleDamage(path: string, data: Uint8Array | null): Damage[] {
+  try {
+    decodeSchedule(data, path)
+  } catch (error) {
+    if (error instanceof CorruptScheduleError)
+      return [{ path, problem: CHANGED, lost: `the schedule ${baseName(path)}` }]
+    if (!(error instanceof NewerFormatError)) throw error
+  }
+  return []
+}
+
+export function fleetDamage(path: string, data: Uint8Array | null): Damage[] {
+  try {
+    if (data === null || data.length === 0 || isRecord(decodeRecord(data, path))) return []
+  } catch (error) {
+    if (error instanceof NewerFormatError) return []
+    throw error
+  }
+  return [{ path, problem: CHANGED, lost: LOST_SETTINGS }]
+}

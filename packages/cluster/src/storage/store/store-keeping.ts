@@ -1,0 +1,32 @@
+import { isCount, isRecord } from '@conclave/core'
+import { ignoring } from '../../base/znodes/ignoring.ts'
+import type { ClusterZnodes } from '../../base/znodes/layout.ts'
+import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
+
+/** The leader looks this often for a rival, and for objects that are due. */
+export const LOOK_MS = 10_000
+/** An unused object stays at least this long. So a running cluster can notice that its copy has claimed the place. */
+export const NOTICE_MS: number = 3 * LOOK_MS
+
+/** How long a store keeps the objects that its cluster no longer needs. */
+export interface StoreKeeping {
+  /** A snapshot of the servers restores whole for this time. Default: a day. */
+  readonly forMs: number
+  /** Beyond this size of all unused objects, the oldest go earlier. Default: 100 GiB. */
+  readonly maxBytes: number
+}
+
+const DEFAULT_KEEPING: StoreKeeping = { forMs: 86_400_000, maxBytes: 100 * 2 ** 30 }
+
+/** The record has a znode of its own, because release 0.4.0 drops unknown fields of the setting and the hold. */
+export async function readKeeping({ zk, layout }: ClusterZnodes): Promise<StoreKeeping> {
+  const znode = await zk.getData(layout.storeKeeping).catch(ignoring('NO_NODE'))
+  const record = znode && decodeRecord(znode.data, layout.storeKeeping)
+  const { forMs, maxBytes } = isRecord(record) ? record : {}
+  return isCount(forMs) && isCount(maxBytes) ? { forMs, maxBytes } : DEFAULT_KEEPING
+}
+
+export async function writeKeeping({ zk, layout }: ClusterZnodes, keeping: StoreKeeping): Promise<void> {
+  await zk.ensurePath(layout.storeKeeping)
+  await zk.setData(layout.storeKeeping, encodeRecord(keeping))
+}

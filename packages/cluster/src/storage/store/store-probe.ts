@@ -1,0 +1,81 @@
+import { randomUUID } from 'node:crypto'
+import { messageOf } from '@conclave/core'
+import { within } from '../../base/znodes/within.ts'
+import { listAll } from './checked-store.ts'
+import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
+import type { ObjectStore } from './object-store.ts'
+import type { StorePlace } from './store-setting.ts'
+import { isS3 } from './store-url.ts'
+
+/** Nothing needs an object of this folder. */
+const PROBES = 'probes'
+/** All nodes share this name, so a store that cannot delete keeps only one probe. */
+const SHARED_PROBE = `${PROBES}/node`
+const CONTENT = Buffer.from('probe\n')
+/** The probe of the last failure. A leader tries again and again, and must not fill a bucket that cannot delete. */
+const leftovers = new WeakMap<ObjectStore, string>()
+
+/** What a node tries at a place. A place with an empty id is the URL of a store that the cluster has yet to get. */
+export interface Probe {
+  readonly timeoutMs: number
+  /** Further objects to read. */
+  readonly objects: readonly string[]
+}
+
+/** The reasons, by what has failed: `read`, `list`, `write`, `delete`, or the name of an object. */
+export type Failures = Readonly<Record<string, string>>
+
+/** Sends each kind of request once. The meter counts none of them. */
+export async function probeStore(
+  store: ClusterStore,
+  place: StorePlace,
+  { timeoutMs, objects }: Probe,
+): Promise<Failures> {
+  const failures: Record<string, string> = {}
+  const attempt = (what: string, send: (limit: AbortSignal) => Promise<unknown>): Promise<unknown> =>
+    within(store.clock, 'a request to the store', { timeoutMs, signal: store.signal }, async limit =>
+      send(limit),
+    ).catch((error: unknown) => (failures[what] = messageOf(error)))
+  // Nothing may be written to an empty mount point.
+  const target = () => (place.id === '' || isS3(place.url) ? store.at(place).unchecked : store.at(place))
+  const written = attempt('write', limit => target().put(SHARED_PROBE, CONTENT, limit))
+  await Promise.all([
+    written,
+    attempt('read', limit =>
+      place.id === '' ? target().get(SHARED_PROBE, limit) : store.at(place).check(limit),
+    ),
+    attempt('list', limit => listAll(target(), PROBES, limit)),
+    attempt('delete', limit => written.then(() => target().delete([SHARED_PROBE], limit))),
+    ...objects.map(name => attempt(name, limit => store.at(place).get(name, limit))),
+  ])
+  return failures
+}
+
+/** Throws unless a bucket carries out each request that a cluster needs. A folder shows that when it gets its marker. */
+export async function proveStore(
+  store: ClusterStore,
+  url: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if (!isS3(url)) return
+  const bucket = store.at({ url, id: '' }).unchecked
+  const name = leftovers.get(bucket) ?? `${PROBES}/${randomUUID()}`
+  leftovers.delete(bucket)
+  const send = <T>(verb: string, request: (limit: AbortSignal) => Promise<T>): Promise<T> =>
+    store.request(REQUEST_MS, signal, request).catch((error: unknown) => {
+      leftovers.set(bucket, name)
+      ;(signal ?? store.signal).throwIfAborted()
+      throw new Error(`${messageOf(error)}, at the attempt to ${verb} an object`, { cause: error })
+    })
+  const read = (): Promise<Uint8Array | undefined> => send('read', limit => bucket.get(name, limit))
+  await send('write', limit => bucket.put(name, CONTENT, limit))
+  try {
+    if (!CONTENT.equals((await read()) ?? Buffer.alloc(0)))
+      throw new Error('it does not return what it was given')
+    if (!(await send('list', limit => listAll(bucket, PROBES, limit))).includes(name))
+      throw new Error('its list lacks a new object')
+  } finally {
+    await send('delete', limit => bucket.delete([name], limit))
+  }
+  if ((await read()) !== undefined) throw new Error('it keeps an object that it claims to have deleted')
+}

@@ -1,0 +1,88 @@
+import { ConclaveError, isCount, isRecord } from '@conclave/core'
+import { CHANGED } from '../../base/znodes/damage.ts'
+import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
+import { isClaims, type Claims } from './claims.ts'
+
+/** The objects of one cluster are in `<url>/<id>`. So clusters can share a URL. */
+export interface StorePlace {
+  readonly url: string
+  readonly id: string
+  /** The place is in the data folder of the embedded server, and moves with that folder. */
+  readonly isDefault?: boolean | undefined
+}
+
+/** A place that the cluster has given up: see `retired-places.ts`. */
+export interface RetiredPlace {
+  readonly place: StorePlace
+  readonly claims: Claims
+  readonly sinceMs: number
+  readonly bytes: number
+  readonly heldUntilMs: number
+}
+
+/** The content of `layout.store`. */
+export interface StoreSetting {
+  /** Absent once the operator has turned the store off. */
+  readonly place?: StorePlace | undefined
+  /** The leader copies the objects of these places to `place`. It changes no object there, because another cluster may own them. */
+  readonly earlier: readonly StorePlace[]
+  /** Earlier folders that the host of `store set` lacks. If the leader lacks them too, somebody has moved them. */
+  readonly unseen?: readonly StorePlace[] | undefined
+  /** The last earlier places, for the operator. */
+  readonly copiedFrom?: readonly StorePlace[] | undefined
+  /** A change without this field keeps it. */
+  readonly retired?: readonly RetiredPlace[] | undefined
+  /** The objects return, and nothing moves there any more. */
+  readonly isClosing?: boolean | undefined
+  /** `birthOf` the cluster that owns `place`. */
+  readonly birth?: string | undefined
+  /** The default store of that cluster. A data folder that is still there has been copied, and not moved. */
+  readonly home?: string | undefined
+}
+
+/** A setting as it was read. */
+export interface PresentSetting extends StoreSetting {
+  readonly version: number
+  /** The setting has come with a copy of another cluster, which may still use `place`. Only claims reveal other copies. */
+  readonly isCopied: boolean
+}
+
+export const NO_STORE: StoreSetting = { earlier: [] }
+
+/** Release 0.4.0 drops `unseen`, `copiedFrom` and `retired`, and so leaves those places alone. */
+export function encodeSetting(setting: StoreSetting): Buffer {
+  const { place, earlier, isClosing, birth, home, unseen, copiedFrom, retired } = setting
+  return encodeRecord({ place, earlier, isClosing, birth, home, unseen, copiedFrom, retired })
+}
+
+/** Throws `STORE_UNUSABLE` if the record is damaged, and `NewerFormatError`. */
+export function decodeSetting(data: Uint8Array | null, path: string): StoreSetting {
+  const record = decodeRecord(data, path)
+  if (isSetting(record)) return record
+  throw new ConclaveError(`the setting of the store in ${path} ${CHANGED}`, { code: 'STORE_UNUSABLE' })
+}
+
+/** The places that may have objects, in the order in which readers ask them. */
+export function placesOf({ place, earlier }: StoreSetting): readonly StorePlace[] {
+  return place === undefined ? [] : [place, ...earlier]
+}
+
+function isSetting(value: unknown): value is StoreSetting {
+  if (!isRecord(value)) return false
+  const { place, earlier, unseen = [], copiedFrom = [], retired = [] } = value
+  const hasPlaces = [earlier, unseen, copiedFrom].every(list => Array.isArray(list) && list.every(isPlace))
+  return (
+    (place === undefined || isPlace(place)) && hasPlaces && Array.isArray(retired) && retired.every(isRetired)
+  )
+}
+
+function isRetired(value: unknown): boolean {
+  const { place, claims, sinceMs, bytes, heldUntilMs } = isRecord(value) ? value : {}
+  return isPlace(place) && isClaims(claims) && [sinceMs, bytes, heldUntilMs].every(isCount)
+}
+
+function isPlace(value: unknown): value is StorePlace {
+  if (!isRecord(value)) return false
+  const { url, id } = value
+  return typeof url === 'string' && typeof id === 'string' && /^[\w-]+$/.test(id)
+}

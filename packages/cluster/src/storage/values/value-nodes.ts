@@ -1,0 +1,61 @@
+import { NoNodeError, type ZooKeeper } from '@conclave/client'
+import { NewerFormatError } from '@conclave/core'
+import { ServiceRegistry } from '@conclave/discovery'
+import { currentLeader } from '../../base/members/observe-leader.ts'
+import { isWorkerPayload } from '../../base/members/worker-payload.ts'
+import { decodeSettings } from '../../base/znodes/fleet-records.ts'
+import { ignoring } from '../../base/znodes/ignoring.ts'
+import { WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
+import type { ValuePlace } from './value-reference.ts'
+
+/** A node that can keep large values. */
+export interface ValueNode {
+  readonly place: ValuePlace
+  /** The names by which people drain it: its id, and the name of its machine. */
+  readonly names: readonly string[]
+  /** The copies on a drained node can be read, but do not count. */
+  readonly isDrained: boolean
+  /** Differs for a later process with the same id, whose disk may be empty. */
+  readonly membership: string
+}
+
+/** Returns all nodes of the cluster. */
+export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<readonly ValueNode[]> {
+  const [workers, drained] = await Promise.all([
+    new ServiceRegistry(zk, layout.root).list(WORKERS_SERVICE),
+    readDrained(zk, layout),
+  ])
+  // A new leader leaves the workers, so an earlier read could find it in neither place.
+  const leader = await currentLeader(zk, layout)
+  const nodeOf = (place: ValuePlace, since: number | bigint, machines: readonly string[]): ValueNode => {
+    const names = [place.nodeId, ...machines]
+    const isDrained = names.some(name => drained.includes(name))
+    return { place, names, isDrained, membership: `${place.nodeId} ${since}` }
+  }
+  const nodes = workers.flatMap(({ id, address, port, payload, registeredAtMs }) => {
+    const machines = isWorkerPayload(payload) ? [payload.host] : []
+    return port === null ? [] : [nodeOf({ nodeId: id, host: address, port }, registeredAtMs, machines)]
+  })
+  if (leader === null || nodes.some(({ place }) => place.nodeId === leader.nodeId)) return nodes
+  // A drained leader resigns, and then registers with the name of its machine.
+  return [...nodes, nodeOf({ nodeId: leader.nodeId, ...leader.endpoint }, leader.fencingToken, [])]
+}
+
+/** Calls the watcher once, when a node has joined, left or been drained. A new leader leaves the workers, too. */
+export async function watchNodes(zk: ZooKeeper, layout: ClusterLayout, watch: () => void): Promise<void> {
+  const [workers] = await Promise.all([
+    zk.getChildren(layout.workers, { watch }).catch(ignoring('NO_NODE')),
+    zk.exists(layout.fleet, { watch }),
+  ])
+  if (workers === undefined && (await zk.exists(layout.workers, { watch })) !== null) watch()
+}
+
+async function readDrained(zk: ZooKeeper, layout: ClusterLayout): Promise<readonly string[]> {
+  try {
+    return decodeSettings((await zk.getData(layout.fleet)).data, layout.fleet).drained
+  } catch (error) {
+    // Settings that a newer release has written must not make values unreadable.
+    if (error instanceof NoNodeError || error instanceof NewerFormatError) return []
+    throw error
+  }
+}
