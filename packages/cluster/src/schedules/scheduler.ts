@@ -80,7 +80,7 @@ export class Scheduler {
     this.#changed.resolve()
   }
 
-  readonly #onJobChanged: Watcher = ({ path = '' }) => {
+  readonly #onJobChanged: Watcher = ({ path }) => {
     const name = this.#awaitedJobs.get(path)
     if (this.#awaitedJobs.delete(path)) this.#wake(name!)
   }

@@ -57,7 +57,7 @@ test('batches - see neither the steps nor the scope of a task', async () => {
   await after(0)
   expect(batches[0].stored).toBe(undefined)
   expect(batches[0].tasks.map(({ taskId, sleep }) => [taskId, sleep])).toEqual(
-    [...'abc'].map(id => [id, undefined]),
+    ['a', 'b', 'c'].map(id => [id, undefined]),
   )
 })
 
