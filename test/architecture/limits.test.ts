@@ -11,21 +11,21 @@ const QUEUES = 'cluster/queues/model/limits'
 const SETTINGS = 'cluster/queues/model/queue-settings'
 const INBOX = 'cluster/queues/client/inbox-room'
 const HISTORY = 'cluster/queues/ledger/history'
-const JOURNAL = 'cluster/tasks/journal-entry'
-const LOG = 'cluster/tasks/attempt-log'
+const JOURNAL = 'cluster/base/tasks/journal-entry'
+const LOG = 'cluster/base/tasks/attempt-log'
 const EVENTS = 'cluster/run/recent-logs'
 const SERVER = 'server/server-options'
 const STORE = 'registry/consul/store/key-writes'
-const INLINE = 'cluster/values/value-reference MAX_INLINE_BYTES'
-const SEGMENT = 'cluster/znodes/segment MAX_VALUE_BYTES'
+const INLINE = 'cluster/storage/values/value-reference MAX_INLINE_BYTES'
+const SEGMENT = 'cluster/base/znodes/segment MAX_VALUE_BYTES'
 
 /** The sources of each row, in the order of its numbers. */
 const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'the silence of a session': ['client/options sessionTimeoutMs'],
-  "the lease of a hub's worker": ['cluster/link/lease-messages DEFAULT_LEASE_MS'],
+  "the lease of a hub's worker": ['cluster/base/link/lease-messages DEFAULT_LEASE_MS'],
   "the grace of a hub's worker": ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
-  'ended leases of one task': ['cluster/tasks/retry-rules MAX_LAPSES'],
-  'running tasks of a node that stops': ['cluster/node/options DRAIN_TIMEOUT_MS'],
+  'ended leases of one task': ['cluster/base/tasks/retry-rules MAX_LAPSES'],
+  'running tasks of a node that stops': ['cluster/node/worker/options DRAIN_TIMEOUT_MS'],
   'the absence of a task module': [
     'cluster/dispatch/module-precedence SHORT_CLAIM_MS',
     'cluster/dispatch/module-precedence CLAIM_MS',
@@ -36,7 +36,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     'cluster/hub/service/resumable-requests closed',
   ],
   "a call's wait for the store": ['cluster/queues/leader/cold/store-time STORE_TIME_MS'],
-  'a backoff': ['cluster/tasks/retry-rules DEFAULT_MAX_DELAY_MS'],
+  'a backoff': ['cluster/base/tasks/retry-rules DEFAULT_MAX_DELAY_MS'],
 
   'one queue': [`${SETTINGS} maxBytes`],
   'tasks, dead letters, remembered dedup keys and own ids of all queues': [
@@ -51,16 +51,16 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'unanswered adds and events of one connection': ['TASKS', 'BYTES'].map(
     name => `cluster/queues/client/open-adds MAX_OPEN_${name}`,
   ),
-  'the name of a queue or a task': ['cluster/tasks/queue-options MAX_NAME_CHARS'],
+  'the name of a queue or a task': ['cluster/base/tasks/queue-options MAX_NAME_CHARS'],
   'a key, or an own id': [
-    same('cluster/tasks/queue-options MAX_KEY_CHARS', 'cluster/tasks/own-id MAX_OWN_ID_CHARS'),
+    same('cluster/base/tasks/queue-options MAX_KEY_CHARS', 'cluster/base/tasks/own-id MAX_OWN_ID_CHARS'),
   ],
   'outcomes of all queues': [
     `${SETTINGS} retentionMs`,
     product(`${QUEUES} bytes`, `${QUEUES} OUTCOME_SHARE`),
   ],
   'the age of a dead letter': [`${SETTINGS} deadLetterMs`],
-  '`max` of a rate limit': ['cluster/tasks/option-rules MAX_RATE'],
+  '`max` of a rate limit': ['cluster/base/tasks/option-rules MAX_RATE'],
   'a page of `list`': ['cluster/queues/client/list-tasks MAX_LISTED'],
 
   'the journal of a flow': [`${JOURNAL} MAX_JOURNAL_ENTRIES`, `${JOURNAL} MAX_JOURNAL_BYTES`],
@@ -76,20 +76,20 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'all jobs together': ['cluster/jobs/budget DEFAULT_BUDGET_BYTES'],
   'the age of a finished job': ['cluster/jobs/job-options retentionMs'],
   'the input or the result of a call': [
-    () => Math.floor(valueOf('cluster/tasks/task MAX_CALL_CHARS') / 1e6) * 1e6,
+    () => Math.floor(valueOf('cluster/base/tasks/task MAX_CALL_CHARS') / 1e6) * 1e6,
   ],
   'calls in flight on one node': ['cluster/calls/call-server MAX_CALLS'],
   'calls in flight from one connection': ['cluster/calls/caller MAX_CALLS'],
   'the input of a schedule': [SEGMENT, INLINE],
   partitions: ['cluster/partitions/node-partitions MAX_PARTITIONS'],
   'the keys in a count of usable slots': ['cluster/queues/admin/usable-slots MAX_COUNTED_KEYS'],
-  'the target of `scale`': ['cluster/fleet/fleet-control MAX_NODES'],
+  'the target of `scale`': ['cluster/operations/fleet/fleet-control MAX_NODES'],
 
   'an input or a result on the servers': [INLINE, SEGMENT],
   "the servers' copies of large values, on a single host without a store": [
-    'cluster/values/server-copies MAX_SERVER_COPY_BYTES',
+    'cluster/storage/values/server-copies MAX_SERVER_COPY_BYTES',
   ],
-  'the error of an attempt': ['cluster/tasks/task-error MAX_ERROR_CHARS'],
+  'the error of an attempt': ['cluster/base/tasks/task-error MAX_ERROR_CHARS'],
   'events of `log` and `progress` on each node': [
     `${EVENTS} MAX_EVENTS_PER_TASK`,
     `${EVENTS} MAX_QUEUED_EVENTS`,
@@ -138,7 +138,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'requests from one address': ['gateway/http/rate-limit PER_SECOND', 'gateway/http/rate-limit BURST'],
   'a JSON body': ['gateway/http/request MAX_JSON_BYTES'],
   'a token': ['core/platform/access/token-file MIN_CHARS', 'core/platform/access/followed-files MAX_BYTES'],
-  'audit lines that wait for a leader': ['cluster/audit/audit-trail MAX_WAITING_LINES'],
+  'audit lines that wait for a leader': ['cluster/base/audit/audit-trail MAX_WAITING_LINES'],
   'tasks in one request': ['gateway/contract/queued-tasks MAX_NEW_TASKS'],
   'one line, row or item of an input': ['core/text/limits maxLineBytes'],
   'a file that is read whole': ['core/text/limits maxBytes'],
