@@ -4,10 +4,14 @@ import { transform } from 'esbuild'
 
 /** The indentation of a line, with its first word or sign. A sign that esbuild may escape differently never matches. */
 const LINE_START = /^ +(?:\w+|[!-[\]-~])/gm
+/** The bundler names the source of each part, but an installation has no such file. */
+const SOURCE_NOTE = /^\/\/ packages\/\S+\.js$/gm
 
 export async function withTabs(code) {
   // Without white space, only the lines inside template literals are still indented. Their spaces are text.
   const compact = await transform(code, { minifyWhitespace: true })
   const inTexts = new Set(compact.code.match(LINE_START))
-  return code.replace(LINE_START, start => (inTexts.has(start) ? start : start.replaceAll('  ', '\t')))
+  return code
+    .replace(SOURCE_NOTE, '')
+    .replace(LINE_START, start => (inTexts.has(start) ? start : start.replaceAll('  ', '\t')))
 }

@@ -19,6 +19,9 @@ const DECLARATION = /^(export )?(?:declare |abstract )*(?:class|const|function|i
 /** A name or an `import()`, and the member behind it. */
 const REFERENCE = /(?:import\(['"]([^'"]*)['"]\)|([\w$]+))(?:\.([\w$]+))?/g
 
+const INDENTATION = /^(?: {4})+/gm
+const tabsFor = spaces => '\t'.repeat(spaces.length / 4)
+
 /** Returns the path in `lib` of a file with declarations. */
 export function placeOfTypes(path) {
   return posix.join('types', path.replace(ZOD, 'zod/').replace('/dist/', '/'))
@@ -46,7 +49,7 @@ export function typesOf(entries) {
     }
   }
   for (const entry of entries) want(entry)
-  return [...paths].map(path => [placeOfTypes(path), print(path, kept)])
+  return [...paths].map(path => [placeOfTypes(path), print(path, kept).replace(INDENTATION, tabsFor)])
 }
 
 function provides(part, name) {
