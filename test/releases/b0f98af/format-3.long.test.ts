@@ -48,6 +48,21 @@ test('node of 0.5.0 - serves no queues in version 3, and says why', async () => 
   expect(await queue.stats()).toMatchObject({ dead: 1, succeeded: 1 })
 })
 
+test('conclave downgrade 0.5.0 - names the features of version 3', async () => {
+  await using scene = await mixedCluster()
+  const { cluster } = scene
+  await scene.join(TODAY, 'new')
+  await (await cluster.queue('q').add('echo', 1)).result()
+  const expectEnd = async (code: number, text: string) =>
+    expect(await scene.run('downgrade', '0.5.0')).toEqual({ code, text: expect.stringContaining(text) })
+  await expectEnd(0, 'is ready')
+  await cluster.schedule('codes', '0 3 1 1 *', 'echo', 1, { queue: 'q', expiresInMs: 1_000 })
+  await expectEnd(1, "the schedule 'codes' has expiresInMs")
+  await cluster.schedules.remove('codes')
+  await cluster.queue('q').configure({ failureTask })
+  await expectEnd(1, 'a queue has a failureTask')
+})
+
 test('hub of 0.5.0 - gets no feature of version 3', async () => {
   await using folder = temporaryFolder()
   const data = join(folder.path, 'data')

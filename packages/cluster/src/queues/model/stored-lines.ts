@@ -15,8 +15,13 @@ export function encodeHeader(header: object): string {
 
 /** Whether a leader of 0.3.0 accepts this record. */
 export function hasFirstFormat(data: Buffer): boolean {
-  const header = parseJson(data.subarray(0, data.indexOf(NEWLINE)))
-  return isRecord(header) && header['format'] === QUEUE_FORMAT
+  return formatOf(data) === QUEUE_FORMAT
+}
+
+/** Returns `undefined` for data without a header. */
+export function formatOf(data: Buffer | null): number | undefined {
+  const header = data && parseJson(data.subarray(0, data.indexOf(NEWLINE)))
+  return isRecord(header) && typeof header['format'] === 'number' ? header['format'] : undefined
 }
 
 /** The header gets the checksum of the whole record. */

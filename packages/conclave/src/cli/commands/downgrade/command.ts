@@ -50,7 +50,7 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    // 0.4.0 and 0.5.0 read all that this release writes.
+    await refuseNewFeatures(cluster, { name, release: release! }, signal)
     if (release === '0.3.0') {
       await refuseStore(cluster, signal)
       const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
@@ -58,6 +58,23 @@ async function downgrade(
     }
     say(`Cluster ${name} is ready for nodes of ${release}.`)
   })
+}
+
+/** 0.4.0 and 0.5.0 read all else that this release writes. */
+async function refuseNewFeatures(
+  cluster: Cluster,
+  { name, release }: { readonly name: string; readonly release: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const { readQueueFormat } = await import('@conclave/cluster')
+  const schedule = (await cluster.schedules.list()).find(({ keys }) => keys?.expiresInMs !== undefined)
+  if (schedule !== undefined)
+    throw blocked(`the schedule '${schedule.name}' has expiresInMs; set it without that option`, release)
+  if ((await readQueueFormat(cluster.zk, name, signal)) >= 3)
+    throw blocked(
+      'a queue has a failureTask, or tasks that can expire; reset that setting, wait for the tasks, and let the leader run for another minute',
+      release,
+    )
 }
 
 /** Turning the store off can drop old outcomes, so that stays the operator's decision. */
@@ -89,8 +106,8 @@ function obstacleOf({ inOffice }: LiveNodes): string | undefined {
   return downgradeObstacles?.join('. Also, ')
 }
 
-function blocked(reason: string): ConclaveError {
-  return new ConclaveError(`the cluster is not ready for nodes of 0.3.0: ${reason}`, {
+function blocked(reason: string, release = '0.3.0'): ConclaveError {
+  return new ConclaveError(`the cluster is not ready for nodes of ${release}: ${reason}`, {
     code: 'DOWNGRADE_BLOCKED',
     retryable: true,
   })
