@@ -21,7 +21,7 @@ export class CheckedStore implements ObjectStore {
 
   async mark(data: Uint8Array, signal: AbortSignal): Promise<void> {
     await this.#store.put(MARKER, data, signal)
-    // Credentials may allow only writes.
+    // Read the marker back, because the credentials may allow only writes.
     await this.check(signal)
   }
 
@@ -79,7 +79,7 @@ export class CheckedStore implements ObjectStore {
     const data = await read()
     if (data !== undefined) return data
     await this.check(signal)
-    // The drive may have returned between both requests.
+    // Read again: the drive may have been away during the first read, and back for the check of the marker.
     return read()
   }
 }
@@ -114,7 +114,7 @@ export function layered(
         for await (const name of store.list(folder, signal)) names.add(name)
       yield* names
     },
-    // The places belong to the `ClusterStore`.
+    // A no-op, because the `ClusterStore` owns and closes the places.
     close: () => {},
   }
 }

@@ -96,7 +96,7 @@ export class ClaimKeeper {
       this.firstAtMs = Math.min(this.firstAtMs, clock.nowMs())
       return standing
     } catch (error) {
-      // A full store may take no claim until the leader has deleted something.
+      // After an earlier claim, a read is enough. A full store may refuse new claims until the leader has deleted something.
       if (hasClaimed) return this.#history.look(setting, signal)
       throw error
     }

@@ -33,7 +33,7 @@ import { below, isS3, openBucket } from './store-url.ts'
 export const REQUEST_MS = 30_000
 /** The limit of a list, which takes one request of S3 for each 1,000 objects. */
 export const LIST_MS = 600_000
-/** A list may take minutes, so a command's short request first shows whether the store answers at all. */
+/** The timeout of a command's first request. It shows whether the store answers at all, before a list that may take minutes. */
 export const ANSWER_MS = 10_000
 /** S3 deletes this many objects in one request. */
 export const DELETES_PER_REQUEST = 1_000
@@ -45,7 +45,7 @@ export interface ClusterStoreOptions extends ClusterZnodes {
   readonly openS3?: OpenS3 | undefined
   /** The default store in the data folder of the embedded server. */
   readonly storeFolder?: string | undefined
-  /** For simulations, in which kept objects would hide a wrong delete. */
+  /** Deletes unused objects without their waiting time. In a simulation, kept objects would hide a wrong delete. */
   readonly deletesAtOnce?: boolean | undefined
 }
 
@@ -137,7 +137,7 @@ export class ClusterStore {
       if (!isS3(url)) {
         await platform.disk.makeFolder(below(url, id))
         await platform.disk.syncFolder(url)
-        // Only root may be able to read the parent.
+        // This sync may fail, because the parent folder may be readable only by root.
         await platform.disk.syncFolder(dirname(url)).catch(() => {})
       }
       await store.mark(Buffer.from(`${JSON.stringify({ cluster: layout.cluster, id })}\n`), limit)
@@ -235,7 +235,8 @@ export class ClusterStore {
     const { zk, layout } = this.#options
     const load = (): Promise<[unknown, unknown, Znode | undefined, string | undefined]> =>
       Promise.all([
-        // This process may have learned of an object from a process on another server.
+        // The sync brings this server up to date. A process on another server may already have named an object under a
+        // newer setting.
         zk.sync(layout.root),
         watch && zk.exists(layout.store, { watch }),
         zk.getData(layout.store).catch(ignoring('NO_NODE')),
@@ -250,7 +251,7 @@ export class ClusterStore {
     const { place, home = this.defaultUrl } = setting
     // A copy of a data folder has its own copy of the default store.
     const hasMoved = place?.isDefault !== true && home !== (this.defaultUrl ?? home)
-    // An original that has been stopped since the copy has made no later claim.
+    // Look for the original's folder, because claims do not reveal an original that has been stopped since the copy.
     const hasOriginal =
       hasMoved && (await this.#options.platform.disk.list(dirname(home!)).catch(() => [])).length > 0
     return { ...setting, version, isCopied: place !== undefined && (setting.birth !== birth || hasOriginal) }

@@ -7,7 +7,7 @@ import type { StorePlace } from './store-setting.ts'
 import type { KeepingRules } from './unused-objects.ts'
 
 export const SIZES_IN_FLIGHT = 16
-/** About a page. An object that the store cannot measure must not keep the others from going. */
+/** The size of an object that the store cannot measure: about one page. Such an object must not block the deletion of others. */
 const ASSUMED_BYTES = 2 ** 20
 
 export const DELETED_EARLY =

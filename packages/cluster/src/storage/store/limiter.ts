@@ -3,7 +3,7 @@ import { deferred, orAborted } from '@conclave/core'
 /** Runs requests in the order of their calls, and limits their weight in flight. By default, each weighs 1. */
 export class Limiter {
   readonly #maxWeight: number
-  /** With the weight of each. */
+  /** Maps the function that starts each waiting request to the request's weight. */
   readonly #waiting = new Map<() => void, number>()
   #weight = 0
 

@@ -17,9 +17,9 @@ import type { PresentSetting } from './store-setting.ts'
 import { dueAmong, UnusedObjects, type KeepingRules, type Limit } from './unused-objects.ts'
 
 const REST_MS = 1_000
-/** A long list is saved less often: the longest every five minutes. */
+/** The pause between two saves of the list grows by this much for each entry, up to five minutes. */
 const SAVE_MS_PER_ENTRY = 3
-/** By this time the sweeps have found all unused objects of earlier terms. */
+/** Entries of earlier terms wait this long for a sweep to confirm them. By then, the sweeps have found all unused objects. */
 const INHERIT_MS = 3_600_000
 const WARN_MS = 3_600_000
 
@@ -154,7 +154,7 @@ export class ObjectDeleter {
   }
 
   #openBook(location: string, unused: UnusedObjects): Book {
-    // The move may have copied them.
+    // The unused pages stay unused at the new place, because the move may have copied them there.
     for (const { name } of this.#book?.unused.oldestFirst() ?? []) if (isPage(name)) this.#unnamed.add(name)
     unused.forget(this.#used)
     this.#used.clear()

@@ -8,10 +8,13 @@ const MAGIC = 'CQO'
 const HEADER_BYTES = 8
 const Encoding = { plain: 0, deflated: 1 } as const
 
-/** Smaller data are not worth a round trip to a thread. */
+/** Data up to this size are compressed on the calling thread, because a round trip to the thread pool would cost more. */
 const INLINE_BYTES = 64 * 1024
 const SAMPLE_BYTES = 8 * 1024
-/** Random text in base64 shrinks to 75 %, and in hexadecimal to 55 %. Both cost more processor time than they save. */
+/**
+ * A page stays uncompressed unless a sample shrinks to this share. Random text in base64 reaches only 75 %, and in
+ * hexadecimal 55 %.
+ */
 const MAX_RATIO = 0.5
 const FASTEST = { level: 1 }
 
@@ -34,7 +37,7 @@ export async function decodeObject(name: string, bytes: Uint8Array): Promise<Buf
 }
 
 async function deflateIfWorthwhile(data: Uint8Array): Promise<Buffer | undefined> {
-  // A page may begin with a table that compresses better than its inputs.
+  // The sample comes from the middle, because a page may begin with a table that compresses better than its inputs.
   const start = Math.max(0, (data.length - SAMPLE_BYTES) >> 1)
   const sample = data.subarray(start, start + SAMPLE_BYTES)
   if (deflateRawSync(sample, FASTEST).length > sample.length * MAX_RATIO) return undefined

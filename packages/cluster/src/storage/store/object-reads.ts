@@ -2,11 +2,14 @@ import { Backoff, deferred, messageOf, sleep, type Platform, type Timer } from '
 import { Limiter } from './limiter.ts'
 import { BACKOFF, SLOW_MS } from './retries.ts'
 
-/** A failure counts once, and `SLOW_MS` of silence twice. A single failure may be the end of an outage. */
+/**
+ * An object counts as unreadable after this many strikes. A failure is one strike, and `SLOW_MS` of silence two. One
+ * failure may be the end of an outage.
+ */
 const MAX_STRIKES = 3
-/** The store has this long to show that it answers. */
+/** The timeout of the request that checks whether the store answers at all. */
 const CHECK_MS = SLOW_MS / 2
-/** Thousands of objects may fail, and their attempts must leave the connections to the other reads. */
+/** The limit for repeated reads. Thousands of objects may fail, and their retries must leave connections for the other reads. */
 const MAX_RETRIES_IN_FLIGHT = 4
 
 export interface ObjectReadsOptions {
@@ -57,7 +60,7 @@ export class ObjectReads {
     return read.answer
   }
 
-  /** Nothing names these objects any more. One that is unreadable counts as missing. */
+  /** Call this when no record names these objects any more. An unreadable object then counts as missing. */
   forget(names: readonly string[]): void {
     for (const name of names) if (this.#reads.has(name)) this.#reads.get(name)!.isNeeded = false
   }

@@ -21,7 +21,7 @@ import { settingOfCopy } from './setting-changes.ts'
 import type { PresentSetting } from './store-setting.ts'
 
 const WRITER_BYTES = 12
-/** Earlier claims go in batches of this size. */
+/** Outdated claims are deleted together, once this many have gathered. */
 const MAX_OLD_CLAIMS = 8
 
 /** What the store and the servers say about the place of a setting. */
@@ -55,13 +55,13 @@ export class PlaceHistory {
       listAll(store.at(setting.place!), HISTORY, limit),
     )
     const known = await untilAnswered(this.#zk, () => this.#read(), signal)
-    // The claims on the servers may already be about the next place.
+    // Read the setting again: after a change, the claims on the servers describe the next place.
     if (!isSame(await store.read(signal), setting)) return { ...known, names, state: 'outdated' }
     const isLost = setting.isCopied || hasRival(known.claims, claimsAmong(names))
     return { ...known, names, state: isLost ? 'lost' : 'own' }
   }
 
-  /** After `own`, each earlier copy of the servers' data finds that it has lost the place. */
+  /** Writes a new claim. If the state is `own`, each earlier copy of the servers' data will find that it has lost the place. */
   async claim(setting: PresentSetting, signal: AbortSignal | undefined): Promise<Standing> {
     const store = this.#store
     const place = store.at(setting.place!)
@@ -118,7 +118,7 @@ export class PlaceHistory {
   }
 }
 
-/** Versions repeat after the restore of a snapshot. */
+/** Also compares the place, because the versions of a znode repeat after the restore of a snapshot. */
 function isSame(present: PresentSetting | undefined, setting: PresentSetting): boolean {
   return present?.version === setting.version && present.place?.id === setting.place?.id
 }

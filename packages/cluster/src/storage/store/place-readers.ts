@@ -8,7 +8,7 @@ import type { StorePlace, StoreSetting } from './store-setting.ts'
 const READER = `${HISTORY}/reader-`
 export const RENEW_READER_MS = 60_000
 export const ACTIVE_READER_MS: number = 10 * RENEW_READER_MS
-/** Somebody may have thrown the reader's cluster away. */
+/** A reader's note counts for this long without progress, because somebody may have deleted the reader's cluster. */
 export const STALLED_READER_MS: number = 7 * 86_400_000
 
 export type Readers = 'none' | 'active' | 'stalled'

@@ -28,7 +28,7 @@ export async function settingAt(
     const earlier = present === undefined || abandons ? [] : placesOf(present)
     return { place: await store.prepare(url, signal), earlier, unseen }
   }
-  // This process need not see the folder of the nodes.
+  // An unchanged URL is not probed, because the folder of the nodes may be on another host.
   if (store.urlOf(own) === url && !abandons)
     return present.isClosing === true ? { place: own, earlier: present.earlier, unseen } : undefined
   const same = store.placeAt(url, own.id)
@@ -40,7 +40,7 @@ export async function settingAt(
   const earlier = present.earlier.filter(place => store.locationOf(place) !== store.locationOf(same))
   const moved = { place: same, earlier, unseen }
   if (remains || (await isWhole?.(moved)) === false) return { ...moved, earlier: [own, ...earlier] }
-  // Another host may have the folder, and may write there until the setting changes.
+  // The old folder stays in the setting, because another host may have it, and may write there until the change.
   return isS3(own.url) ? moved : { ...moved, unseen: [own, ...(unseen ?? [])] }
 }
 
@@ -51,7 +51,7 @@ export async function settingOfCopy(
   signal: AbortSignal | undefined,
 ): Promise<StoreSetting> {
   const original = copied.place!
-  // This host may have another folder of that name.
+  // Check the marker first, because this host may have an unrelated folder of the same name.
   await store.request(REQUEST_MS, signal, limit => store.at(original).checkOnce(limit))
   const place = await store.prepare(store.urlOf(original), signal)
   const setting = { place, earlier: placesOf(copied), unseen: copied.unseen, isClosing: copied.isClosing }

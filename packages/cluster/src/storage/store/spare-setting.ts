@@ -34,7 +34,7 @@ export async function healSetting(source: ClusterZnodes): Promise<string | undef
     const { path, version } = broken
     const check = { op: 'check', path: intact.path, expectedVersion: intact.version! } as const
     if (!(await isWritten(source.zk.multi([check, putOp(path, intact.data, version)])))) continue
-    // Its child was lost with it. A sweep or a check that finds no large value costs little.
+    // The child `storedValues` was lost with the setting. Creating it needlessly only costs a sweep that finds no value.
     if (version === undefined && path === source.layout.store)
       await source.zk.ensurePath(source.layout.storedValues)
     return path
@@ -49,7 +49,7 @@ interface Copy {
   readonly problem?: string
 }
 
-/** One transaction creates both, so the setting is read last. */
+/** Reads the spare first. One transaction creates both znodes, so a spare without a setting proves a loss. */
 async function readBoth({ zk, layout }: ClusterZnodes): Promise<[setting: Copy, spare: Copy]> {
   const read = async (path: string): Promise<Copy> => {
     const znode = await zk.getData(path).catch(ignoring('NO_NODE'))

@@ -93,7 +93,7 @@ export class StoreGuard {
       )
       const mismatch = errors.find(error => isStoreNotFound(error) || error instanceof UsageError)
       if (mismatch !== undefined) this.#refuse(`${messageOf(mismatch)}; ${ADVICE}`)
-      // A failure does not disprove an earlier mismatch.
+      // A failed request keeps an earlier refusal, because it does not show that the node has the right store.
       else if (errors.length === 0 || isSilent) this.#permit()
       isSilent = false
       timer.cancel()
@@ -115,7 +115,7 @@ export class StoreGuard {
     this.#options.store.meter.refusal = reason
     if (this.#refusing.signal.aborted) return
     this.#options.logger.log('error', 'this node refuses to lead', { reason })
-    // Whoever waits for the first answer must wait for the new promise.
+    // Wake the callers that wait on the old promise, so that they wait on the new promise.
     this.#permission.resolve()
     this.#permission = deferred()
     this.#refusing.abort()

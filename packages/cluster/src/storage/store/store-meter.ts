@@ -1,7 +1,7 @@
 import { messageOf, type Clock } from '@conclave/core'
 import type { NodeReport } from '../../base/members/node-report.ts'
 
-/** A reader that still needs a value asks again within this time. */
+/** A failed read of a value is reported for this long. A reader that still needs the value asks again sooner. */
 const VALUE_TROUBLE_MS = 15_000
 
 /** What a node reports about the cluster's store and its `valueStore`. */

@@ -7,7 +7,7 @@ import type { ObjectStore } from './object-store.ts'
 import type { StorePlace } from './store-setting.ts'
 import { isS3 } from './store-url.ts'
 
-/** Nothing needs an object of this folder. */
+/** The folder for probes. No record names its objects. */
 const PROBES = 'probes'
 /** All nodes share this name, so a store that cannot delete keeps only one probe. */
 const SHARED_PROBE = `${PROBES}/node`

@@ -30,13 +30,16 @@ export interface StoreSetting {
   readonly unseen?: readonly StorePlace[] | undefined
   /** The last earlier places, for the operator. */
   readonly copiedFrom?: readonly StorePlace[] | undefined
-  /** A change without this field keeps it. */
+  /** The places that the cluster has given up. An update that omits this field leaves the list unchanged. */
   readonly retired?: readonly RetiredPlace[] | undefined
-  /** The objects return, and nothing moves there any more. */
+  /** Set by `store off`. The cluster takes its objects back, and writes no new objects to the store. */
   readonly isClosing?: boolean | undefined
-  /** `birthOf` the cluster that owns `place`. */
+  /** Identifies the cluster that owns `place`. See `birthOf`. */
   readonly birth?: string | undefined
-  /** The default store of that cluster. A data folder that is still there has been copied, and not moved. */
+  /**
+   * The default store of the owner. If this folder still exists after the data have a new folder, they were copied and not
+   * moved.
+   */
   readonly home?: string | undefined
 }
 

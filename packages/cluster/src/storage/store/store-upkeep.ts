@@ -127,10 +127,10 @@ export class StoreUpkeep {
           renewAtMs = store.clock.nowMs() + RENEW_READER_MS
           await beginReading(store, setting, signal)
         }
-        // A large value can take as long as a list.
+        // Copies get the long timeout of lists, because a large value can take as long.
         return store.request(LIST_MS, signal, request)
       }, signal)
-    // A bucket takes only whole objects.
+    // Large values are copied one at a time, because a bucket takes only whole objects, which must fit into the memory.
     const large = new Limiter(1)
     for (const folder of [PAGES, VALUES]) {
       const present = new Set(await send(limit => listAll(store.at(place), folder, limit)))

@@ -5,7 +5,7 @@ import type { StorePlace } from './store-setting.ts'
 
 const PROBE_MS = 3_000
 const MAX_PROBED_OBJECTS = 2
-/** The end of an outage, or a store that fails now and then, can favour another node for a moment. */
+/** A leader resigns only if another node wins this many probes in a row. A flaky store can favour any node for a moment. */
 const ROUNDS = 3
 const ROUND_MS = 300
 const LOOK_AGAIN_MS = 3_000
@@ -23,7 +23,7 @@ export interface StoreWatchOptions {
     probe: Probe,
     own: Failures,
   ) => Promise<ReadonlyMap<string, Failures>>
-  /** The meter also counts the requests to a `valueStore`, about which a probe tells nothing. */
+  /** If set, a good probe does not clear the meter, whose failure may come from the `valueStore`. */
   readonly hasValueStore: boolean
   readonly resign: () => void
 }
@@ -55,7 +55,7 @@ export class StoreWatch {
       })
       await sleep(clock, LOOK_AGAIN_MS, signal)
       if (works !== true) trouble.resolve()
-      // A node that has resigned may never send another request.
+      // The probe clears the failure, because a node that has resigned may never send another request.
       else if (meter.report().failures === failures && !this.#options.hasValueStore) meter.forgetFailure()
     }
   }

@@ -20,7 +20,7 @@ import { below } from './store-url.ts'
 import type { Found, TermObjects } from './term-objects.ts'
 import { ValueSweep, type SweptValues } from './value-sweep.ts'
 
-/** Parsing the list of a large store takes seconds, and would delay the first outcomes after a takeover. */
+/** The delay of a term's first sweep. Parsing the list of a large store takes seconds, and would hold up the first outcomes. */
 export const FIRST_SWEEP_MS = 3_000
 
 export interface TermStoreOptions extends Term {
@@ -158,7 +158,7 @@ export class TermStore implements TermObjects, Duty {
   }
 
   async write(data: Uint8Array): Promise<string> {
-    // A term of a copy of the cluster may have the same ticket.
+    // The numbers of pages begin at random, because a copy of the cluster may have a term with the same ticket.
     this.#nextPage ??= Buffer.from(this.#options.platform.random.bytes(5)).readUIntBE(0, 5)
     const name = pageObjectOf(this.#options.firstTicket, this.#nextPage++)
     this.#writesInFlight++
@@ -294,7 +294,7 @@ export class TermStore implements TermObjects, Duty {
     this.#started.resolve()
   }
 
-  /** It may also be the page of a later term, so this is no reason to delete it. */
+  /** `true` is no reason to delete the page, because a later term may have written it. */
   #isOrphan(name: string): boolean {
     const { firstTicket } = this.#options
     return (termOfObject(name) ?? firstTicket) !== firstTicket && this.#named?.has(name) === false

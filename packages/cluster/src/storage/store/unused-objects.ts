@@ -52,7 +52,7 @@ export function dueAmong<T extends Unused>(
     return kept.length - due.length > MAX_UNUSED ? 'number' : undefined
   }
   for (const each of kept) {
-    // The clock of an earlier leader may have been ahead.
+    // The age can be negative if the clock of an earlier leader was ahead.
     const ageMs = Math.max(0, nowMs - each.sinceMs)
     if (ageMs < rules.minMs) return { due, early }
     if (ageMs < rules.forMs || readers === 'stalled') {
@@ -87,7 +87,10 @@ export function decodeUnused(data: Uint8Array | undefined): (Partial<Unused> & {
   })
 }
 
-/** The unused objects of one place. The list of an earlier term gives them their age, but only this term's word makes them unused. */
+/**
+ * The unused objects of one place. An earlier term's list supplies their ages, but an object counts as unused only after
+ * `add` in this term.
+ */
 export class UnusedObjects {
   /** Counts the changes of `encode`. */
   revision = 0

@@ -11,9 +11,9 @@ import type { PresentSetting } from './store-setting.ts'
 import { UnusedValues, type ListedValue } from './unused-values.ts'
 
 export const SWEEP_MS = 60_000
-/** A closing store waits for the values that a sweep has left, as while the queues were loading. */
+/** The delay before another sweep of a closing store. A sweep can leave values, for example while the queues load. */
 const AGAIN_MS = 5_000
-/** Releases before 0.5.0 use the names of a job's values again. So a decision to delete must not wait for a store that is down. */
+/** A decision to delete expires after this time, because releases before 0.5.0 use the names of a job's values again. */
 const DECISION_MS = 10_000
 const VALUES_PER_DECISION = 500
 
@@ -85,7 +85,7 @@ export class ValueSweep {
   async #list(): Promise<void> {
     const { term, store } = this.#parts
     const writtenAt = (await term.zk.exists(term.layout.storedValues))?.mzxid ?? 0n
-    // An upload that ends after the store has begun to close does not touch the znode.
+    // A closing store is always listed, because an upload that ends during the close does not touch the znode.
     if (writtenAt === this.#listedAt && this.#setting.isClosing !== true) return
     const names = await store.request(LIST_MS, this.#signal, limit =>
       listAll(store.open(this.#setting), VALUES, limit),

@@ -27,7 +27,7 @@ export const LOOK_MS = 60_000
 /** The delay between a change of the nodes and the next check. Nodes often start and stop in groups. */
 export const SETTLE_MS = 1_000
 
-/** After a failed listing, nobody reports changes of the nodes. */
+/** The delay before another listing after a failure. A failed listing sets no watch, so no change of the nodes would start one. */
 export const RELIST_MS = 10_000
 
 /** The grace period before a value is copied again. A restarted node is back with its copies within this time. */

@@ -11,7 +11,10 @@ import { LOOK_MS } from './copies-machine.ts'
 /** A running node renews its mark within this time. */
 export const SILENT_MS: number = 3 * LOOK_MS
 const TOUCH_MS = 1_000
-/** Hosts vanish with their marks. A mark that the servers have forgotten only keeps some files longer. */
+/**
+ * The servers keep at most this many marks, because lost hosts never remove theirs. A forgotten mark only keeps some files
+ * longer.
+ */
 const MAX_MARKS = 2_000
 /** The suffix of a mark whose node has left. */
 const ENDED = '.ended'
@@ -134,7 +137,10 @@ export class FolderMarks {
     })
   }
 
-  /** A history that never returns, as after the restore of a snapshot, must not keep all later files. */
+  /**
+   * A silent mark protects only the files that existed when it fell silent. Its history may never return, as after the
+   * restore of a snapshot.
+   */
   async #coveredBy(
     { name }: Mark,
     listed: () => Promise<readonly ListedValue[]>,

@@ -9,7 +9,7 @@ import type { ValuePlace } from './value-reference.ts'
 
 /** How many hosts keep each value. */
 const COPIES = 2
-/** A node that is cut off from the servers must still be able to leave. */
+/** The timeout for the listing. A node that is cut off from the servers must still be able to leave. */
 const LISTING_MS = 5_000
 
 export interface HandOverOptions extends ClusterZnodes {

@@ -124,7 +124,7 @@ export class NodeValues implements SweptValues {
   /** The servers have lost or replaced the cluster. */
   reclaimFolder(): void {
     reclaimFolder(this.#options, this.#files, this.#closing.signal).catch((error: unknown) => {
-      // Without the cluster's root, the next term that fails brings the id back.
+      // This fails while the cluster's root is missing. The failure of the next term causes another attempt.
       this.#options.logger.log('debug', 'the folder of large values is not reclaimed', {
         reason: messageOf(error),
       })
@@ -166,7 +166,7 @@ export class NodeValues implements SweptValues {
   async #shareOnDisks(jobId: string, key: ValueKey): Promise<ValueReference> {
     this.#marks.touch()
     const reference = await this.#copy(jobId, key)
-    // The results of jobs can have gigabytes, and no later task depends on them.
+    // Only values of queues get a copy on the servers. Results of jobs can have gigabytes, and no later task depends on them.
     if (isQueuedOwner(jobId))
       await this.#client.tryToProtect(jobId, reference, this.#files.chunks(jobId, key.hash))
     return reference
@@ -175,7 +175,7 @@ export class NodeValues implements SweptValues {
   async #copy(jobId: string, key: ValueKey): Promise<ValueReference> {
     const self = this.#options.self()
     const chunks = (): AsyncIterable<Uint8Array> => this.#files.chunks(jobId, key.hash)
-    // Nobody can fetch a value from a node without a port.
+    // A node without a port needs copies on other nodes, because nobody can fetch the value from it.
     if (self.port === 0) {
       const copies = await this.#client.copy(jobId, chunks, { copies: 2 })
       if (copies === undefined)

@@ -17,9 +17,9 @@ import type { ValueKey } from './value-reference.ts'
 export const MAX_SERVER_COPY_BYTES = 64 * 1024 * 1024
 /** A smaller copy counts with this size, so that the names of all copies fit into one reply. */
 const MIN_COUNTED_BYTES = 32 * 1024
-/** Apache's server keeps its last 500 transactions in its heap. */
+/** Parts are small, because Apache's server keeps its last 500 transactions in its heap. */
 const PART_BYTES = 128 * 1024
-/** A larger value is not worth the attempt to compress it. */
+/** A larger value is refused without compression, because it would hardly shrink enough. */
 const MAX_RAW_BYTES = 8 * MAX_SERVER_COPY_BYTES
 
 /** One value. Its parts are the children of a znode whose name has these fields. */

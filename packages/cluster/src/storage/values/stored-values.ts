@@ -141,7 +141,7 @@ export class StoredValues {
     for (const name of unknown()) {
       const { jobId, hash } = splitName(name)
       const object = valueObjectOf(jobId, hash)
-      // A repair leaves a damaged value in its place.
+      // An object with a copy among the damaged objects does not count, because a repair leaves the damaged object in its place.
       if (objects.has(object) && !objects.has(setAsideOf(object))) known.add(name)
     }
     for (const name of uploads ? unknown() : []) {
@@ -239,7 +239,7 @@ export class StoredValues {
     }, signal)
   }
 
-  /** The disks of the nodes may work while the servers do not. */
+  /** Limits the wait for the servers, because the value can still go to the disks of the nodes. */
   #soon<T>(ask: (limit: AbortSignal) => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     return within(this.#zk.platform.clock, 'a request to the servers', { timeoutMs: PUT_MS, signal }, ask)
   }

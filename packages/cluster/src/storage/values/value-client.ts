@@ -17,7 +17,7 @@ import type { ValueKey, ValuePlace, ValueReference } from './value-reference.ts'
 import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import type { ValueStore } from './value-store.ts'
 
-/** A name has about 100 bytes. */
+/** Keeps a request near 100 KB, because a name has about 100 bytes. */
 const NAMES_PER_REQUEST = 1_000
 
 const LOOK_AGAIN_MS = 1_000
@@ -149,10 +149,10 @@ export class ValueClient {
       }
       const copy = await this.serverCopies.read(jobId, reference, signal)
       if (copy !== undefined) return yield copy.subarray(offset)
-      // The nodes put the values of their disks into the store, too.
+      // Ask the store even for a value that was written to disks, because the nodes upload those values later.
       const { parts, problem, trouble } = first ?? (await askStore())
       if (parts !== undefined) return yield* after(offset, parts)
-      // This process may never reach the store, so the word of a node counts.
+      // If a node says that the store lacks the value, believe it: this process may never reach the store.
       if (trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))) {
         onStoreDown?.(trouble)
         await sleep(clock, LOOK_AGAIN_MS, signal)

@@ -123,7 +123,7 @@ export class ValueFiles {
     { used, unused, holds }: Omit<Verdict<ValueFile>, 'check'>,
     forget: (key: string) => Promise<void> = () => Promise.resolve(),
   ): Promise<void> {
-    // A process has died between the two steps.
+    // Give used files their names back if a sweep has renamed them, and died before its second verdict.
     const stranded = used.filter(({ path }) => SWEPT.test(path))
     await this.#rename(stranded, '')
     for (let at = 0; at < unused.length && (await holds()); at += FILES_PER_DECISION) {
@@ -144,7 +144,7 @@ export class ValueFiles {
         await this.#disk.rename(file.path, path)
         renamed.push({ ...file, path })
       } catch (error) {
-        // The id of a job can leave no room for the suffix.
+        // The file keeps its name if the id of its job leaves no room for the suffix.
         if (codeOf(error) === 'ENAMETOOLONG') renamed.push(file)
         else unlessAbsent(error)
       }

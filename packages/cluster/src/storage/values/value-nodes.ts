@@ -25,7 +25,7 @@ export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<r
     new ServiceRegistry(zk, layout.root).list(WORKERS_SERVICE),
     readDrained(zk, layout),
   ])
-  // A new leader leaves the workers, so an earlier read could find it in neither place.
+  // Read the leader after the workers. A new leader leaves the workers, so the other order could miss it in both lists.
   const leader = await currentLeader(zk, layout)
   const nodeOf = (place: ValuePlace, since: number | bigint, machines: readonly string[]): ValueNode => {
     const names = [place.nodeId, ...machines]
@@ -37,7 +37,7 @@ export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<r
     return port === null ? [] : [nodeOf({ nodeId: id, host: address, port }, registeredAtMs, machines)]
   })
   if (leader === null || nodes.some(({ place }) => place.nodeId === leader.nodeId)) return nodes
-  // A drained leader resigns, and then registers with the name of its machine.
+  // The leader needs no name of its machine here: a drained leader resigns, and then registers as a worker with that name.
   return [...nodes, nodeOf({ nodeId: leader.nodeId, ...leader.endpoint }, leader.fencingToken, [])]
 }
 

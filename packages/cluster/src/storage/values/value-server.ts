@@ -13,7 +13,7 @@ export interface ServedValues {
   /** Rejects if this node cannot use the place. */
   readonly findStore: (place: StorePlace) => Promise<void>
   readonly probeStore: (place: StorePlace, probe: Probe) => Promise<Failures>
-  /** With a `valueStore`, nobody replaces or hands over the copies on disks. So a value must not rely on them. */
+  /** Puts a written value into the `valueStore`. With such a store, nobody replaces or hands over the copies on disks. */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
   readonly onWritten: () => void
   readonly isLeaving: () => boolean
@@ -21,7 +21,7 @@ export interface ServedValues {
   readonly handOver: () => Promise<string | undefined>
 }
 
-/** A name has about 100 bytes. */
+/** Keeps a reply near 400 KB, because a name has about 100 bytes. */
 const NAMES_PER_LIST = 4_000
 
 const LEAVING: ValueReply = { type: 'failed', reason: 'it is leaving the cluster' }
@@ -44,7 +44,7 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
     writer = undefined
     values.onWritten()
     if (!isStored) await keepInStore(jobId, key.hash)
-    // A hand-over that has begun meanwhile does not know this value.
+    // Refuse if a hand-over has begun during the write, because that hand-over does not know this value.
     return isLeaving() ? LEAVING : { type: 'written', ...key }
   }
 
