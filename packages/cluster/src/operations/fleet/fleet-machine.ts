@@ -96,6 +96,7 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
     const usable = this.#agents.filter(({ host }) => !drained.includes(host))
     const shares = spread(this.#size ?? 0, usable)
     const missing = missingCopies(shares, usable)
+    const contested = contestedNames(this.#agents)
     const retiring = new Set<string>()
     const agents: Record<string, number> = {}
     for (const { agentId, host, nodes, copies = [] } of this.#size === undefined ? [] : this.#agents) {
@@ -104,7 +105,7 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
         agents[agentId] = empty.includes(host) ? 0 : nodes
         continue
       }
-      const members = copies.filter(({ isNode }) => isNode)
+      const members = copies.filter(({ name, isNode }) => isNode && !contested.has(name))
       // A node that moves to another host works until its successor is up.
       const kept = shares[agentId]! + missing(agentId)
       for (const { name, place } of members) if (place >= kept || this.#released.has(name)) retiring.add(name)
@@ -144,4 +145,17 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   inspect(): { readonly size: number | undefined; readonly plan: FleetPlan | undefined } {
     return { size: this.#size, plan: this.#published }
   }
+}
+
+/** Nothing proves an agent's list of nodes. If two agents list one node, the surplus of one must not end the node of the other. */
+function contestedNames(agents: readonly PlannedAgent[]): ReadonlySet<string> {
+  const owners = new Map<string, string>()
+  const contested = new Set<string>()
+  for (const { agentId, copies = [] } of agents)
+    for (const { name, isNode } of copies) {
+      if (!isNode) continue
+      if ((owners.get(name) ?? agentId) !== agentId) contested.add(name)
+      owners.set(name, agentId)
+    }
+  return contested
 }

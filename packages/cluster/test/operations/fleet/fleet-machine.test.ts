@@ -170,3 +170,26 @@ describe('fleet machine', () => {
     expect(scene.plan).toEqual({ agents: {}, empty: [] })
   })
 })
+
+it('fleet - a later agent that lists the node of another cannot retire it', () => {
+  const machine = new FleetMachine()
+  const copies = [{ name: 'real-0', place: 0, state: 'up', isNode: true }]
+  const agents = ['real', 'invented'].map((agentId, at) => ({
+    agentId,
+    host: agentId,
+    capacity: 1,
+    nodes: 1,
+    since: BigInt(at),
+    copies,
+  }))
+  const load = { type: 'load', needed: 0, occupied: new Set() }
+  const events = [
+    { type: 'settings', settings: { target: { min: 1, max: 1 }, drained: [] } },
+    { type: 'agents', agents },
+    load,
+    load,
+    load,
+  ]
+  const effects = events.flatMap((event, at) => machine.step({ ...event, nowMs: 1_000 * at }))
+  expect(effects).toEqual([{ type: 'publish', plan: { agents: { real: 1, invented: 0 }, empty: [] } }])
+})
