@@ -17,7 +17,7 @@ const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hu
   parts: new Choice(['application', 'crowd', 'schedules']),
   rounds: 7,
   workers: 1_000,
-  schedules: 100_000,
+  schedules: 10_000,
 })
 
 const programOf = (name: string): string => fileURLToPath(new URL(`../../hub/${name}.mjs`, import.meta.url))
