@@ -3,8 +3,9 @@
 // the programs of `programs.mjs` and the earlier releases. Takes less than 0.3 s if everything is ready.
 // Uses only modules of Node.js, because nothing may be installed yet.
 
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import {
   existsSync,
   mkdirSync,
@@ -30,11 +31,7 @@ try {
     await ensurePeers()
   }
   if (process.argv.includes('--current')) await ensureCurrentZooKeeper()
-  if (process.argv.includes('--long')) {
-    const { provide, TEST_PROGRAMS } = await import('./programs.mjs')
-    for (const name of TEST_PROGRAMS) provide(name)
-    await ensureReleases()
-  }
+  if (process.argv.includes('--long')) await Promise.all([ensurePrograms(), ensureReleases()])
 } catch (error) {
   console.error(error.message)
   process.exitCode = 1
@@ -130,6 +127,15 @@ async function ensureZooKeeper() {
   ])
   if (status !== 0) return console.error(output)
   await archiveClasses(unpackedZooKeeper)
+}
+
+/** Another process downloads them, so that the releases compile meanwhile. It names each program that it leaves out. */
+async function ensurePrograms() {
+  const { isProvided, TEST_PROGRAMS } = await import('./programs.mjs')
+  const names = TEST_PROGRAMS.filter(name => !isProvided(name))
+  if (names.length === 0) return
+  const script = join(root, 'scripts', 'programs.mjs')
+  await once(spawn(process.execPath, [script, ...names], { stdio: 'inherit' }), 'close')
 }
 
 /** If a build fails, only the tests of that release fail. */
