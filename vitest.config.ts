@@ -44,6 +44,7 @@ export default defineConfig({
       { name: 'shells', description: 'Types into bash, zsh and fish on a terminal.' },
       { name: 'slow', description: 'Runs in `test:long`, to keep `npm test` short.' },
       { name: 'smoke', description: 'Stays in `npm test`, although another tag would move it.' },
+      { name: 'thorough', description: 'Runs in `test:thorough`, to keep `.ci/run` short.' },
       ...TEST_PROGRAMS.map(name => ({ name, description: `Runs ${name}.` })),
     ],
     projects: [

@@ -1,4 +1,5 @@
 // Runs the fast tests, and beside them the checks of types, lint and format. With `--long`, runs the slow tests.
+// With `--thorough`, runs the tests with that tag, which the other two leave out.
 // Other arguments go to vitest, and then nothing else runs: `npm test -- packages/client`. The last line is always
 // `N passed, N failed`.
 
@@ -79,11 +80,12 @@ const SLOWEST_FILES = 10
 const root = fileURLToPath(new URL('..', import.meta.url))
 const report = fileURLToPath(new URL('../.cache/test-report.json', import.meta.url))
 const isLong = process.argv.includes('--long')
-const args = process.argv.slice(2).filter(argument => argument !== '--long')
+const isThorough = process.argv.includes('--thorough')
+const args = process.argv.slice(2).filter(argument => !['--long', '--thorough'].includes(argument))
 const isCi = !['', 'false', undefined].includes(process.env.CI)
 
-const checking = args.length === 0 ? runChecks() : []
-const runs = plannedRuns().map(runTests)
+const checking = args.length === 0 && !isThorough ? runChecks() : []
+const runs = selectedRuns().map(runTests)
 const files = runs.flatMap(run => run.files)
 const failures = [...(await checking), ...runs.flatMap(run => run.failures)]
 const countOf = wanted => files.flatMap(({ tests }) => tests).filter(({ status }) => status === wanted).length
@@ -144,6 +146,18 @@ function outputOf(path, options) {
   return new Promise((resolve, reject) => {
     child.on('error', reject).on('close', status => resolve({ status, output }))
   })
+}
+
+/** Arguments select all tests of their files, also the thorough ones. */
+function selectedRuns() {
+  const hasTag = ({ tags }) => tags.includes('thorough')
+  if (isThorough) return [{ words: ['--tagsFilter=thorough', ...args], includes: hasTag }]
+  if (args.length > 0) return plannedRuns()
+  return plannedRuns().map(({ words, includes = () => true, env }) => ({
+    words: ['--tagsFilter=!thorough', ...words],
+    includes: test => !hasTag(test) && includes(test),
+    env,
+  }))
 }
 
 /** Returns the arguments of each run of vitest. `includes` tells which of the reported tests belong to that run. */

@@ -31,6 +31,10 @@ jobs:
 
   nightly:
     if: github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [.ci/run, 'npm run test:thorough']
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
@@ -41,4 +45,4 @@ jobs:
         with:
           node-version: 20
       # Root lets the tests create network namespaces and small disks.
-      - run: sudo env "PATH=$PATH" .ci/run
+      - run: sudo env "PATH=$PATH" CI=true ${{ matrix.command }}

@@ -16,7 +16,7 @@ const ABOUT_WORKSPACES = [
 
 test(
   'docs - every TypeScript example in a README, a guide or a doc comment compiles',
-  { tags: ['compiler'] },
+  { tags: ['compiler', 'thorough'] },
   () => {
     expect(typeErrorsOfExamples(join(root, '.cache/examples-in-docs'))).toEqual([])
   },

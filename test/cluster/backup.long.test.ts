@@ -67,67 +67,68 @@ class Load {
   }
 }
 
-test.for([
-  { from: embeddedServer, to: apacheZooKeeper },
-  { from: apacheZooKeeper, to: embeddedServer },
-])(
-  'backup at full speed - from $from.name to $to.name, each resolved add and each scheduled run is there once',
-  { tags: ['apache-zookeeper'] },
-  async ({ from, to }) => {
-    await using folder = new TemporaryFolder()
-    const [file, valuesFolder] = [join(folder.path, 'backup'), folder.path]
-    await using source = await from.start()
-    await using target = await to.start()
-    let adds: Load['adds']
-    {
-      await using node = await joinCluster({ ...NODE, connect: source.connectString, valuesFolder })
-      const { cluster } = node
-      await cluster.queue('ticks').pause()
-      await cluster.schedule('tick', '* * * * * *', 'echo', 1, { queue: 'ticks' })
-      await cluster.queue('backlog').pause()
-      const backlog = Array.from({ length: 1_000 }, () => ({
-        task: 'echo',
-        input: randomBytes(45_000).toString('base64'),
-      }))
-      await cluster.queue('backlog').addMany(backlog)
-      const load = new Load(cluster)
-      await eventually(() => load.adds.length > 500, { what: 'the load' })
-      adds = [...load.adds]
-      const saved = await conclave('backup', file, '--connect', source.connectString)
-      await load.stop()
-      expect(saved).toMatchObject({ schedules: 1, hasQueues: true })
-      expect(saved.bytes).toBeGreaterThan(45e6)
-    }
-    await conclave(
-      'restore',
-      file,
-      '--connect',
-      target.connectString,
-      '--cluster',
-      'copy',
-      '--values-folder',
-      valuesFolder,
-    )
-    await using cluster = await connectCluster({ connect: target.connectString, cluster: 'copy' })
-    await using _ = await joinCluster({
-      ...NODE,
-      connect: target.connectString,
-      cluster: 'copy',
-      valuesFolder,
-    })
-    expect(await Promise.all(adds.map(([id]) => cluster.task(id).result()))).toEqual(
-      adds.map(([, result]) => result),
-    )
-    for (const name of ['bulk', 'flows']) {
-      const hasEnded = async (): Promise<QueueStats | false> => {
-        const stats = await cluster.queue(name).stats()
-        return stats.succeeded + stats.failed === stats.added && stats
+for (const { from, to, tags } of [
+  { from: embeddedServer, to: apacheZooKeeper, tags: [] },
+  { from: apacheZooKeeper, to: embeddedServer, tags: ['thorough'] },
+])
+  test(
+    `backup at full speed - from ${from.name} to ${to.name}, each resolved add and each scheduled run is there once`,
+    { tags: ['apache-zookeeper', ...tags] },
+    async () => {
+      await using folder = new TemporaryFolder()
+      const [file, valuesFolder] = [join(folder.path, 'backup'), folder.path]
+      await using source = await from.start()
+      await using target = await to.start()
+      let adds: Load['adds']
+      {
+        await using node = await joinCluster({ ...NODE, connect: source.connectString, valuesFolder })
+        const { cluster } = node
+        await cluster.queue('ticks').pause()
+        await cluster.schedule('tick', '* * * * * *', 'echo', 1, { queue: 'ticks' })
+        await cluster.queue('backlog').pause()
+        const backlog = Array.from({ length: 1_000 }, () => ({
+          task: 'echo',
+          input: randomBytes(45_000).toString('base64'),
+        }))
+        await cluster.queue('backlog').addMany(backlog)
+        const load = new Load(cluster)
+        await eventually(() => load.adds.length > 500, { what: 'the load' })
+        adds = [...load.adds]
+        const saved = await conclave('backup', file, '--connect', source.connectString)
+        await load.stop()
+        expect(saved).toMatchObject({ schedules: 1, hasQueues: true })
+        expect(saved.bytes).toBeGreaterThan(45e6)
       }
-      expect(await eventually(hasEnded, { what: `the end of all ${name}` })).toMatchObject({ failed: 0 })
-    }
-    expect(await cluster.queue('backlog').stats()).toMatchObject({ added: 1_000, succeeded: 0 })
-    // The next run waits for the first, which the schedule and the queue must agree on.
-    const [tick] = await cluster.schedules.list()
-    expect((await cluster.queue('ticks').list()).tasks.map(({ id }) => id)).toEqual([tick!.lastTaskId])
-  },
-)
+      await conclave(
+        'restore',
+        file,
+        '--connect',
+        target.connectString,
+        '--cluster',
+        'copy',
+        '--values-folder',
+        valuesFolder,
+      )
+      await using cluster = await connectCluster({ connect: target.connectString, cluster: 'copy' })
+      await using _ = await joinCluster({
+        ...NODE,
+        connect: target.connectString,
+        cluster: 'copy',
+        valuesFolder,
+      })
+      expect(await Promise.all(adds.map(([id]) => cluster.task(id).result()))).toEqual(
+        adds.map(([, result]) => result),
+      )
+      for (const name of ['bulk', 'flows']) {
+        const hasEnded = async (): Promise<QueueStats | false> => {
+          const stats = await cluster.queue(name).stats()
+          return stats.succeeded + stats.failed === stats.added && stats
+        }
+        expect(await eventually(hasEnded, { what: `the end of all ${name}` })).toMatchObject({ failed: 0 })
+      }
+      expect(await cluster.queue('backlog').stats()).toMatchObject({ added: 1_000, succeeded: 0 })
+      // The next run waits for the first, which the schedule and the queue must agree on.
+      const [tick] = await cluster.schedules.list()
+      expect((await cluster.queue('ticks').list()).tasks.map(({ id }) => id)).toEqual([tick!.lastTaskId])
+    },
+  )

@@ -52,13 +52,17 @@ async function closeAt(scene: TaskCluster, step: number) {
   return isEarly ? warnings : undefined
 }
 
-test('a node that closes at any step on its way to leading - warns of nothing', async () => {
-  await using scene = await TaskCluster.start()
-  let step = 0
-  for (let warnings; (warnings = await closeAt(scene, step)) !== undefined; step++)
-    expect.soft(warnings, `at step ${step}`).toEqual([])
-  expect(step).toBeGreaterThan(5)
-})
+test(
+  'a node that closes at any step on its way to leading - warns of nothing',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await TaskCluster.start()
+    let step = 0
+    for (let warnings; (warnings = await closeAt(scene, step)) !== undefined; step++)
+      expect.soft(warnings, `at step ${step}`).toEqual([])
+    expect(step).toBeGreaterThan(5)
+  },
+)
 
 test('a join that is aborted at any step - leaves no probe and no open port', async () => {
   await using scene = await TaskCluster.start()

@@ -25,19 +25,23 @@ function startNode(scene: TaskCluster, options: object): TestProcess {
   return node
 }
 
-test('map - a million results pass through a heap that could not hold them', async ({ annotate }) => {
-  const count = 1_000_000
-  await using scene = await TaskCluster.start({ tasks: [] }, { tasks, labels: ['mapper'] })
-  startNode(scene, { labels: ['parent'], maxTaskHeapMb: 32 })
-  const task = await scene.cluster.queue('large').add('large', count, { needs: ['parent'], attempts: 1 })
-  const { total, chars, idleBytes, peakBytes } = await task.result()
-  expect({ total, chars }).toEqual({ total: (count * (count - 1)) / 2, chars: 100 * count })
-  await annotate(
-    `the parent's node holds ${Math.round(idleBytes / MB)} MB before, and ${Math.round(peakBytes / MB)} MB at most`,
-  )
-  // The results have about 130 MB.
-  expect(peakBytes - idleBytes).toBeLessThan(30 * MB)
-})
+test(
+  'map - a million results pass through a heap that could not hold them',
+  { tags: ['thorough'] },
+  async ({ annotate }) => {
+    const count = 1_000_000
+    await using scene = await TaskCluster.start({ tasks: [] }, { tasks, labels: ['mapper'] })
+    startNode(scene, { labels: ['parent'], maxTaskHeapMb: 32 })
+    const task = await scene.cluster.queue('large').add('large', count, { needs: ['parent'], attempts: 1 })
+    const { total, chars, idleBytes, peakBytes } = await task.result()
+    expect({ total, chars }).toEqual({ total: (count * (count - 1)) / 2, chars: 100 * count })
+    await annotate(
+      `the parent's node holds ${Math.round(idleBytes / MB)} MB before, and ${Math.round(peakBytes / MB)} MB at most`,
+    )
+    // The results have about 130 MB.
+    expect(peakBytes - idleBytes).toBeLessThan(30 * MB)
+  },
+)
 
 test('map - a process that dies in the middle of its inputs leaves one whole job', async () => {
   await using scene = await TaskCluster.start({ tasks: [] })

@@ -243,7 +243,7 @@ test('damaged outcomes - are named and given up, and no object is swept while a 
 
 test(
   'a backup - goes from a folder to S3 on Apache, and back',
-  { tags: ['apache-zookeeper', 'seaweedfs'] },
+  { tags: ['apache-zookeeper', 'seaweedfs', 'thorough'] },
   async () => {
     await using scene = await startWithStore()
     const outcomes = await addOutcomes(scene.cluster)
@@ -271,7 +271,7 @@ test(
 
 test(
   'ensemble adopt - leaves the default store in its place, and the old data get it, too',
-  { tags: ['apache-zookeeper'] },
+  { tags: ['apache-zookeeper', 'thorough'] },
   async () => {
     await using folder = temporaryFolder()
     const data = join(folder.path, 'data')

@@ -206,31 +206,35 @@ describe('install.sh', { tags: ['apache-zookeeper', 'current-zookeeper'] }, () =
     expect((await first.install(3)).code).toBe(1)
   })
 
-  test('two replaced machines do not bring back adopted data, and an operator can let the survivor win', async () => {
-    const dataDir = join(folder.path, 'embedded')
-    {
-      await using server = await EmbeddedServer.start({ dataDir, port: 0 })
-      await using zk = await ZooKeeper.connect(server.connectString)
-      await zk.create('/adopted')
-    }
-    const [survivor, ...replaced] = await threeHosts(['adopt', dataDir])
-    await Promise.all(hosts.map(host => host.install()))
-    {
-      await using zk = await connect(survivor)
-      await zk.create('/adopted/later')
-    }
-    for (const host of hosts) await host.stop()
-    for (const host of replaced) rmSync(host.path('var'), { recursive: true })
-    await Promise.all(replaced.map(host => host.install()))
-    await survivor.install()
-    for (const host of replaced) {
-      await eventually(() => /:\d+ has data/.test(readFileSync(host.path('log'), 'utf8')), PATIENCE)
-      expect(await ask(host, 'srvr')).toContain('not currently serving')
-    }
-    writeFileSync(replaced[1].path('var/lib/zookeeper/initialize'), '')
-    await using zk = await connect(replaced[1])
-    expect(await zk.exists('/adopted/later')).not.toBeNull()
-  })
+  test(
+    'two replaced machines do not bring back adopted data, and an operator can let the survivor win',
+    { tags: ['thorough'] },
+    async () => {
+      const dataDir = join(folder.path, 'embedded')
+      {
+        await using server = await EmbeddedServer.start({ dataDir, port: 0 })
+        await using zk = await ZooKeeper.connect(server.connectString)
+        await zk.create('/adopted')
+      }
+      const [survivor, ...replaced] = await threeHosts(['adopt', dataDir])
+      await Promise.all(hosts.map(host => host.install()))
+      {
+        await using zk = await connect(survivor)
+        await zk.create('/adopted/later')
+      }
+      for (const host of hosts) await host.stop()
+      for (const host of replaced) rmSync(host.path('var'), { recursive: true })
+      await Promise.all(replaced.map(host => host.install()))
+      await survivor.install()
+      for (const host of replaced) {
+        await eventually(() => /:\d+ has data/.test(readFileSync(host.path('log'), 'utf8')), PATIENCE)
+        expect(await ask(host, 'srvr')).toContain('not currently serving')
+      }
+      writeFileSync(replaced[1].path('var/lib/zookeeper/initialize'), '')
+      await using zk = await connect(replaced[1])
+      expect(await zk.exists('/adopted/later')).not.toBeNull()
+    },
+  )
 })
 
 async function connect(host: Host): Promise<ZooKeeper> {

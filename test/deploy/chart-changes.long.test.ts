@@ -116,34 +116,38 @@ test('chart - no change stops a second hub, also in an installation of 0.5.0', a
   expect(await uids()).toEqual(third)
 })
 
-test('chart - upgrades and rollbacks keep the number of nodes that an autoscaler has set', async () => {
-  const namespace = await server.namespace('scaling')
-  const replicas = (): Promise<string> =>
-    namespace.run('kubectl get deployment shop-nodes -o jsonpath={.spec.replicas}')
-  // KEDA creates such an autoscaler.
-  const scaleTo = async (count: number): Promise<void> => {
-    await namespace.run(`kubectl autoscale deployment shop-nodes --min ${count} --max ${count}`)
-    await eventually(async () => (await replicas()) === String(count), SLOWLY)
-    await namespace.run('kubectl delete hpa shop-nodes')
-  }
-  await namespace.run(`${QUICK_INSTALL}\n${UPGRADE} autoscaling.enabled=true,autoscaling.prometheus=any`)
-  expect(await replicas()).toBe('3')
-  await namespace.run(`helm rollback shop\n${guide('autoscaling')}`)
-  expect(await replicas()).toBe('3')
-  await scaleTo(5)
-  await namespace.run(`${UPGRADE} image=shop:2`)
-  await scaleTo(7)
-  await namespace.run('helm rollback shop 4\nhelm rollback shop 5')
-  expect(await replicas()).toBe('7')
+test(
+  'chart - upgrades and rollbacks keep the number of nodes that an autoscaler has set',
+  { tags: ['thorough'] },
+  async () => {
+    const namespace = await server.namespace('scaling')
+    const replicas = (): Promise<string> =>
+      namespace.run('kubectl get deployment shop-nodes -o jsonpath={.spec.replicas}')
+    // KEDA creates such an autoscaler.
+    const scaleTo = async (count: number): Promise<void> => {
+      await namespace.run(`kubectl autoscale deployment shop-nodes --min ${count} --max ${count}`)
+      await eventually(async () => (await replicas()) === String(count), SLOWLY)
+      await namespace.run('kubectl delete hpa shop-nodes')
+    }
+    await namespace.run(`${QUICK_INSTALL}\n${UPGRADE} autoscaling.enabled=true,autoscaling.prometheus=any`)
+    expect(await replicas()).toBe('3')
+    await namespace.run(`helm rollback shop\n${guide('autoscaling')}`)
+    expect(await replicas()).toBe('3')
+    await scaleTo(5)
+    await namespace.run(`${UPGRADE} image=shop:2`)
+    await scaleTo(7)
+    await namespace.run('helm rollback shop 4\nhelm rollback shop 5')
+    expect(await replicas()).toBe('7')
 
-  const off = `${UPGRADE} autoscaling.enabled=false`
-  const refusal: string = await namespace.run(off).catch(({ stderr }) => stderr)
-  await namespace.run(`${/upgrade again: (.*)/.exec(refusal)![1]}\n${off}`)
-  expect(await replicas()).toBe('3')
-  await scaleTo(4)
-  await namespace.run('helm rollback shop 1 --force-conflicts')
-  expect(await replicas()).toBe('3')
-})
+    const off = `${UPGRADE} autoscaling.enabled=false`
+    const refusal: string = await namespace.run(off).catch(({ stderr }) => stderr)
+    await namespace.run(`${/upgrade again: (.*)/.exec(refusal)![1]}\n${off}`)
+    expect(await replicas()).toBe('3')
+    await scaleTo(4)
+    await namespace.run('helm rollback shop 1 --force-conflicts')
+    expect(await replicas()).toBe('3')
+  },
+)
 
 test('chart - a change of a value works, or is refused before anything changes', async () => {
   const namespace = await server.namespace('volumes')
@@ -175,27 +179,31 @@ test('chart - a change of a value works, or is refused before anything changes',
   expect(await uids()).toBe(before)
 })
 
-test('chart - an installation of 0.4.0 keeps its objects and secrets, and its authority', async () => {
-  const namespace = await server.namespace('released')
-  await using folder = temporaryFolder()
-  const authority = (name: string, key: string): string => `(cd '${folder.path}'
+test(
+  'chart - an installation of 0.4.0 keeps its objects and secrets, and its authority',
+  { tags: ['thorough'] },
+  async () => {
+    const namespace = await server.namespace('released')
+    await using folder = temporaryFolder()
+    const authority = (name: string, key: string): string => `(cd '${folder.path}'
     [ -e ${key} ] || openssl ecparam -name prime256v1 -genkey -noout -out ${key}
     openssl req -x509 -key ${key} -subj /CN=own -out crt; kubectl create secret tls ${name} --cert crt --key ${key})`
-  await namespace.run(`git archive 701fe708 ${CHART} | tar -x -C '${folder.path}'
+    await namespace.run(`git archive 701fe708 ${CHART} | tar -x -C '${folder.path}'
     ${authority('own', 'a')}\n${authority('renewed', 'a')}\n${authority('other', 'b')}
     cd '${folder.path}'\n${INSTALL} --set secrets.authority=own`)
-  const installed = async () =>
-    Object.values(await namespace.objects('sts,deploy,cronjobs,svc,secrets,pvc -l helm.sh/chart')).map(
-      ({ metadata, data }) => [metadata.uid, data],
-    )
-  const before = await installed()
-  await namespace.run(`helm upgrade shop ${CHART} --reuse-values\nhelm upgrade shop ${CHART}`)
-  expect(await installed()).toEqual(before)
-  await expectRefusals(namespace, {
-    'hub.image=hub:1': 'Set either hub.image',
-    'image=,hub.image=hub:1': 'are in shop-zookeeper',
-    'secrets.authority=other': 'would lock all clients out',
-    'secrets.authority=': 'would lock all clients out',
-  })
-  await namespace.run(`${UPGRADE} secrets.authority=renewed\nhelm rollback shop 1`)
-})
+    const installed = async () =>
+      Object.values(await namespace.objects('sts,deploy,cronjobs,svc,secrets,pvc -l helm.sh/chart')).map(
+        ({ metadata, data }) => [metadata.uid, data],
+      )
+    const before = await installed()
+    await namespace.run(`helm upgrade shop ${CHART} --reuse-values\nhelm upgrade shop ${CHART}`)
+    expect(await installed()).toEqual(before)
+    await expectRefusals(namespace, {
+      'hub.image=hub:1': 'Set either hub.image',
+      'image=,hub.image=hub:1': 'are in shop-zookeeper',
+      'secrets.authority=other': 'would lock all clients out',
+      'secrets.authority=': 'would lock all clients out',
+    })
+    await namespace.run(`${UPGRADE} secrets.authority=renewed\nhelm rollback shop 1`)
+  },
+)

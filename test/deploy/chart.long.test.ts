@@ -204,7 +204,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
 
   test(
     'chart - when one server becomes three, the empty servers wait, and the data win',
-    { tags: ['root', 'apache-zookeeper'] },
+    { tags: ['root', 'apache-zookeeper', 'thorough'] },
     async ({ onTestFailed }) => {
       const namespace = await server.namespace('grown')
       const names = [0, 1, 2].map(i => `shop-zookeeper-${i}`)

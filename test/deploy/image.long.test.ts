@@ -81,7 +81,6 @@ test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/concl
   },
 )
 
-/** Only `npm run test:deployments` runs these, because each downloads its package manager. */
 const MANAGERS = [
   { manager: 'pnpm@10.34.10', run: 'pnpm' },
   { manager: 'pnpm@10.34.10', run: 'pnpm', packageManager: 'pnpm@10.34.10' },
@@ -93,7 +92,7 @@ const MANAGERS = [
   { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn', packageManager: 'yarn@4.19.0' },
   { manager: 'bun@1.5.0', run: 'bun' },
   { manager: 'npm@10', run: 'npm' },
-].slice(0, process.env['CONCLAVE_ALL_DEPLOYMENTS'] ? undefined : 0)
+]
 
 describe('from the real tarball', () => {
   const packer = new Project()
@@ -110,6 +109,7 @@ describe('from the real tarball', () => {
 
   test.for(MANAGERS)(
     'image - a project of $manager ($packageManager) keeps its locked versions',
+    { tags: ['thorough'] },
     async ({ manager, run, packageManager }) => {
       await using project = new Project()
       const registry = (await shell('npm config get registry')).trim()

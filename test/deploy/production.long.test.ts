@@ -81,11 +81,10 @@ test(
 
 const { version: NEW } = JSON.parse(readText('package.json'))
 const OLD = '0.5.0'
-/** `npm run test:deployments` adds the second row. */
-const SITES = [['queue.internal'], ['hub1', 'hub2', 'hub3']].slice(
-  0,
-  process.env['CONCLAVE_ALL_DEPLOYMENTS'] ? 2 : 1,
-)
+const SITES = [
+  { names: ['queue.internal'], tags: [] },
+  { names: ['hub1', 'hub2', 'hub3'], tags: ['thorough'] },
+]
 const UNDISTURBED = { attempt: 1, isAborted: false }
 
 const section = (text: string): string => blockOf('production', text)
@@ -108,26 +107,27 @@ describe("the operator's week", () => {
   })
   afterAll(() => tarballs.remove())
 
-  test.for(SITES.map(names => ({ names })))(
-    'production - the guide leads through a week of $names, from the tarballs',
-    { tags: ['root'], timeout: 900_000 },
-    async ({ names }, { onTestFailed }) => {
-      await using site = new HubSite([...names, 'web', 'laptop'])
-      onTestFailed(() => void process.stderr.write(site.logs))
-      cpSync(tarballs.path, site.volume('home'), { recursive: true })
-      const machines = names.map(name => new Machine(site, name.split('.')[0]!))
-      await installOldRelease(machines, oldClone)
-      const week = { site, machines, secrets: site.variablesIn('secrets.env') }
-      const web = await changeVersion(week, await deploy(week, OLD), NEW)
-      await openDashboards(week)
-      if (machines.length === 1) {
-        await runStaging(week, web)
-        await readLog(week)
-        machines[0] = await restore(week, web)
-      }
-      await changeVersion(week, web, OLD)
-    },
-  )
+  for (const { names, tags } of SITES)
+    test(
+      `production - the guide leads through a week of ${names.join(', ')}, from the tarballs`,
+      { tags: ['root', ...tags], timeout: 900_000 },
+      async ({ onTestFailed }) => {
+        await using site = new HubSite([...names, 'web', 'laptop'])
+        onTestFailed(() => void process.stderr.write(site.logs))
+        cpSync(tarballs.path, site.volume('home'), { recursive: true })
+        const machines = names.map(name => new Machine(site, name.split('.')[0]!))
+        await installOldRelease(machines, oldClone)
+        const week = { site, machines, secrets: site.variablesIn('secrets.env') }
+        const web = await changeVersion(week, await deploy(week, OLD), NEW)
+        await openDashboards(week)
+        if (machines.length === 1) {
+          await runStaging(week, web)
+          await readLog(week)
+          machines[0] = await restore(week, web)
+        }
+        await changeVersion(week, web, OLD)
+      },
+    )
 })
 
 type Application = Awaited<ReturnType<typeof deploy>>

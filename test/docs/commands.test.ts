@@ -33,7 +33,7 @@ describe('docs - the commands print what the documents show', () => {
     expect(examples.filter(example => example.document === document)).not.toEqual([])
   })
 
-  test.each(examples)('docs - the commands at $document:$line', async example => {
+  test.each(examples)('docs - the commands at $document:$line', { tags: ['thorough'] }, async example => {
     const connectString = `${server.connectString}/example-${examples.indexOf(example)}`
     const zk = await ZooKeeper.connect(connectString)
     await zk.ensurePath('/')

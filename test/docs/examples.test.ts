@@ -27,5 +27,7 @@ describe('docs - the examples print what they claim', () => {
   })
 
   // Most examples wait more than they compute.
-  test.concurrent.each(examples)('docs - the example at $document:$line', example => programs.run(example))
+  test.concurrent.each(examples)('docs - the example at $document:$line', { tags: ['thorough'] }, example =>
+    programs.run(example),
+  )
 })

@@ -20,20 +20,24 @@ const ROUND_TIMEOUT_MS = 600_000
 const MIX_TIMEOUT_MS = Number(SECONDS ?? 0) * 1_000 + ROUND_TIMEOUT_MS
 
 describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeeper'] }, () => {
-  for (const names of SERIES)
-    test(`faults on hosts - ${names.join('; ')}`, { timeout: SERIES_TIMEOUT_MS }, async () => {
-      await using trial = await Trial.start()
-      for (const name of names) {
-        const fault = FAULTS[name]!
-        trial.tell(name)
-        const host = await trial.targetOf(fault)
-        await trial.gatherRightsOn(host)
-        await trial.suffer(fault, host)
-        await trial.untilHealthy()
-        expect(trial.problemsSoFar(), name).toEqual([])
-      }
-      expect(await trial.finish()).toEqual([])
-    })
+  for (const [site, names] of SERIES.entries())
+    test(
+      `faults on hosts - ${names.join('; ')}`,
+      { tags: site === 0 ? [] : ['thorough'], timeout: SERIES_TIMEOUT_MS },
+      async () => {
+        await using trial = await Trial.start()
+        for (const name of names) {
+          const fault = FAULTS[name]!
+          trial.tell(name)
+          const host = await trial.targetOf(fault)
+          await trial.gatherRightsOn(host)
+          await trial.suffer(fault, host)
+          await trial.untilHealthy()
+          expect(trial.problemsSoFar(), name).toEqual([])
+        }
+        expect(await trial.finish()).toEqual([])
+      },
+    )
 
   test.runIf(HAS_HANDLERS)('faults on hosts - a worker with handlers leads, and freezes', async () => {
     const fault = FAULTS['freeze the holders of a host']!
@@ -45,14 +49,14 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
     expect(await trial.finish()).toEqual([])
   })
 
-  test('faults on hosts - replace all hosts', { timeout: ROUND_TIMEOUT_MS }, async () => {
+  test('faults on hosts - replace all hosts', { tags: ['thorough'], timeout: ROUND_TIMEOUT_MS }, async () => {
     await using trial = await Trial.start()
     await trial.replaceHosts()
     await trial.untilHealthy()
     expect(await trial.finish()).toEqual([])
   })
 
-  test('faults on hosts - a mix from a seed', { timeout: MIX_TIMEOUT_MS }, () =>
+  test('faults on hosts - a mix from a seed', { tags: ['thorough'], timeout: MIX_TIMEOUT_MS }, () =>
     sufferMix({ hasStore: IS_CHAOS && HAS_STORES }),
   )
 })

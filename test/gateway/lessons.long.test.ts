@@ -125,7 +125,7 @@ test('lessons - without Java, the lesson on ensembles says what to install', asy
 
 test.for(['SIGINT', 'SIGKILL'] as const)(
   'lessons - the servers of the ensemble end when the dashboard gets %s',
-  { tags: ['apache-zookeeper'] },
+  { tags: ['apache-zookeeper', 'thorough'] },
   async signal => {
     const { up, folder } = await runEnsemble({}, 'serverId')
     const servers = serversIn(folder)

@@ -21,7 +21,7 @@ describe('firewalls that forget idle connections', { tags: ['root', 'apache-zook
     await site.leadingHost()
   })
 
-  test('the servers of `ensemble init` survive a stopped server', async () => {
+  test('the servers of `ensemble init` survive a stopped server', { tags: ['thorough'] }, async () => {
     await using site = new GuardedSite('ensemble', QUICK_JAVA)
     onTestFailed(() => void process.stderr.write(site.logs))
     await site.forgetIdleConnections()

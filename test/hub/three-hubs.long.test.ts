@@ -117,7 +117,7 @@ describe('three hubs', OPTIONS, () => {
 
   test(
     'one hub backs up to S3, and three lost disks wait for that backup, which survives a power failure',
-    { tags: ['seaweedfs'] },
+    { tags: ['seaweedfs', 'thorough'] },
     async () => {
       await using s3 = await S3Server.start()
       await using hubs = threeHubs()

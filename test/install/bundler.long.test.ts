@@ -128,28 +128,34 @@ async function expectToWorkWithHub(target: Project, file: string): Promise<void>
   expect(await target.run([process.execPath, file, hub.url, String(await freePort())])).toEqual(['200'])
 }
 
-test.for(PACKAGERS)(
-  'install - $tool needs no setting for a producer and a worker of a hub',
-  async ({ script, file }, { onTestFinished }) => {
-    project.write({ 'package.cjs': script })
-    await project.run([process.execPath, 'package.cjs', file])
-    // webpack writes the paths of the installation into the bundle.
-    renameSync(join(project.folder, 'node_modules'), project.beside('away'))
-    onTestFinished(() => renameSync(project.beside('away'), join(project.folder, 'node_modules')))
-    await expectToWorkWithHub(project, `deployed/${file}`)
+for (const { tool, script, file } of PACKAGERS)
+  test(
+    `install - ${tool} needs no setting for a producer and a worker of a hub`,
+    { tags: tool === 'webpack' ? ['thorough'] : [] },
+    async ({ onTestFinished }) => {
+      project.write({ 'package.cjs': script })
+      await project.run([process.execPath, 'package.cjs', file])
+      // webpack writes the paths of the installation into the bundle.
+      renameSync(join(project.folder, 'node_modules'), project.beside('away'))
+      onTestFinished(() => renameSync(project.beside('away'), join(project.folder, 'node_modules')))
+      await expectToWorkWithHub(project, `deployed/${file}`)
+    },
+  )
+
+test(
+  'install - everything works with only the files that a tool can trace',
+  { tags: ['thorough'] },
+  async () => {
+    project.write({
+      'all.js': programOf(BODIES),
+      'trace.cjs': `require('@vercel/nft').nodeFileTrace(['app.js', 'all.js']).then(({ fileList }) => console.log([...fileList].join('\\n')))`,
+    })
+    await using target = new Project()
+    for (const path of [...(await project.run([process.execPath, 'trace.cjs'])), 'tasks.js', 'typed.ts'])
+      cpSync(join(project.folder, path), join(target.folder, path))
+    await expectToWorkWithHub(target, 'app.js')
+    expect(await target.run([process.execPath, 'all.js', server.connectString, 'traced'])).toEqual(
+      BODIES.map(() => 'done'),
+    )
   },
 )
-
-test('install - everything works with only the files that a tool can trace', async () => {
-  project.write({
-    'all.js': programOf(BODIES),
-    'trace.cjs': `require('@vercel/nft').nodeFileTrace(['app.js', 'all.js']).then(({ fileList }) => console.log([...fileList].join('\\n')))`,
-  })
-  await using target = new Project()
-  for (const path of [...(await project.run([process.execPath, 'trace.cjs'])), 'tasks.js', 'typed.ts'])
-    cpSync(join(project.folder, path), join(target.folder, path))
-  await expectToWorkWithHub(target, 'app.js')
-  expect(await target.run([process.execPath, 'all.js', server.connectString, 'traced'])).toEqual(
-    BODIES.map(() => 'done'),
-  )
-})

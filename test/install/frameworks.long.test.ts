@@ -34,6 +34,7 @@ async function setUp(example: string, { onTestFinished }: TestContext) {
 
 test.concurrent(
   'examples - NestJS runs a handler with an injected service, which finishes on SIGTERM',
+  { tags: ['thorough'] },
   async context => {
     const { project, server } = await setUp('nestjs', context)
     await project.run(['npm', 'run', 'build'])
@@ -55,6 +56,7 @@ test.concurrent(
 
 test.concurrent(
   'examples - a route of Next.js adds tasks, and a hot reload opens no further connection',
+  { tags: ['thorough'] },
   async context => {
     const { project, server } = await setUp('nextjs', context)
     const port = await freePort()

@@ -1,3 +1,5 @@
+// @module-tag thorough
+
 // Other package managers than npm, with their default settings, and other runtimes than Node.js.
 
 import { cpSync, readdirSync } from 'node:fs'

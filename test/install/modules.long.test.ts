@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { EmbeddedServerProcess } from '@conclave/testing'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
 import { TOPICS } from '../architecture/entry-points.ts'
 import { packages } from '../architecture/repository.ts'
@@ -121,30 +121,34 @@ async function main(): Promise<void> {
 void main()
 `
 
-describe.each([
-  { version: 5, module: 'commonjs' },
-  { version: 5, module: 'node16' },
-  { version: 7, module: 'commonjs' },
-  { version: 7, module: 'node16' },
-])('install - TypeScript $version with module: $module', ({ version, module }) => {
-  test('install - a CommonJS project compiles, takes a lock and runs a job', async () => {
-    const folder = `${module}-${version}`
-    const compilerOptions = { module, target: 'es2022', strict: true, esModuleInterop: true }
-    project.write({
-      [`${folder}/package.json`]: '{ "type": "commonjs" }',
-      [`${folder}/tsconfig.json`]: JSON.stringify({ compilerOptions }),
-      [`${folder}/main.ts`]: COMMONJS_PROGRAM,
-      [`${folder}/tasks.ts`]: 'export const square = (n: number): number => n * n',
-    })
-    await project.run([
-      process.execPath,
-      version === 5 ? 'node_modules/typescript/bin/tsc' : tsc,
-      '-p',
-      folder,
-    ])
-    expect(await project.run([process.execPath, `${folder}/main.js`])).toEqual(['true true', '49'])
-  })
-})
+for (const { version, module, tags } of [
+  { version: 5, module: 'commonjs', tags: [] },
+  { version: 5, module: 'node16', tags: ['thorough'] },
+  { version: 7, module: 'commonjs', tags: ['thorough'] },
+  { version: 7, module: 'node16', tags: [] },
+]) {
+  test(
+    `install - a CommonJS project compiles with TypeScript ${version} and module: ${module}, takes a lock and runs a job`,
+    { tags },
+    async () => {
+      const folder = `${module}-${version}`
+      const compilerOptions = { module, target: 'es2022', strict: true, esModuleInterop: true }
+      project.write({
+        [`${folder}/package.json`]: '{ "type": "commonjs" }',
+        [`${folder}/tsconfig.json`]: JSON.stringify({ compilerOptions }),
+        [`${folder}/main.ts`]: COMMONJS_PROGRAM,
+        [`${folder}/tasks.ts`]: 'export const square = (n: number): number => n * n',
+      })
+      await project.run([
+        process.execPath,
+        version === 5 ? 'node_modules/typescript/bin/tsc' : tsc,
+        '-p',
+        folder,
+      ])
+      expect(await project.run([process.execPath, `${folder}/main.js`])).toEqual(['true true', '49'])
+    },
+  )
+}
 
 test('install - the types of steps hold with TypeScript 5', async () => {
   const checks = readFileSync(join(root, 'test/cluster/support/step-types.ts'), 'utf8')
@@ -159,15 +163,18 @@ test('install - the types of steps hold with TypeScript 5', async () => {
   ).toEqual([])
 })
 
-test('install - programs that import the tarballs of the parts share their classes with conclave', async () => {
-  await using parts = new Project()
-  const whole = await parts.pack()
-  const others = readdirSync(dirname(whole)).filter(name => /^conclave-[a-z]/.test(name))
-  await parts.install(
-    ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
-  )
-  parts.write({
-    'main.js': `
+test(
+  'install - programs that import the tarballs of the parts share their classes with conclave',
+  { tags: ['thorough'] },
+  async () => {
+    await using parts = new Project()
+    const whole = await parts.pack()
+    const others = readdirSync(dirname(whole)).filter(name => /^conclave-[a-z]/.test(name))
+    await parts.install(
+      ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
+    )
+    parts.write({
+      'main.js': `
       import { NoNodeError } from '@conclave/client'
       import { connectCluster } from '@conclave/cluster'
       import { startGateway } from '@conclave/gateway'
@@ -183,9 +190,10 @@ test('install - programs that import the tarballs of the parts share their class
       const gateway = await startGateway(cluster, { port: 0 })
       console.log((await fetch(new URL('/page.js', gateway.url))).status)
       for (const each of [gateway, cluster, zk, server]) await each.close()`,
-  })
-  expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
-})
+    })
+    expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
+  },
+)
 
 test('install - Jest loads the package with its default settings, and its mocks reach handlers', async () => {
   project.write({

@@ -33,10 +33,14 @@ test.concurrent('own service - survives a kill, changes and deployments on the e
   followGuide({}),
 )
 
-test.concurrent('own service - does so on Apache ZooKeeper', { tags: ['apache-zookeeper'] }, async () => {
-  await using server = await ApacheZooKeeper.start()
-  await followGuide({ CONCLAVE_CONNECT: server.connectString })
-})
+test.concurrent(
+  'own service - does so on Apache ZooKeeper',
+  { tags: ['apache-zookeeper', 'thorough'] },
+  async () => {
+    await using server = await ApacheZooKeeper.start()
+    await followGuide({ CONCLAVE_CONNECT: server.connectString })
+  },
+)
 
 async function followGuide(env: Record<string, string>): Promise<void> {
   await using project = new Project()

@@ -34,12 +34,14 @@ const WAYS = [
   },
   {
     way: 'a tarball, globally',
+    tags: ['thorough'],
     command: '../global/bin/conclave',
     folder: '../global/lib/node_modules/conclave',
     install: (project: Project) => project.install('--global', '--prefix', project.beside('global'), tarball),
   },
   {
     way: 'a git URL',
+    tags: ['thorough'],
     ...locally,
     install: async (project: Project) =>
       project.install(`git+${pathToFileURL(await commitSources(project)).href}`),
@@ -64,84 +66,85 @@ function filesIn(folder: string): string[] {
   )
 }
 
-describe.each(WAYS)('install - from $way', ({ way, command, folder, install }) => {
-  const project = new Project()
-  const conclave = join(project.folder, command)
-  const uses = usesOfCommands(defaultDataFolder(project.folder, project.env))
-  let dashboard: string
+for (const { way, tags = [], command, folder, install } of WAYS)
+  describe(`install - from ${way}`, { tags }, () => {
+    const project = new Project()
+    const conclave = join(project.folder, command)
+    const uses = usesOfCommands(defaultDataFolder(project.folder, project.env))
+    let dashboard: string
 
-  beforeAll(async () => {
-    project.write(FILES)
-    await install(project)
-    const up = project.start([conclave, 'up', '--nodes', '2', '--slots', '1', '--tasks', './tasks.ts'])
-    const address = /The dashboard is at (\S+)/
-    await eventually(() => !up.isRunning || address.test(up.stderr))
-    expect(up.stderr).toMatch(address)
-    dashboard = address.exec(up.stderr)![1]!
-    await eventually(async () => /^workers +1$/m.test((await project.run([conclave, 'status'])).join('\n')))
-  }, 900_000)
-  afterAll(() => project[Symbol.asyncDispose]())
+    beforeAll(async () => {
+      project.write(FILES)
+      await install(project)
+      const up = project.start([conclave, 'up', '--nodes', '2', '--slots', '1', '--tasks', './tasks.ts'])
+      const address = /The dashboard is at (\S+)/
+      await eventually(() => !up.isRunning || address.test(up.stderr))
+      expect(up.stderr).toMatch(address)
+      dashboard = address.exec(up.stderr)![1]!
+      await eventually(async () => /^workers +1$/m.test((await project.run([conclave, 'status'])).join('\n')))
+    }, 900_000)
+    afterAll(() => project[Symbol.asyncDispose]())
 
-  test('install - a job counts words, and the dashboard shows it', { tags: ['browser'] }, async () => {
-    const run = ['run', './tasks.ts#countWords', '--input', '*.txt', '--connect', 'embedded:']
-    await using browser = await launchBrowser()
-    const page = await browser.newPage()
-    page.setDefaultTimeout(60_000)
-    await page.goto(`${dashboard}#jobs`)
-    expect(await project.run([conclave, ...run])).toEqual([
-      '{"path":"a.txt","words":1}',
-      '{"path":"b.txt","words":2}',
-    ])
-    await page.getByRole('main').getByText('countWords').first().waitFor()
-  })
+    test('install - a job counts words, and the dashboard shows it', { tags: ['browser'] }, async () => {
+      const run = ['run', './tasks.ts#countWords', '--input', '*.txt', '--connect', 'embedded:']
+      await using browser = await launchBrowser()
+      const page = await browser.newPage()
+      page.setDefaultTimeout(60_000)
+      await page.goto(`${dashboard}#jobs`)
+      expect(await project.run([conclave, ...run])).toEqual([
+        '{"path":"a.txt","words":1}',
+        '{"path":"b.txt","words":2}',
+      ])
+      await page.getByRole('main').getByText('countWords').first().waitFor()
+    })
 
-  test('install - the library has the files of the tarball', async () => {
-    const withoutHashes = (paths: string[]) => paths.map(path => path.replace(/[A-Z\d]{8}\.js$/, '')).sort()
-    const packed = (await project.run(['tar', '-tzf', tarball])).flatMap(
-      path => /^package\/lib\/(.*)/.exec(path)?.[1] ?? [],
+    test('install - the library has the files of the tarball', async () => {
+      const withoutHashes = (paths: string[]) => paths.map(path => path.replace(/[A-Z\d]{8}\.js$/, '')).sort()
+      const packed = (await project.run(['tar', '-tzf', tarball])).flatMap(
+        path => /^package\/lib\/(.*)/.exec(path)?.[1] ?? [],
+      )
+      expect(withoutHashes(filesIn(join(project.folder, folder, 'lib')))).toEqual(withoutHashes(packed))
+    })
+
+    test('install - the index of the manual has no dead links', () => {
+      const docs = join(project.folder, folder, 'docs')
+      const links = readFileSync(join(docs, 'README.md'), 'utf8').match(/(?<=\]\()(?!\w+:)[^)#]+/g) ?? []
+      expect(links).toContain('recipes/README.md')
+      expect(links.filter(link => !existsSync(join(docs, link)))).toEqual([])
+    })
+
+    // All ways install the same files, and the job has used their only dependency.
+    if (way !== 'a tarball') return
+
+    test('install - takes at most 20 MB, 1,500 files and 20 packages', async () => {
+      const modules = join(project.folder, 'node_modules')
+      const files = filesIn(modules).map(path => lstatSync(join(modules, path)))
+      // The program of esbuild has two hard links.
+      const sizes = new Map(files.map(({ ino, size }) => [ino, size]))
+      expect([...sizes.values()].reduce((sum, size) => sum + size)).toBeLessThanOrEqual(20 * 2 ** 20)
+      expect(files.length).toBeLessThanOrEqual(1_500)
+      const [, ...installed] = await project.run(['npm', 'ls', '--all', '--parseable'])
+      expect(installed.length).toBeLessThanOrEqual(20)
+    })
+
+    test('install - this test uses every command', async () => {
+      const help = await project.run([conclave, '--help'])
+      const commands = help.flatMap(line => /^ {2}([a-z][\w-]*)/.exec(line)?.[1] ?? [])
+      expect(Object.keys(uses).sort(), 'Add a use of the command to test/install/commands.ts').toEqual(
+        commands.sort(),
+      )
+    })
+
+    test.each(Object.entries(uses))('install - conclave %s works', (name, use) =>
+      expectToWork(project, [conclave, name], use),
     )
-    expect(withoutHashes(filesIn(join(project.folder, folder, 'lib')))).toEqual(withoutHashes(packed))
+
+    test('install - the code that any subcommand loads on demand finds its imports', async () => {
+      const programs = join(project.folder, folder, 'lib/conclave/dist/program')
+      // The files without a hash in their names are programs, which would start.
+      const chunks = readdirSync(programs).filter(name => /-[A-Z\d]{8}\.js$/.test(name))
+      expect(chunks.length).toBeGreaterThan(10)
+      const script = chunks.map(name => `import '${pathToFileURL(join(programs, name)).href}'`).join('\n')
+      await project.run([process.execPath, '--input-type=module', '--eval', script])
+    })
   })
-
-  test('install - the index of the manual has no dead links', () => {
-    const docs = join(project.folder, folder, 'docs')
-    const links = readFileSync(join(docs, 'README.md'), 'utf8').match(/(?<=\]\()(?!\w+:)[^)#]+/g) ?? []
-    expect(links).toContain('recipes/README.md')
-    expect(links.filter(link => !existsSync(join(docs, link)))).toEqual([])
-  })
-
-  // All ways install the same files, and the job has used their only dependency.
-  if (way !== 'a tarball') return
-
-  test('install - takes at most 20 MB, 1,500 files and 20 packages', async () => {
-    const modules = join(project.folder, 'node_modules')
-    const files = filesIn(modules).map(path => lstatSync(join(modules, path)))
-    // The program of esbuild has two hard links.
-    const sizes = new Map(files.map(({ ino, size }) => [ino, size]))
-    expect([...sizes.values()].reduce((sum, size) => sum + size)).toBeLessThanOrEqual(20 * 2 ** 20)
-    expect(files.length).toBeLessThanOrEqual(1_500)
-    const [, ...installed] = await project.run(['npm', 'ls', '--all', '--parseable'])
-    expect(installed.length).toBeLessThanOrEqual(20)
-  })
-
-  test('install - this test uses every command', async () => {
-    const help = await project.run([conclave, '--help'])
-    const commands = help.flatMap(line => /^ {2}([a-z][\w-]*)/.exec(line)?.[1] ?? [])
-    expect(Object.keys(uses).sort(), 'Add a use of the command to test/install/commands.ts').toEqual(
-      commands.sort(),
-    )
-  })
-
-  test.each(Object.entries(uses))('install - conclave %s works', (name, use) =>
-    expectToWork(project, [conclave, name], use),
-  )
-
-  test('install - the code that any subcommand loads on demand finds its imports', async () => {
-    const programs = join(project.folder, folder, 'lib/conclave/dist/program')
-    // The files without a hash in their names are programs, which would start.
-    const chunks = readdirSync(programs).filter(name => /-[A-Z\d]{8}\.js$/.test(name))
-    expect(chunks.length).toBeGreaterThan(10)
-    const script = chunks.map(name => `import '${pathToFileURL(join(programs, name)).href}'`).join('\n')
-    await project.run([process.execPath, '--input-type=module', '--eval', script])
-  })
-})

@@ -38,28 +38,32 @@ describe('limits on Apache, with the settings of ensemble init', { tags: ['apach
     },
   )
 
-  test('two full queues, of which each second task has ended, refuse adds and survive restarts', async () => {
-    await using scene = await Scene.start(ensemble.connect)
-    const queues = [await scene.queue('first'), await scene.queue('second')]
-    const pairs = Math.floor(MAX_BYTES / 60_100) - 5
-    const taskOf = (index: number) => ({
-      task: 'ignore',
-      input: noise(60_000),
-      delayMs: index % 2 === 0 ? 86_400_000 : IS_FULL_SIZE ? 3_000 : 100,
-    })
-    await Promise.all(queues.map(queue => queue.addMany(times(2 * pairs, taskOf))))
-    for (const queue of queues) await until(queue, ({ succeeded }) => succeeded === pairs)
-    const hasty = scene.cluster.queue('first', { waitMs: 2_000 })
-    await expect(hasty.addMany(times(20, () => taskOf(0)))).rejects.toMatchObject({
-      cause: { code: 'QUEUE_FULL', message: expect.stringContaining(`its maxBytes of ${MAX_BYTES}`) },
-    })
-    expect(await (await scene.cluster.queue('small').add('echo', '待')).result()).toBe('待')
-    expect(await checkServers('two full queues')).toBeLessThan(640 * MIB)
-    if (IS_FULL_SIZE) await ensemble.restart(1)
-    await scene.replaceNode()
-    await until(queues[1]!, ({ delayed }) => delayed === pairs)
-    await checkServers('after the restarts')
-  })
+  test(
+    'two full queues, of which each second task has ended, refuse adds and survive restarts',
+    { tags: ['thorough'] },
+    async () => {
+      await using scene = await Scene.start(ensemble.connect)
+      const queues = [await scene.queue('first'), await scene.queue('second')]
+      const pairs = Math.floor(MAX_BYTES / 60_100) - 5
+      const taskOf = (index: number) => ({
+        task: 'ignore',
+        input: noise(60_000),
+        delayMs: index % 2 === 0 ? 86_400_000 : IS_FULL_SIZE ? 3_000 : 100,
+      })
+      await Promise.all(queues.map(queue => queue.addMany(times(2 * pairs, taskOf))))
+      for (const queue of queues) await until(queue, ({ succeeded }) => succeeded === pairs)
+      const hasty = scene.cluster.queue('first', { waitMs: 2_000 })
+      await expect(hasty.addMany(times(20, () => taskOf(0)))).rejects.toMatchObject({
+        cause: { code: 'QUEUE_FULL', message: expect.stringContaining(`its maxBytes of ${MAX_BYTES}`) },
+      })
+      expect(await (await scene.cluster.queue('small').add('echo', '待')).result()).toBe('待')
+      expect(await checkServers('two full queues')).toBeLessThan(640 * MIB)
+      if (IS_FULL_SIZE) await ensemble.restart(1)
+      await scene.replaceNode()
+      await until(queues[1]!, ({ delayed }) => delayed === pairs)
+      await checkServers('after the restarts')
+    },
+  )
 
   test('flows that record 240 kB wait for room, and all end', async () => {
     await using scene = await Scene.start(ensemble.connect)
@@ -101,7 +105,7 @@ describe('limits on Apache, with the settings of ensemble init', { tags: ['apach
     expect((await flow.info()).steps).toHaveLength(268)
   })
 
-  test('addMany of a generator needs less memory than its inputs', async () => {
+  test('addMany of a generator needs less memory than its inputs', { tags: ['thorough'] }, async () => {
     await using scene = await Scene.start(ensemble.connect)
     const count = IS_FULL_SIZE ? 1_000_000 : 20_000
     const args = [pathOf('support/add-million.js'), ensemble.connect, scene.name, String(count)]
@@ -117,7 +121,7 @@ describe('limits on Apache, with the settings of ensemble init', { tags: ['apach
 
 test(
   'limits on Apache - ensemble up takes large inputs and results',
-  { tags: ['apache-zookeeper'] },
+  { tags: ['apache-zookeeper', 'thorough'] },
   async () => {
     const folder = new TemporaryFolder()
     const ensemble = (...args: string[]): string =>

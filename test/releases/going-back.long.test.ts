@@ -86,23 +86,27 @@ test('node of 0.3.0 - can lead after any number of priorities, also if it was re
   expect(await queue.stats()).toMatchObject({ added: 3, delayed: 1, dead: 2 })
 })
 
-test('node of 0.3.0 that joins later - makes the leader rewrite the queues, and empty the store of them', async () => {
-  await using scene = await mixedCluster()
-  const { cluster } = scene
-  await cluster.store.set(join(scene.folder, 'store'))
-  const leader = await scene.join(TODAY, 'new')
-  const queue = cluster.queue('q')
-  await queue.pause()
-  const tasks = await addPriorities(queue, range(0, 20))
-  const expectStored = await fillStore(cluster)
+test(
+  'node of 0.3.0 that joins later - makes the leader rewrite the queues, and empty the store of them',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await mixedCluster()
+    const { cluster } = scene
+    await cluster.store.set(join(scene.folder, 'store'))
+    const leader = await scene.join(TODAY, 'new')
+    const queue = cluster.queue('q')
+    await queue.pause()
+    const tasks = await addPriorities(queue, range(0, 20))
+    const expectStored = await fillStore(cluster)
 
-  await scene.join(third, 'old')
-  await untilFirstFormat(cluster)
-  await leader.terminate(60_000)
-  await queue.resume()
-  expect(await resultsOf(tasks)).toEqual(range(0, 20))
-  await expectStored()
-})
+    await scene.join(third, 'old')
+    await untilFirstFormat(cluster)
+    await leader.terminate(60_000)
+    await queue.resume()
+    expect(await resultsOf(tasks)).toEqual(range(0, 20))
+    await expectStored()
+  },
+)
 
 test('conclave downgrade 0.3.0 - undoes version 2 of 0.4.0, and names what must end first', async () => {
   await using scene = await mixedCluster()

@@ -106,113 +106,120 @@ async function expectCooperation(submitters, workerIds) {
   }
 }
 
-test.each([
-  ['the leader last', ['c', 'b', 'a']],
-  ['the leader first', ['a', 'b', 'c']],
-])('cluster of 3a6d54c - works while its nodes are replaced, %s', async (_name, order) => {
-  const connect = server.connectString
-  await using oldSubmitter = await old.connectCluster({ connect })
-  await using submitter = await today.connectCluster({ connect })
-  const submitters = [oldSubmitter, submitter]
-  const nodes = new Map()
-  for (const id of ['a', 'b', 'c']) nodes.set(`old-${id}`, await startNode(second, `old-${id}`, submitter))
-  await oldSubmitter.schedule('old', '* * * * * *', 'square', 2, { priority: 2 })
-  await submitter.schedule('new', '* * * * * *', 'square', 3, { priority: 2 })
-  // At this rate, the jobs outlast the upgrade on a quiet machine. With one attempt, any lost task would fail.
-  const inputs = Array.from({ length: 600 }, (_, number) => number)
-  const options = { attempts: 1, rateLimit: { max: 2, durationMs: 100 } }
-  const jobs = await Promise.all(submitters.map(cluster => cluster.submit('square', inputs, options)))
-  const readings = Promise.all(jobs.map(resultsOf))
-  readings.catch(() => {})
-
-  const pairs = new Set()
-  const check = async () => {
-    const leaderId = await leaderOf(submitter)
-    const workerIds = [...nodes.keys()].filter(id => id !== leaderId)
-    await expectCooperation(submitters, workerIds)
-    for (const id of workerIds) pairs.add(`${leaderId.slice(0, 3)} leads ${id.slice(0, 3)}`)
-  }
-  const replace = async (id, checkout, nextId) => {
-    expect(await nodes.get(id).terminate(60_000)).toMatchObject({ code: 0 })
-    nodes.delete(id)
-    nodes.set(nextId, await startNode(checkout, nextId, submitter))
-    await check()
-  }
-  await check()
-  for (const id of order) await replace(`old-${id}`, TODAY, `new-${id}`)
-  // One node goes back to the old release.
-  await replace(`new-${order[1]}`, second, 'old-again')
-  expect(pairs).toEqual(new Set(['new leads new', 'new leads old', 'old leads new', 'old leads old']))
-
-  for (const results of await readings)
-    expect(results.map(({ value }) => value)).toEqual(inputs.map(n => n * n))
-  for (const cluster of submitters) {
-    const runs = (await cluster.schedules.list()).map(({ lastJobId }) => lastJobId)
-    const values = await Promise.all(runs.map(async id => (await resultsOf(await cluster.job(id)))[0].value))
-    expect(values).toEqual([9, 4])
-  }
-})
-
-test.each(['a778c4c', '701fe708'])(
-  'cluster of %s - runs jobs, queues, flows and schedules while its nodes are replaced',
-  async commit => {
-    const release = await builtRelease(commit)
+for (const { name, order, tags } of [
+  { name: 'the leader last', order: ['c', 'b', 'a'], tags: ['thorough'] },
+  { name: 'the leader first', order: ['a', 'b', 'c'], tags: [] },
+])
+  test(`cluster of 3a6d54c - works while its nodes are replaced, ${name}`, { tags }, async () => {
     const connect = server.connectString
-    await using oldSubmitter = await (await libraryOf(release)).connectCluster({ connect })
+    await using oldSubmitter = await old.connectCluster({ connect })
     await using submitter = await today.connectCluster({ connect })
     const submitters = [oldSubmitter, submitter]
     const nodes = new Map()
-    for (const id of ['old-a', 'old-b']) nodes.set(id, await startNode(release, id, submitter))
-    for (const [i, cluster] of submitters.entries())
-      await cluster.schedule(`schedule-${i}`, '* * * * * *', 'square', i, { queue: 'scheduled' })
+    for (const id of ['a', 'b', 'c']) nodes.set(`old-${id}`, await startNode(second, `old-${id}`, submitter))
+    await oldSubmitter.schedule('old', '* * * * * *', 'square', 2, { priority: 2 })
+    await submitter.schedule('new', '* * * * * *', 'square', 3, { priority: 2 })
+    // At this rate, the jobs outlast the upgrade on a quiet machine. With one attempt, any lost task would fail.
+    const inputs = Array.from({ length: 600 }, (_, number) => number)
+    const options = { attempts: 1, rateLimit: { max: 2, durationMs: 100 } }
+    const jobs = await Promise.all(submitters.map(cluster => cluster.submit('square', inputs, options)))
+    const readings = Promise.all(jobs.map(resultsOf))
+    readings.catch(() => {})
 
-    const flows = []
-    const leaders = []
+    const pairs = new Set()
     const check = async () => {
       const leaderId = await leaderOf(submitter)
-      leaders.push(leaderId)
-      await expectCooperation(
-        submitters,
-        [...nodes.keys()].filter(id => id !== leaderId),
-      )
-      for (const [i, cluster] of submitters.entries()) {
-        const queue = cluster.queue('upgrade')
-        const flow = await queue.add('flow', flows.length)
-        flows.push(flow.id)
-        await eventually(async () => (await flow.info()).steps.length === 3)
-        // Together, these make each leader fold its log.
-        for (const length of [250_000, 250_000, 300_000]) {
-          const { id } = await queue.add('echo', 'x'.repeat(length))
-          expect((await submitters[1 - i].task(id).result()).length).toBe(length)
-        }
-      }
+      const workerIds = [...nodes.keys()].filter(id => id !== leaderId)
+      await expectCooperation(submitters, workerIds)
+      for (const id of workerIds) pairs.add(`${leaderId.slice(0, 3)} leads ${id.slice(0, 3)}`)
     }
-    await check()
-    for (const [id, checkout, nextId] of [
-      ['old-b', TODAY, 'new-b'],
-      ['old-a', release, 'old-again'],
-      ['new-b', TODAY, 'new-a'],
-    ]) {
+    const replace = async (id, checkout, nextId) => {
       expect(await nodes.get(id).terminate(60_000)).toMatchObject({ code: 0 })
       nodes.delete(id)
       nodes.set(nextId, await startNode(checkout, nextId, submitter))
       await check()
     }
-    expect(leaders).toEqual(['old-a', 'old-a', 'new-b', 'old-again'])
-    await nodes.get('old-again').terminate(60_000)
+    await check()
+    for (const id of order) await replace(`old-${id}`, TODAY, `new-${id}`)
+    // One node goes back to the old release.
+    await replace(`new-${order[1]}`, second, 'old-again')
+    expect(pairs).toEqual(new Set(['new leads new', 'new leads old', 'old leads new', 'old leads old']))
 
-    for (const [number, id] of flows.entries()) {
-      const task = submitters[(number + 1) % 2].task(id)
-      await task.send('go', 'on')
-      expect(await task.result()).toEqual([number, number * number, 'on'])
-    }
+    for (const results of await readings)
+      expect(results.map(({ value }) => value)).toEqual(inputs.map(n => n * n))
     for (const cluster of submitters) {
-      const runs = (await cluster.schedules.list()).map(({ lastTaskId }) => cluster.task(lastTaskId).result())
-      expect(await Promise.all(runs)).toEqual([0, 1])
+      const runs = (await cluster.schedules.list()).map(({ lastJobId }) => lastJobId)
+      const values = await Promise.all(
+        runs.map(async id => (await resultsOf(await cluster.job(id)))[0].value),
+      )
+      expect(values).toEqual([9, 4])
     }
-    expect(await findDamage(submitter.zk, 'default')).toEqual([])
-  },
-)
+  })
+
+for (const [commit, tags] of Object.entries({ a778c4c: ['thorough'], '701fe708': [] }))
+  test(
+    `cluster of ${commit} - runs jobs, queues, flows and schedules while its nodes are replaced`,
+    { tags },
+    async () => {
+      const release = await builtRelease(commit)
+      const connect = server.connectString
+      await using oldSubmitter = await (await libraryOf(release)).connectCluster({ connect })
+      await using submitter = await today.connectCluster({ connect })
+      const submitters = [oldSubmitter, submitter]
+      const nodes = new Map()
+      for (const id of ['old-a', 'old-b']) nodes.set(id, await startNode(release, id, submitter))
+      for (const [i, cluster] of submitters.entries())
+        await cluster.schedule(`schedule-${i}`, '* * * * * *', 'square', i, { queue: 'scheduled' })
+
+      const flows = []
+      const leaders = []
+      const check = async () => {
+        const leaderId = await leaderOf(submitter)
+        leaders.push(leaderId)
+        await expectCooperation(
+          submitters,
+          [...nodes.keys()].filter(id => id !== leaderId),
+        )
+        for (const [i, cluster] of submitters.entries()) {
+          const queue = cluster.queue('upgrade')
+          const flow = await queue.add('flow', flows.length)
+          flows.push(flow.id)
+          await eventually(async () => (await flow.info()).steps.length === 3)
+          // Together, these make each leader fold its log.
+          for (const length of [250_000, 250_000, 300_000]) {
+            const { id } = await queue.add('echo', 'x'.repeat(length))
+            expect((await submitters[1 - i].task(id).result()).length).toBe(length)
+          }
+        }
+      }
+      await check()
+      for (const [id, checkout, nextId] of [
+        ['old-b', TODAY, 'new-b'],
+        ['old-a', release, 'old-again'],
+        ['new-b', TODAY, 'new-a'],
+      ]) {
+        expect(await nodes.get(id).terminate(60_000)).toMatchObject({ code: 0 })
+        nodes.delete(id)
+        nodes.set(nextId, await startNode(checkout, nextId, submitter))
+        await check()
+      }
+      expect(leaders).toEqual(['old-a', 'old-a', 'new-b', 'old-again'])
+      await nodes.get('old-again').terminate(60_000)
+
+      for (const [number, id] of flows.entries()) {
+        const task = submitters[(number + 1) % 2].task(id)
+        await task.send('go', 'on')
+        expect(await task.result()).toEqual([number, number * number, 'on'])
+      }
+      for (const cluster of submitters) {
+        const runs = (await cluster.schedules.list()).map(({ lastTaskId }) =>
+          cluster.task(lastTaskId).result(),
+        )
+        expect(await Promise.all(runs)).toEqual([0, 1])
+      }
+      expect(await findDamage(submitter.zk, 'default')).toEqual([])
+    },
+  )
 
 test('histories - stop no leader of a778c4c, and go on under the next leader', async () => {
   const connect = server.connectString
@@ -247,33 +254,37 @@ test('histories - stop no leader of a778c4c, and go on under the next leader', a
   expect(await findDamage(cluster.zk, 'default')).toEqual([])
 })
 
-test('store - stays unused beside a node of 0.3.0, and returns all before such a node leads again', async () => {
-  await using cluster = await today.connectCluster({ connect: server.connectString })
-  await cluster.store.set(join(folder.path, 'store'))
-  const objects = async () => (await cluster.store.get()).objects
-  const queue = cluster.queue('upgrade')
-  const node = await startNode(TODAY, 'new', cluster)
-  const oldNode = await startNode(third, 'old', cluster)
-  await queue.pause()
-  const large = 'x'.repeat(300_000)
-  const early = await queue.add('echo', large)
-  const inputs = Array.from({ length: 180 }, () => randomBytes(150_000).toString('base64'))
-  const tasks = await queue.addMany(inputs.map(input => ({ task: 'echo', input })))
-  expect(await objects()).toEqual({ pages: 0, values: 0 })
+test(
+  'store - stays unused beside a node of 0.3.0, and returns all before such a node leads again',
+  { tags: ['thorough'] },
+  async () => {
+    await using cluster = await today.connectCluster({ connect: server.connectString })
+    await cluster.store.set(join(folder.path, 'store'))
+    const objects = async () => (await cluster.store.get()).objects
+    const queue = cluster.queue('upgrade')
+    const node = await startNode(TODAY, 'new', cluster)
+    const oldNode = await startNode(third, 'old', cluster)
+    await queue.pause()
+    const large = 'x'.repeat(300_000)
+    const early = await queue.add('echo', large)
+    const inputs = Array.from({ length: 180 }, () => randomBytes(150_000).toString('base64'))
+    const tasks = await queue.addMany(inputs.map(input => ({ task: 'echo', input })))
+    expect(await objects()).toEqual({ pages: 0, values: 0 })
 
-  await oldNode.terminate(60_000)
-  await eventually(async () => (await objects()).pages > 0, { what: 'a page in the store' })
-  const late = await queue.add('echo', large)
-  expect((await objects()).values).toBeGreaterThan(0)
-  await cluster.store.off()
-  await eventually(async () => (await cluster.store.get()).state === 'none', { what: 'an empty store' })
-  await node.terminate(60_000)
+    await oldNode.terminate(60_000)
+    await eventually(async () => (await objects()).pages > 0, { what: 'a page in the store' })
+    const late = await queue.add('echo', large)
+    expect((await objects()).values).toBeGreaterThan(0)
+    await cluster.store.off()
+    await eventually(async () => (await cluster.store.get()).state === 'none', { what: 'an empty store' })
+    await node.terminate(60_000)
 
-  await startNode(third, 'old-again', cluster)
-  await queue.resume()
-  const results = await Promise.all([early, ...tasks, late].map(task => task.result()))
-  expect(results.join() === [large, ...inputs, large].join()).toBe(true)
-})
+    await startNode(third, 'old-again', cluster)
+    await queue.resume()
+    const results = await Promise.all([early, ...tasks, late].map(task => task.result()))
+    expect(results.join() === [large, ...inputs, large].join()).toBe(true)
+  },
+)
 
 test('own ids and changes - are refused or held back under a leader of 0.3.0, and never ignored', async () => {
   await using cluster = await today.connectCluster({ connect: server.connectString })

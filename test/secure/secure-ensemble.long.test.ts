@@ -193,58 +193,62 @@ describe(
       })
     })
 
-    test('a plain ensemble gets a TLS port, and then becomes secure with its tasks and the authority of a company', async () => {
-      await onDesk(MAKE_COMPANY_AUTHORITY)
-      const plainInstallation = await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out ensemble')
-      const secureInstallation = await onDesk(guide('Use your own authority'))
-      const settings = blockOf('security.md', 'With TLS', 'properties')
-      appendFileSync(machines.fileOn('desk', 'ensemble/zk1/zoo.cfg'), settings)
-      appendFileSync(
-        machines.fileOn('desk', 'ensemble/zk2/zoo.cfg'),
-        settings.replace(/^serverCnxnFactory.*\n/m, ''),
-      )
-      expect(await machines.try('desk', plainInstallation.split('\n')[0]!)).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining('zoo.cfg names /etc/zookeeper/server.pem, which does not exist'),
-      })
-      await onDesk(
-        'for host in zk1 zk2; do cp secure/$host/server.pem secure/$host/ca.pem ensemble/$host; done',
-      )
-      await onDesk(plainInstallation)
-      const servers = '--cluster shop --connect zk1:2181,zk2:2181,zk3:2181'
-      for (const host of ['zk1', 'zk2']) {
-        await eventually(
-          async () => (await machines.try('desk', `conclave zk -c ${host}:2181 ls /`)).code === 0,
-          PATIENCE,
+    test(
+      'a plain ensemble gets a TLS port, and then becomes secure with its tasks and the authority of a company',
+      { tags: ['thorough'] },
+      async () => {
+        await onDesk(MAKE_COMPANY_AUTHORITY)
+        const plainInstallation = await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out ensemble')
+        const secureInstallation = await onDesk(guide('Use your own authority'))
+        const settings = blockOf('security.md', 'With TLS', 'properties')
+        appendFileSync(machines.fileOn('desk', 'ensemble/zk1/zoo.cfg'), settings)
+        appendFileSync(
+          machines.fileOn('desk', 'ensemble/zk2/zoo.cfg'),
+          settings.replace(/^serverCnxnFactory.*\n/m, ''),
         )
-      }
-      // This also shows that the attempts of the other test can succeed.
-      expect(
-        await knock(['zk1:2181', 'zk2:2181', 'zk1:2281', 'zk2:2281'], 'secure/client/client.pem'),
-      ).toEqual([
-        ...['zk1', 'zk2'].flatMap(host => [`${host}:2181 four-letter word`, `${host}:2181 session`]),
-        ...['zk1', 'zk2'].map(host => `${host}:2281 secure/client/client.pem`),
-      ])
-      const node = machines.spawn('desk', `exec conclave join ${servers} 2>&1`)
-      await node.line(line => line.includes('is the leader') || undefined)
-      const add = `conclave queues add mail welcome --input '"Ada"' ${servers}`
-      const id = (await onDesk(add)).trim()
+        expect(await machines.try('desk', plainInstallation.split('\n')[0]!)).toMatchObject({
+          code: 1,
+          stderr: expect.stringContaining('zoo.cfg names /etc/zookeeper/server.pem, which does not exist'),
+        })
+        await onDesk(
+          'for host in zk1 zk2; do cp secure/$host/server.pem secure/$host/ca.pem ensemble/$host; done',
+        )
+        await onDesk(plainInstallation)
+        const servers = '--cluster shop --connect zk1:2181,zk2:2181,zk3:2181'
+        for (const host of ['zk1', 'zk2']) {
+          await eventually(
+            async () => (await machines.try('desk', `conclave zk -c ${host}:2181 ls /`)).code === 0,
+            PATIENCE,
+          )
+        }
+        // This also shows that the attempts of the other test can succeed.
+        expect(
+          await knock(['zk1:2181', 'zk2:2181', 'zk1:2281', 'zk2:2281'], 'secure/client/client.pem'),
+        ).toEqual([
+          ...['zk1', 'zk2'].flatMap(host => [`${host}:2181 four-letter word`, `${host}:2181 session`]),
+          ...['zk1', 'zk2'].map(host => `${host}:2281 secure/client/client.pem`),
+        ])
+        const node = machines.spawn('desk', `exec conclave join ${servers} 2>&1`)
+        await node.line(line => line.includes('is the leader') || undefined)
+        const add = `conclave queues add mail welcome --input '"Ada"' ${servers}`
+        const id = (await onDesk(add)).trim()
 
-      await onDesk(secureInstallation)
-      await leaderOfServers('secure')
-      lengthenSessions('secure')
-      await onDesk(guide('Secure an ensemble that is running'))
-      await copyClientFolder('secure', ['zk1'])
-      await startWorker('zk1')
-      const result = `conclave queues result ${id} --cluster shop --client-config`
-      expect(await onDesk(`${result} secure/client/client.json`)).toContain('Welcome, Ada')
+        await onDesk(secureInstallation)
+        await leaderOfServers('secure')
+        lengthenSessions('secure')
+        await onDesk(guide('Secure an ensemble that is running'))
+        await copyClientFolder('secure', ['zk1'])
+        await startWorker('zk1')
+        const result = `conclave queues result ${id} --cluster shop --client-config`
+        expect(await onDesk(`${result} secure/client/client.json`)).toContain('Welcome, Ada')
 
-      // Another certificate of the company passes TLS, but not the access lists.
-      await onDesk(guide('Use your own authority').replace('--out secure', '--out other'))
-      expect(await machines.try('desk', `${result} other/client/client.json`)).toMatchObject({
-        code: 2,
-        stderr: expect.stringContaining('belongs to other identities'),
-      })
-    })
+        // Another certificate of the company passes TLS, but not the access lists.
+        await onDesk(guide('Use your own authority').replace('--out secure', '--out other'))
+        expect(await machines.try('desk', `${result} other/client/client.json`)).toMatchObject({
+          code: 2,
+          stderr: expect.stringContaining('belongs to other identities'),
+        })
+      },
+    )
   },
 )

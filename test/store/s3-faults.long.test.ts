@@ -93,23 +93,27 @@ describe('S3 with faults', { tags: ['seaweedfs'] }, () => {
     expect((await scene.cluster.store.get()).state).toBe('none')
   })
 
-  test('a leader that may not write resigns, and so does the next one, whose key is refused', async () => {
-    await using scene = await startScene()
-    const { cluster, proxy } = scene
-    await cluster.store.set(scene.url)
-    const pids = [await scene.work('first'), await scene.work('second')]
-    proxy.fault = ({ method, headers }) =>
-      method === 'PUT' && headers['user-agent']!.includes('first') ? DENIED : undefined
-    const backlog = await addBacklog(cluster)
-    expect((await cluster.status()).leader?.pid).toBe(pids[1])
+  test(
+    'a leader that may not write resigns, and so does the next one, whose key is refused',
+    { tags: ['thorough'] },
+    async () => {
+      await using scene = await startScene()
+      const { cluster, proxy } = scene
+      await cluster.store.set(scene.url)
+      const pids = [await scene.work('first'), await scene.work('second')]
+      proxy.fault = ({ method, headers }) =>
+        method === 'PUT' && headers['user-agent']!.includes('first') ? DENIED : undefined
+      const backlog = await addBacklog(cluster)
+      expect((await cluster.status()).leader?.pid).toBe(pids[1])
 
-    proxy.fault = () => undefined
-    scene.writeKey('second', 'revoked')
-    await expectBacklog(cluster, backlog)
-    expect((await cluster.status()).leader?.pid).toBe(pids[0])
-    scene.writeKey('second')
-    await eventually(async () => !(await scene.conclave('status')).includes('slow or down'), SLOWLY)
-  })
+      proxy.fault = () => undefined
+      scene.writeKey('second', 'revoked')
+      await expectBacklog(cluster, backlog)
+      expect((await cluster.status()).leader?.pid).toBe(pids[0])
+      scene.writeKey('second')
+      await eventually(async () => !(await scene.conclave('status')).includes('slow or down'), SLOWLY)
+    },
+  )
 
   test('shelves and a value that fail hold up only their tasks, and `status` and `repair` name them', async () => {
     await using scene = await startScene()

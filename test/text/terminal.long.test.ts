@@ -77,31 +77,34 @@ const SHELLS = {
   fish: () => ['fish', 'conclave completion fish | source'],
 }
 
-test.for(Object.entries(SHELLS))(
-  'terminal - the tab key of %s completes every name, and runs none',
-  { tags: ['shells'] },
-  async ([, start]) => {
-    const [command = '', setup = ''] = start()
-    await using terminal = openTerminal(command)
-    const enter = async (keys: string) => {
-      const { length } = terminal.calls()
-      terminal.type(`${keys}\n`)
-      await eventually(() => expect(terminal.calls(), terminal.screen().slice(-500)).toHaveLength(length + 1))
-      return terminal.calls().at(-1)
-    }
-    await enter(`${setup}; conclave ready`)
-    const complete = (typed: string) => enter(`conclave zk -c ${server.connectString} get ${typed}\t`)
-    for (const [i, name] of NAMES.entries()) expect(await complete(`/${i}/`)).toBe(`/${i}/${name}`)
-    for (const [name, typed] of [
-      ['two words', String.raw`two\ w`],
-      ['a=b:c@d', 'a=b:'],
-    ] as const) {
-      const i = NAMES.indexOf(name)
-      expect(await complete(`/${i}/${typed}`)).toBe(`/${i}/${name}`)
-    }
-    expect(existsSync(join(terminal.path, 'MARK'))).toBe(false)
-  },
-)
+for (const [name, start] of Object.entries(SHELLS))
+  test(
+    `terminal - the tab key of ${name} completes every name, and runs none`,
+    { tags: name === 'bash' ? ['shells'] : ['shells', 'thorough'] },
+    async () => {
+      const [command = '', setup = ''] = start()
+      await using terminal = openTerminal(command)
+      const enter = async (keys: string) => {
+        const { length } = terminal.calls()
+        terminal.type(`${keys}\n`)
+        await eventually(() =>
+          expect(terminal.calls(), terminal.screen().slice(-500)).toHaveLength(length + 1),
+        )
+        return terminal.calls().at(-1)
+      }
+      await enter(`${setup}; conclave ready`)
+      const complete = (typed: string) => enter(`conclave zk -c ${server.connectString} get ${typed}\t`)
+      for (const [i, name] of NAMES.entries()) expect(await complete(`/${i}/`)).toBe(`/${i}/${name}`)
+      for (const [name, typed] of [
+        ['two words', String.raw`two\ w`],
+        ['a=b:c@d', 'a=b:'],
+      ] as const) {
+        const i = NAMES.indexOf(name)
+        expect(await complete(`/${i}/${typed}`)).toBe(`/${i}/${name}`)
+      }
+      expect(existsSync(join(terminal.path, 'MARK'))).toBe(false)
+    },
+  )
 
 test('terminal - the tab key of bash goes on within quotes', { tags: ['shells'] }, async () => {
   await using terminal = openTerminal('bash --norc -i')

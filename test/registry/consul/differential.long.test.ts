@@ -61,25 +61,26 @@ class Pair {
   }
 }
 
-test.each(SEEDS)(
-  'consul - Conclave answers generated requests as Consul does (seed %d)',
-  { tags: ['consul'] },
-  async seed => {
-    await using server = await InMemoryServer.start()
-    await using conclave = await serveConsul(server.connectString, { dns: 0 })
-    await using consul = await startConsul()
-    const pair = new Pair(
-      new System(conclave, conclave.server.endpoints.dns!.port),
-      new System(consul, consul.dnsPort),
-    )
-    const requests = generator(seed)
-    for (let round = 0; round < 2; round++) {
-      for (let n = 0; n < 60; n++) await pair.step(requests.ofKeys(), KEY_READS)
-      for (let n = 0; n < 25; n++) await pair.step(requests.ofServices(), [...SERVICE_READS, ...QUESTIONS])
-      expect({ ours: await deadEnds(pair.ours), theirs: await deadEnds(pair.theirs) }).toEqual({
-        ours: [],
-        theirs: [],
-      })
-    }
-  },
-)
+for (const seed of SEEDS)
+  test(
+    `consul - Conclave answers generated requests as Consul does (seed ${seed})`,
+    { tags: seed === FIRST_SEED ? ['consul'] : ['consul', 'thorough'] },
+    async () => {
+      await using server = await InMemoryServer.start()
+      await using conclave = await serveConsul(server.connectString, { dns: 0 })
+      await using consul = await startConsul()
+      const pair = new Pair(
+        new System(conclave, conclave.server.endpoints.dns!.port),
+        new System(consul, consul.dnsPort),
+      )
+      const requests = generator(seed)
+      for (let round = 0; round < 2; round++) {
+        for (let n = 0; n < 60; n++) await pair.step(requests.ofKeys(), KEY_READS)
+        for (let n = 0; n < 25; n++) await pair.step(requests.ofServices(), [...SERVICE_READS, ...QUESTIONS])
+        expect({ ours: await deadEnds(pair.ours), theirs: await deadEnds(pair.theirs) }).toEqual({
+          ours: [],
+          theirs: [],
+        })
+      }
+    },
+  )

@@ -84,7 +84,7 @@ async function startPatroni(
 for (const engine of engines) {
   test.concurrent(
     `patroni - the replica takes over when the primary's host dies with its serving process, on ${engine.name}`,
-    { tags: ['patroni', ...engine.tags] },
+    { tags: ['patroni', ...engine.tags, ...(engine === engines[0] ? [] : ['thorough'])] },
     async ({ expect }) => {
       await using server = await engine.start()
       await using a = await serveConsul(server.connectString)

@@ -19,7 +19,7 @@ const COUNTS =
   wantsAll === undefined
     ? { settings: 1, requests: 3, recoveries: 2, pairs: 3, seeds: 10 }
     : { settings: 4, requests: 400, recoveries: 400, pairs: 400, seeds: 2_000 }
-const TIMEOUT_MS = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? undefined : 0
+const LIMIT = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? {} : { timeout: 0 }
 
 /** The sample of CI misses these cases. */
 const RARE_PLANS = {
@@ -33,16 +33,12 @@ const RARE_PLANS = {
   'a new leader cancels the task of a frozen worker': 'cancel,1,0,0,500:hub.loseWrites.3000,0:a.freeze.25000',
 }
 
-function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>): void {
-  test(
-    `hubs - no rule breaks ${title}`,
-    async () => {
-      const lines = await findViolations(await plansOf())
-      // A comparison would cut the lines.
-      if (lines.length > 0) expect.fail(lines.join('\n'))
-    },
-    TIMEOUT_MS,
-  )
+function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>, tags: string[] = []): void {
+  test(`hubs - no rule breaks ${title}`, { tags, ...LIMIT }, async () => {
+    const lines = await findViolations(await plansOf())
+    // A comparison would cut the lines.
+    if (lines.length > 0) expect.fail(lines.join('\n'))
+  })
 }
 
 async function faultsAtRequests(plans: readonly Plan[]): Promise<Plan[]> {
@@ -55,8 +51,11 @@ if (only !== undefined) check('in the given plan', () => [parsePlan(only)])
 else {
   for (const [story, { title }] of Object.entries(HUB_STORIES)) {
     const settings = settingsOf(story)
-    check(`after a fault at a request when ${title}`, async () =>
-      sampleOf(await faultsAtRequests(sampleOf(settings, COUNTS.settings, story)), COUNTS.requests, story),
+    check(
+      `after a fault at a request when ${title}`,
+      async () =>
+        sampleOf(await faultsAtRequests(sampleOf(settings, COUNTS.settings, story)), COUNTS.requests, story),
+      ['thorough'],
     )
     check(`after a fault during a recovery when ${title}`, async () => {
       const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2, story)
@@ -71,9 +70,12 @@ else {
   check('after each fault of a worker', () => settingsFor('keys').flatMap(singlesOf))
   check('when all workers link again during a fault of the hub', () => settingsFor('once').flatMap(relinksOf))
   for (const [title, plan] of Object.entries(RARE_PLANS)) check(`if ${title}`, () => [parsePlan(plan)])
-  check('after two random faults', () =>
-    Array.from({ length: Number(CONCLAVE_SEEDS ?? COUNTS.seeds) }, (_, at) =>
-      planOfSeed(Number(CONCLAVE_SEED) + at),
-    ),
+  check(
+    'after two random faults',
+    () =>
+      Array.from({ length: Number(CONCLAVE_SEEDS ?? COUNTS.seeds) }, (_, at) =>
+        planOfSeed(Number(CONCLAVE_SEED) + at),
+      ),
+    ['thorough'],
   )
 }

@@ -20,17 +20,20 @@ function choose(pauses: readonly Pause[]): readonly Pause[] {
     .filter((pause, at, all) => all.findIndex(other => kindOf(other) === kindOf(pause)) === at)
 }
 
-test.each(STORIES.map(story => [story.title, story] as const))(
-  'pauses - no promise breaks when %s',
-  async (title, story) => {
+for (const story of STORIES) {
+  const { title } = story
+  const hasTwin = STORIES.some(
+    other => other !== story && other.title === title.replace('without a', 'with a'),
+  )
+  const options = { tags: hasTwin ? ['thorough'] : [], ...(wantsAll !== undefined && { timeout: 0 }) }
+  test(`pauses - no promise breaks when ${title}`, options, async () => {
     const pauses = choose(await play(story))
     const faults = await findFaults(story, pauses)
     if (wantsAll !== undefined)
       process.stdout.write([`${pauses.length} pauses: ${title}`, ...faults, ''].join('\n'))
     expect(faults).toEqual([])
-  },
-  wantsAll === undefined ? undefined : 0,
-)
+  })
+}
 
 test('pauses - a backup that pauses before its listing names the time of that listing', async () => {
   const story = STORIES.find(({ title }) => title.includes('during a backup'))!

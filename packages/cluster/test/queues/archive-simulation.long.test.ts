@@ -1,3 +1,5 @@
+// @module-tag thorough
+
 import { expect, test } from 'vitest'
 import { killArchivistAtStep, simulateArchive } from '../support/queues/archive-scenarios.ts'
 import { seeds } from '../support/queues/scenarios.ts'

@@ -1,3 +1,5 @@
+// @module-tag thorough
+
 import { test } from 'vitest'
 import { CASES, checkModel } from '../support/model/check.ts'
 

@@ -11,24 +11,32 @@ async function killAtEachStep(): Promise<number> {
   return step
 }
 
-test('shelves - keep the guarantees if the leader dies at any write, or request to the store', async () => {
-  expect(await killAtEachStep()).toBeGreaterThan(50)
-})
+test(
+  'shelves - keep the guarantees if the leader dies at any write, or request to the store',
+  { tags: ['thorough'] },
+  async () => {
+    expect(await killAtEachStep()).toBeGreaterThan(50)
+  },
+)
 
-test('shelves - keep the guarantees under random faults', async () => {
+test('shelves - keep the guarantees under random faults', { tags: ['thorough'] }, async () => {
   let returned = 0
   for (let seed = 100; seed < 125; seed++)
     returned += (await simulateShelves(seed)).log.filter(({ record }) => record[0] === 'return').length
   expect(returned).toBeGreaterThan(70)
 })
 
-test('simulation - finds a leader that sweeps the objects of its shelves', async () => {
-  const { sweep } = TermStore.prototype
-  vi.spyOn(TermStore.prototype, 'sweep').mockImplementation(function (this: TermStore) {
-    sweep.call(this, new Set())
-  })
-  await expect(killAtEachStep()).rejects.toThrow(/no progress/)
-})
+test(
+  'simulation - finds a leader that sweeps the objects of its shelves',
+  { tags: ['thorough'] },
+  async () => {
+    const { sweep } = TermStore.prototype
+    vi.spyOn(TermStore.prototype, 'sweep').mockImplementation(function (this: TermStore) {
+      sweep.call(this, new Set())
+    })
+    await expect(killAtEachStep()).rejects.toThrow(/no progress/)
+  },
+)
 
 test('simulation - finds an order key that overtakes its shelves', async () => {
   vi.spyOn(ShelfWaits.prototype, 'holdsForOrder').mockReturnValue(false)

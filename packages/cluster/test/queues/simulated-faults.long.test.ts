@@ -56,7 +56,7 @@ test('queues - keep their guarantees if the leader dies at any write', async () 
   expect(step).toBeGreaterThan(50)
 })
 
-test('queues - keep their guarantees under random faults', async () => {
+test('queues - keep their guarantees under random faults', { tags: ['thorough'] }, async () => {
   const seen = new Set<string>()
   for (let seed = 100; seed < 140; seed++)
     for (const what of (await simulateQueues(seed)).counts.keys()) seen.add(what)
@@ -78,7 +78,7 @@ test.for(
   expect(step).toBeGreaterThan(20)
 })
 
-test('flows - have their results under random faults', async () => {
+test('flows - have their results under random faults', { tags: ['thorough'] }, async () => {
   const totals = { steps: 0, maps: 0, loans: 0 }
   for (let seed = 100; seed < 125; seed++) {
     const { stepRuns, childJobs, counts } = await simulateFlows(seed)
@@ -198,12 +198,16 @@ const PLANTED_BUGS: Record<
   ],
 }
 
-test.for(Object.keys(PLANTED_BUGS))('simulation - finds an engine that %s', async name => {
-  const [plant, complaint, simulate = simulateQueues] = PLANTED_BUGS[name]!
-  plant()
-  for (let seed = 0; seed < 100; seed++) {
-    const error = await simulate(seed).catch((error: unknown) => error)
-    if (error instanceof Error && complaint.test(error.message)) return
-  }
-  expect.unreachable('no seed has found the bug')
-})
+test.for(Object.keys(PLANTED_BUGS))(
+  'simulation - finds an engine that %s',
+  { tags: ['thorough'] },
+  async name => {
+    const [plant, complaint, simulate = simulateQueues] = PLANTED_BUGS[name]!
+    plant()
+    for (let seed = 0; seed < 100; seed++) {
+      const error = await simulate(seed).catch((error: unknown) => error)
+      if (error instanceof Error && complaint.test(error.message)) return
+    }
+    expect.unreachable('no seed has found the bug')
+  },
+)
