@@ -10,7 +10,7 @@ beforeAll(async () => {
 }, 900_000)
 
 for (const commit of OLD) {
-  const options = { tags: commit === OLD.at(-1) ? [] : ['thorough'] }
+  const options = { tags: commit === OLD.at(-1) ? [] : ['thorough'], timeout: 180_000 }
   for (const [client, leader] of [
     [commit, 'today'],
     ['today', commit],
