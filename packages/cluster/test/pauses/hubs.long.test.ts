@@ -19,7 +19,7 @@ const COUNTS =
   wantsAll === undefined
     ? { settings: 1, requests: 3, recoveries: 2, pairs: 3, seeds: 10 }
     : { settings: 4, requests: 400, recoveries: 400, pairs: 400, seeds: 2_000 }
-const LIMIT = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? {} : { timeout: 0 }
+const TIMEOUT = (wantsAll ?? CONCLAVE_SEEDS) === undefined ? {} : { timeout: 0 }
 
 /** The sample of CI misses these cases. */
 const RARE_PLANS = {
@@ -34,7 +34,7 @@ const RARE_PLANS = {
 }
 
 function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>, tags: string[] = []): void {
-  test(`hubs - no rule breaks ${title}`, { tags, ...LIMIT }, async () => {
+  test(`hubs - no rule breaks ${title}`, { tags, ...TIMEOUT }, async () => {
     const lines = await findViolations(await plansOf())
     // A comparison would cut the lines.
     if (lines.length > 0) expect.fail(lines.join('\n'))

@@ -21,11 +21,8 @@ function choose(pauses: readonly Pause[]): readonly Pause[] {
 }
 
 for (const story of STORIES) {
-  const { title } = story
-  const hasTwin = STORIES.some(
-    other => other !== story && other.title === title.replace('without a', 'with a'),
-  )
-  const options = { tags: hasTwin ? ['thorough'] : [], ...(wantsAll !== undefined && { timeout: 0 }) }
+  const { title, tags = [] } = story
+  const options = { tags, ...(wantsAll !== undefined && { timeout: 0 }) }
   test(`pauses - no promise breaks when ${title}`, options, async () => {
     const pauses = choose(await play(story))
     const faults = await findFaults(story, pauses)

@@ -16,6 +16,7 @@ export interface Script {
 }
 
 export interface Story {
+  readonly tags?: string[]
   readonly title: string
   /** The processes to pause. */
   readonly cast: readonly string[]
