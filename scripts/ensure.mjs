@@ -129,7 +129,7 @@ async function ensureZooKeeper() {
   await archiveClasses(unpackedZooKeeper)
 }
 
-/** Another process downloads them, so that the releases compile meanwhile. It names each program that it leaves out. */
+/** Downloads the missing programs in another process, so that the releases can compile meanwhile. */
 async function ensurePrograms() {
   const { isProvided, TEST_PROGRAMS } = await import('./programs.mjs')
   const names = TEST_PROGRAMS.filter(name => !isProvided(name))

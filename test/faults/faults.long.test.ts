@@ -61,7 +61,7 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
   )
 })
 
-// CI has no time for a second mix. `test/hub` has the single faults of a hub.
+// Only `npm run test:chaos` runs these mixes. `test/hub` has the single faults of a hub.
 if (IS_CHAOS) {
   const options = { tags: ['root'], timeout: MIX_TIMEOUT_MS }
   test('faults on hosts - a mix around a hub with its own server', options, () => sufferMix({ hubs: 1 }))
