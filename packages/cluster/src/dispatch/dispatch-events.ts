@@ -109,7 +109,7 @@ export type DispatchEvent<Write> =
       readonly hasMore?: true | undefined
     }
   /** The worker has returned all tasks of a strict recall. */
-  | { readonly type: 'recalled'; readonly workerId: string; readonly hasMore?: true | undefined }
+  | { readonly type: 'recalled'; readonly workerId: string }
   /** The answer to `confirmReleases`. */
   | { readonly type: 'releasesConfirmed'; readonly workerId: string }
   /** Somebody has begun to wait for tasks that may run already. */

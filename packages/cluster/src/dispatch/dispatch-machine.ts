@@ -23,6 +23,10 @@ import { WorkerLoad } from './worker-load.ts'
 
 /** How often the leader checks timeouts such as `SELF_AFTER_MS`. */
 const WAKE_MS = SELF_AFTER_MS / 2
+/** Up to this many workers, each event is followed by its own round of assignments. */
+const MAX_EAGER_WORKERS = 64
+/** In a larger cluster, the pause between two rounds. It keeps the rounds' share of the leader's time the same for any size. */
+const ROUND_PAUSE_MS_PER_WORKER = 0.01
 
 export interface DispatchPorts extends Partial<Pick<AbsencePorts, 'reserveFor' | 'isStandIn'>> {
   readonly needsOfTask?: NeedsOfTask
@@ -54,6 +58,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #storeClaims: DispatchPorts['storeClaims']
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
+  #nextRoundAtMs = -Infinity
+  /** An event has come during the pause between two rounds. */
+  #isRoundOwed = false
   /** No timeout is running, so the leader can sleep. */
   #isIdle = false
   #isStopping = false
@@ -80,7 +87,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return Math.min(
       this.#isIdle ? Infinity : this.#checkedAtMs + WAKE_MS,
       this.#agenda.wakeAtMs,
-      this.#recalls.checkAtMs,
+      this.#isRoundOwed ? this.#nextRoundAtMs : Math.max(this.#recalls.checkAtMs, this.#nextRoundAtMs),
       this.#table.precedence.wakeAtMs,
     )
   }
@@ -95,7 +102,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#storeClaims?.(() => this.#table.precedence.claims, event.type === 'backlogAdded')
     this.#agenda.update(nowMs)
     this.#record()
-    if (!('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
+    this.#isRoundOwed = nowMs < this.#nextRoundAtMs
+    if (!this.#isRoundOwed && !('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
     this.#checkForeseen()
     this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#absences.needsCheck
     return this.#effects
@@ -103,6 +111,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   /** Assigns and recalls tasks. Its cost grows with the number of workers. */
   #visitWorkers(nowMs: number): void {
+    const { size } = this.#table.workers
+    if (size > MAX_EAGER_WORKERS) this.#nextRoundAtMs = nowMs + size * ROUND_PAUSE_MS_PER_WORKER
     const usable = this.#table.usable(nowMs)
     const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested && !this.#isStopping
     if (canAssign) this.#absences.reserve(nowMs)
@@ -131,6 +141,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   foresee(backlogId: string, indexes: readonly number[], nowMs: number): Begun | undefined {
     const entry = this.#agenda.peek(backlogId)
     if (entry === undefined || this.#agenda.ready.length > 0 || this.#foreseen !== undefined) return undefined
+    if (nowMs < this.#nextRoundAtMs) return undefined
     const worker = ownWorkerFor(entry, indexes.length, this.#table.usable(nowMs), nowMs)
     if (worker === undefined) return undefined
     const { workerId, incarnation, slots, items } = worker.begunOf(backlogId)
@@ -259,7 +270,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const item of items) if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
     for (const [index, atMs] of begun.starts ?? [])
       if (worker.begin(backlog.spec.id, index)) backlog.restoreStart?.(index, atMs)
-    if (known === undefined) workers.set(begun.workerId, worker)
+    if (known === undefined) this.#table.add(worker)
     else if (known !== worker) this.#absences.lose([worker])
   }
 
@@ -355,7 +366,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#table.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
       demand => this.#table.precedence.applies(demand),
     )
-    workers.set(workerId, worker)
+    this.#table.add(worker)
     worker.linkedAtMs = this.#nowMs
     let usesLimits = false
     for (const { backlogId, items } of held) {
@@ -495,15 +506,14 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     // A worker that has linked again reports its failure again.
     for (const { workerId, index } of failures)
       if (workers.get(workerId)?.has(backlogId, index) === false) tell(workerId, index)
-    const cancelling: string[] = []
-    for (const worker of workers.values()) {
-      if (!worker.hasTasksOf(backlogId)) continue
-      for (const { index, workerId } of results) {
-        if (!worker.remove(backlogId, index) || worker.workerId === workerId) continue
+    const cancelling = new Set<string>()
+    for (const { index, workerId } of results) {
+      for (const worker of this.#table.holdersOf(backlogId, index)) {
+        worker.remove(backlogId, index)
+        if (worker.workerId === workerId) continue
         if (workerId === '') tell(worker.workerId, index)
         else if (worker.linked) this.#release(worker.workerId, backlogId, [index], { isLost: true })
-        if (workerId === '' && worker.linked && cancelling.at(-1) !== worker.workerId)
-          cancelling.push(worker.workerId)
+        if (workerId === '' && worker.linked) cancelling.add(worker.workerId)
       }
     }
     for (const [workerId, indexes] of byWorker)
@@ -522,7 +532,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         `the agenda knows whether ${backlog.spec.id} is ready`,
       )
     }
-    for (const worker of this.#table.workers.values()) worker.validate()
+    this.#table.validate()
   }
 
   /** With `ready`, the state leaves out the backlogs whose tasks cannot start now, and they cost nothing. */

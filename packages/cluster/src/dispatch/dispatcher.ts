@@ -1,4 +1,4 @@
-import { mapPacked, MachineRunner, type Endpoint, type Timer } from '@conclave/core'
+import { mapPacked, MachineRunner, type Endpoint } from '@conclave/core'
 import { LinkError } from '../base/link/link.ts'
 import {
   nodeIdOf,
@@ -27,8 +27,8 @@ import { WorkerOutbox } from './worker-outbox.ts'
 
 /** A frozen worker delays one read by this long. Later reads do not wait for it. */
 const REPORT_MS = 1_000
-/** Up to this many workers, each result is followed by its own round of assignments. */
-const MAX_EAGER_WORKERS = 64
+/** A read that would have to ask more workers relies on their own reports of starts, which come within 200 ms. */
+const MAX_ASKED_WORKERS = 64
 
 /** Where the backlogs of a dispatcher are stored. The store handles its own errors before it rejects. */
 export interface BacklogStore<Write> {
@@ -78,7 +78,6 @@ export class Dispatcher<Write> {
   readonly #inherited = new InheritedWorkers()
   readonly #assignPorts: AssignPorts
   #isRecorded = false
-  #round: Timer | undefined
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
@@ -209,7 +208,9 @@ export class Dispatcher<Write> {
 
   /** Resolves when the workers have said which queued tasks they have begun. */
   askForStarts(): Promise<void> {
-    for (const workerId of this.#machine.holdings.unreported)
+    const { unreported } = this.#machine.holdings
+    if (unreported.length > MAX_ASKED_WORKERS) return Promise.resolve()
+    for (const workerId of unreported)
       if (this.#recalls.silentMs(workerId) < REPORT_MS)
         this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
     return this.#recalls.confirmed(REPORT_MS)
@@ -252,7 +253,6 @@ export class Dispatcher<Write> {
   }
 
   close(): void {
-    this.#round?.cancel()
     this.#runner.close()
     this.#recalls.close()
     this.#links.close()
@@ -351,9 +351,7 @@ export class Dispatcher<Write> {
       return this.step({ type: 'workerResized', workerId, slots: message.slots, isPaused: message.isPaused })
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
     if (message.type === 'recalled')
-      return this.#recalls.confirm(workerId)
-        ? this.step({ type: 'recalled', workerId, hasMore: this.#putOffRound() })
-        : undefined
+      return this.#recalls.confirm(workerId) ? this.step({ type: 'recalled', workerId }) : undefined
     if (message.type === 'begun') return message.items.forEach(item => this.#machine.begin(workerId, item))
     if (message.type === 'stepPing') return this.#answerPing(workerId)
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
@@ -376,18 +374,7 @@ export class Dispatcher<Write> {
       json: lines[i]!,
       log,
     }))
-    const hasMore = message.hasMore ?? this.#putOffRound()
-    this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore })
-  }
-
-  /** A round of assignments visits each worker. So in a large cluster, the results of a moment share one round. */
-  #putOffRound(): true | undefined {
-    if (this.#linkIds.size <= MAX_EAGER_WORKERS) return undefined
-    this.#round ??= this.#options.platform.clock.setTimer(0, () => {
-      this.#round = undefined
-      this.step({ type: 'woke' })
-    })
-    return true
+    this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore: message.hasMore })
   }
 
   /** A worker repeats its pings on each new link, so the answer must not go to a later link. */

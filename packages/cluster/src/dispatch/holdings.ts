@@ -55,7 +55,7 @@ export class Holdings {
   }
 
   holderOf(backlogId: string, index: number): Holder | undefined {
-    const worker = [...this.#table.workers.values()].find(each => each.has(backlogId, index))
+    const [worker] = this.#table.holdersOf(backlogId, index)
     return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
   }
 

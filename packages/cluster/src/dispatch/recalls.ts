@@ -14,6 +14,8 @@ const CHECK_MS_PER_WORKER = 0.25
  * time, keeps a pause of the leader from looking like a stall of all workers.
  */
 const STALLED_CHECKS = { queues: 3, jobs: 20 }
+/** If many workers seem stalled at once, they or the leader are overloaded. Recalls from all of them would add to that load. */
+const MAX_STALLS_PER_CHECK = 8
 /** A worker also returns its queued tasks if they have turned out to fill this many windows. */
 const MAX_WINDOWS = 8
 
@@ -40,17 +42,38 @@ export class Recalls {
     const crowded = [...this.#table.workers.values()].filter(each => each.hasQueue && each.openRecalls === 0)
     const isWatching = idle.length > 0 || crowded.some(each => each.stalledChecks < STALLED_CHECKS.jobs)
     this.checkAtMs = isWatching ? nextMs : Infinity
-    return crowded.flatMap(worker => this.#check(worker, idle, nowMs))
+    // The worker that has been silent for longest gives its tasks up first.
+    crowded.sort((a, b) => a.reportedAtMs - b.reportedAtMs)
+    const wanted = new Map(idle.map(worker => [worker, worker.idleSlots]))
+    const recalls: Recall[] = []
+    let stalls = 0
+    for (const worker of crowded) {
+      const isStalled = ++worker.stalledChecks % STALLED_CHECKS[holdsQueued(worker) ? 'queues' : 'jobs'] === 0
+      if (isStalled && ++stalls > MAX_STALLS_PER_CHECK) worker.stalledChecks--
+      if ((isStalled && stalls <= MAX_STALLS_PER_CHECK) || this.#isOverfull(worker))
+        recalls.push(...recallStrictly([worker], movableIdsOf(this.#agenda, worker)))
+      else if (wanted.size > 0) recalls.push(...this.#recallFor(wanted, worker, nowMs))
+    }
+    return recalls
   }
 
-  #check(worker: WorkerLoad, idle: readonly WorkerLoad[], nowMs: number): Recall[] {
+  /** `wanted` has the idle slots of each worker that no recall of this check fills yet. */
+  #recallFor(wanted: Map<WorkerLoad, number>, worker: WorkerLoad, nowMs: number): Recall[] {
     const ids = movableIdsOf(this.#agenda, worker)
-    const isStalled = ++worker.stalledChecks % STALLED_CHECKS[holdsQueued(worker) ? 'queues' : 'jobs'] === 0
-    if (isStalled || this.#isOverfull(worker)) return recallStrictly([worker], ids)
-    const backlogIds = ids.filter(id => idle.some(other => isSuitable(other, this.#agenda.peek(id)!, nowMs)))
-    if (backlogIds.length === 0) return []
+    const backlogIds = new Set<string>()
+    let waiting = worker.inFlightCount - worker.slots
+    for (const [other, slots] of wanted) {
+      if (waiting <= 0) break
+      const suitable = ids.filter(id => isSuitable(other, this.#agenda.peek(id)!, nowMs))
+      if (suitable.length === 0) continue
+      for (const id of suitable) backlogIds.add(id)
+      if (slots > waiting) wanted.set(other, slots - waiting)
+      else wanted.delete(other)
+      waiting -= slots
+    }
+    if (backlogIds.size === 0) return []
     worker.isCongested = true
-    return [{ type: 'recall', workerId: worker.workerId, backlogIds }]
+    return [{ type: 'recall', workerId: worker.workerId, backlogIds: [...backlogIds] }]
   }
 
   #isOverfull(worker: WorkerLoad): boolean {

@@ -7,6 +7,7 @@ import type { WaitTarget } from '../base/tasks/task-wait.ts'
 import { AttemptTable, IN_SLOT } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
+import type { TaskHolders } from './task-holders.ts'
 import type { Wait } from './waits.ts'
 
 /**
@@ -96,6 +97,7 @@ export class WorkerLoad {
   /** The attempt of each task in flight, by backlog and index. */
   readonly #inFlight = new Map<string, InFlight>()
   #inFlightCount = 0
+  #holders: TaskHolders<WorkerLoad> | undefined
   #nextRank = 0
   /** The tasks in flight that wait for other tasks, by index and backlog. The newest wait comes last. */
   readonly #waits = new Map<string, Wait>()
@@ -345,42 +347,44 @@ export class WorkerLoad {
     tasks.priority = priority
     const { size } = tasks.attempts
     tasks.attempts.set(index, attempt, hasSlot ? IN_SLOT : this.#nextRank++)
-    this.#inFlightCount += tasks.attempts.size - size
-    this.node.inFlightCount += tasks.attempts.size - size
+    if (tasks.attempts.size === size) return
+    this.#holders?.add(spec.id, index, this)
+    this.#inFlightCount++
+    this.node.inFlightCount++
   }
 
   /** Returns whether the worker had the task. */
   remove(backlogId: string, index: number): boolean {
     const attempts = this.#inFlight.get(backlogId)?.attempts
     if (attempts?.delete(index) !== true) return false
+    this.#holders?.delete(backlogId, index, this)
     if (attempts.size === 0) this.#inFlight.delete(backlogId)
     if (this.#waits.size > 0) this.setWait(backlogId, index, [], 0)
     if (this.suspects.size > 0) this.suspects.delete(`${index} ${backlogId}`)
-    this.#subtract(1)
+    if (--this.node.inFlightCount === 0) this.node.exclusiveUntilMs = 0
+    if (--this.#inFlightCount === 0) this.isCongested = false
     return true
   }
 
   removeBacklog(backlogId: string): void {
-    for (const [key, { spec }] of this.#waits) if (spec.id === backlogId) this.#waits.delete(key)
-    for (const key of this.suspects) if (key.endsWith(` ${backlogId}`)) this.suspects.delete(key)
-    this.#subtract(this.#inFlight.get(backlogId)?.attempts.size ?? 0)
-    this.#inFlight.delete(backlogId)
+    for (const [index] of this.#inFlight.get(backlogId)?.attempts.items() ?? []) this.remove(backlogId, index)
   }
 
   /** Removes all of the worker's tasks, and returns them by backlog. */
   takeAll(): [backlogId: string, items: Item[]][] {
     const all = [...this.#inFlight].map(([id, { attempts }]): [string, Item[]] => [id, attempts.items()])
-    this.#inFlight.clear()
-    this.#waits.clear()
-    this.#subtract(this.#inFlightCount)
+    for (const [backlogId] of all) this.removeBacklog(backlogId)
     return all
   }
 
-  #subtract(count: number): void {
-    this.#inFlightCount -= count
-    this.node.inFlightCount -= count
-    if (this.node.inFlightCount === 0) this.node.exclusiveUntilMs = 0
-    if (this.#inFlightCount === 0) this.isCongested = false
+  /** From now on, `holders` lists this worker's tasks. Without it, no index does. */
+  listIn(holders: TaskHolders<WorkerLoad> | undefined): void {
+    for (const [backlogId, { attempts }] of this.#inFlight)
+      for (const [index] of attempts.items()) {
+        this.#holders?.delete(backlogId, index, this)
+        holders?.add(backlogId, index, this)
+      }
+    this.#holders = holders
   }
 
   validate(): void {

@@ -1,3 +1,5 @@
+import { assert } from '@conclave/core'
+import { TaskHolders } from './task-holders.ts'
 import { WorkerHealth } from './worker-health.ts'
 import { nodeIdOf } from '../base/link/messages.ts'
 import type { WorkerLoad } from './worker-load.ts'
@@ -8,7 +10,9 @@ export const FIRST_LINKS_MS = 1_000
 
 /** The workers of a leader, and which of them may get tasks. */
 export class WorkerTable {
-  readonly workers = new Map<string, WorkerLoad>()
+  readonly #workers = new Map<string, WorkerLoad>()
+  readonly #holders = new TaskHolders<WorkerLoad>()
+  readonly workers: ReadonlyMap<string, WorkerLoad> = this.#workers
   readonly precedence: ModulePrecedence = new ModulePrecedence(this.workers)
   readonly health = new WorkerHealth()
   /** Nodes that get no more tasks. */
@@ -73,23 +77,33 @@ export class WorkerTable {
     return [...this.workers.values()].filter(worker => worker.nodeId === nodeId)
   }
 
+  /** Replaces the worker with the same id. */
+  add(worker: WorkerLoad): void {
+    this.#workers.get(worker.workerId)?.listIn(undefined)
+    this.#workers.set(worker.workerId, worker)
+    worker.listIn(this.#holders)
+  }
+
   /** Removes and returns a worker. */
   remove(workerId: string): WorkerLoad | undefined {
     const worker = this.workers.get(workerId)
     this.#awaited.delete(workerId)
-    this.workers.delete(workerId)
+    this.#workers.delete(workerId)
+    worker?.listIn(undefined)
     this.health.forgetWorker(workerId)
     return worker
   }
 
+  holdersOf(backlogId: string, index: number): readonly WorkerLoad[] {
+    return this.#holders.of(backlogId, index)
+  }
+
   isInFlight(backlogId: string, index: number): boolean {
-    for (const worker of this.workers.values()) if (worker.has(backlogId, index)) return true
-    return false
+    return this.holdersOf(backlogId, index).length > 0
   }
 
   isWithLinkedWorker(backlogId: string, index: number): boolean {
-    for (const worker of this.workers.values()) if (worker.linked && worker.has(backlogId, index)) return true
-    return false
+    return this.holdersOf(backlogId, index).some(({ linked }) => linked)
   }
 
   /** Returns the workers that may get tasks. A sick worker gets a single task after its cooldown. */
@@ -106,5 +120,14 @@ export class WorkerTable {
     }
     this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
     return usable
+  }
+
+  validate(): void {
+    let count = 0
+    for (const worker of this.workers.values()) {
+      worker.validate()
+      count += worker.inFlightCount
+    }
+    assert(count === this.#holders.size, 'the index of holders lists each task in flight')
   }
 }
