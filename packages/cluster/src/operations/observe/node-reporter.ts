@@ -7,6 +7,7 @@ import { CONCLAVE_VERSION } from '../../base/members/version.ts'
 /** The time between two reports. */
 const REPORT_MS = 1_000
 const IDLE_REPORT_MS = 15_000
+const SHARED_MEASUREMENT_MS = 100
 
 /** The report fields that the node supplies to the reporter. */
 export type NodeState = Pick<
@@ -56,7 +57,7 @@ export class NodeReporter {
     this.#clock = clock
     this.#state = state
     this.#startedAtMs = clock.nowMs()
-    this.#measured = measure(this.#startedAtMs)
+    this.#measured = measure(clock)
   }
 
   /** Counts attempts that have ended. */
@@ -132,9 +133,9 @@ export class NodeReporter {
   #report(): NodeReport {
     const nowMs = this.#clock.nowMs()
     const last = this.#measured
-    const now = measure(nowMs)
+    const now = measure(this.#clock)
     // Back-to-back reports would divide by a near-zero interval.
-    const passedMs = nowMs - last.atMs
+    const passedMs = now.atMs - last.atMs
     if (passedMs >= REPORT_MS / 2) this.#measured = now
     const recentTasks = this.#recent.slice(-MAX_RECENT_TASKS).map(({ endedAtMs, ...task }) => ({
       ...task,
@@ -151,20 +152,27 @@ export class NodeReporter {
       recentTasks,
       cpu: passedMs > 0 ? (now.processMs - last.processMs) / passedMs : 0,
       hostCpu: now.hostMs > last.hostMs ? (now.hostBusyMs - last.hostBusyMs) / (now.hostMs - last.hostMs) : 0,
-      memoryBytes: process.memoryUsage.rss(),
+      memoryBytes: now.memoryBytes,
     }
   }
 }
 
-/** Counters of the operating system, in milliseconds. */
+/** Counters of the operating system. */
 interface Measurement {
   readonly atMs: number
   readonly processMs: number
   readonly hostBusyMs: number
   readonly hostMs: number
+  readonly memoryBytes: number
 }
 
-function measure(atMs: number): Measurement {
+/** The nodes of one process share a measurement, because `cpus` reads several files for each core. */
+const measurements = new WeakMap<Clock, Measurement>()
+
+function measure(clock: Clock): Measurement {
+  const atMs = clock.nowMs()
+  const last = measurements.get(clock)
+  if (last !== undefined && atMs - last.atMs < SHARED_MEASUREMENT_MS) return last
   const { user, system } = process.cpuUsage()
   let hostBusyMs = 0
   let hostMs = 0
@@ -173,5 +181,8 @@ function measure(atMs: number): Measurement {
     hostBusyMs += busyMs
     hostMs += busyMs + times.idle
   }
-  return { atMs, processMs: (user + system) / 1_000, hostBusyMs, hostMs }
+  const processMs = (user + system) / 1_000
+  const measurement = { atMs, processMs, hostBusyMs, hostMs, memoryBytes: process.memoryUsage.rss() }
+  measurements.set(clock, measurement)
+  return measurement
 }
