@@ -1,4 +1,4 @@
-import { UsageError } from '@conclave/core'
+import { onNextTurn, UsageError } from '@conclave/core'
 import { LinkError } from '../../base/link/link.ts'
 import type { ServiceHandler, ServiceSender } from '../../base/link/worker-link.ts'
 import type { TaskAddress } from '../../base/tasks/own-id.ts'
@@ -60,6 +60,8 @@ export class ProducerLinks {
   readonly #links = new Map<number, { send: ServiceSender; notes: NameNotes; old: OldClient }>()
   readonly #firstAnswers = new FirstAnswers()
   #lastLink = 0
+  #linkOfLastFrame = 0
+  #isAwaitingTurn = false
 
   constructor(options: ProducerLinksOptions) {
     this.#options = options
@@ -85,7 +87,8 @@ export class ProducerLinks {
         if (earlier !== undefined)
           return this.#later(earlier.then(() => this.#onMessage(link, message, lines)))
         this.#onMessage(link, message, lines)
-        onChange()
+        if (message.type === 'frame') this.#afterFrame(link)
+        else onChange()
       },
       onClose: () => {
         this.#links.delete(link)
@@ -106,6 +109,19 @@ export class ProducerLinks {
       old.followed = []
     }
     this.#links.clear()
+  }
+
+  /** The frames of one turn of the event loop share a commit and a round of assignments. A lone producer need not wait for others. */
+  #afterFrame(link: number): void {
+    const isAlone = link === this.#linkOfLastFrame
+    this.#linkOfLastFrame = link
+    if (this.#isAwaitingTurn) return
+    if (isAlone) return this.#options.onChange()
+    this.#isAwaitingTurn = true
+    onNextTurn(() => {
+      this.#isAwaitingTurn = false
+      this.#options.onChange()
+    })
   }
 
   /** Whether the message may concern a task that another process has added through the inbox a moment ago. */
