@@ -9,7 +9,7 @@ import type {
   WaitItem,
 } from '../base/link/messages.ts'
 import type { WorkerLink } from '../base/link/worker-link.ts'
-import { RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
+import { isBrief, RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
 import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../base/tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
@@ -26,7 +26,14 @@ export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
 
 type Runner = Pick<
   TaskRunner,
-  'reserveIds' | 'step' | 'tellAttempts' | 'tellRelinked' | 'tellDeadlock' | 'tellLimited' | 'lazyResults'
+  | 'reserveIds'
+  | 'step'
+  | 'tellAttempts'
+  | 'tellRelinked'
+  | 'tellDeadlock'
+  | 'tellLimited'
+  | 'lazyResults'
+  | 'hasOneSlot'
 >
 
 /** A worker's side of its talk with the present leader. It passes assigned tasks to the runner, and their results back. */
@@ -361,6 +368,7 @@ export class Assignments {
               hasMore: effect.hasMore,
             },
             lines,
+            this.#isFollowed(effect),
           )
         }
         return
@@ -369,6 +377,12 @@ export class Assignments {
       case 'left':
         return this.#left.resolve()
     }
+  }
+
+  /** Whether this is the result of a brief task in a single slot, whose next task begins at once. */
+  #isFollowed({ results, hasMore }: WorkerEffect & { readonly type: 'send' }): boolean {
+    if (results.length > 1 || hasMore === true || !isBrief(results[0]!)) return false
+    return this.#runner.hasOneSlot && this.#machine.hasUnfinished
   }
 }
 

@@ -38,8 +38,8 @@ export class BorrowedThread implements RunningThread {
     this.#port.postMessage(command)
   }
 
-  give(attempts: readonly Attempt[]): void {
-    this.#channel.give(attempts)
+  give(attempts: readonly Attempt[], isFollowed?: true): void {
+    this.#channel.give(attempts, isFollowed)
   }
 
   look(withdraw: boolean, extra?: ThreadOutcome): void {

@@ -35,3 +35,11 @@ export function isInterrupted({ end, json }: Ending): boolean {
 export function hasFailed(end: AttemptEnd): boolean {
   return end === 'failed' || end === 'unrecoverable'
 }
+
+/** About the cost of a message and of its answer. */
+const BRIEF_MS = 0.25
+
+/** Whether an attempt has succeeded in less time than its report would take. */
+export function isBrief({ end, runMs }: Pick<AttemptResult, 'end' | 'runMs'>): boolean {
+  return end === 'succeeded' && runMs < BRIEF_MS
+}
