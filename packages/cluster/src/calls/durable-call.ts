@@ -45,7 +45,7 @@ export class DurableCalls {
 
   /** Without any node, a node of 0.2.0 may be the next to start. */
   #allNodesRunQueues(): Promise<boolean> {
-    if (this.#connection.source.route.hub !== undefined) return Promise.resolve(true)
+    if (!this.#connection.source.route.mayLackQueues) return Promise.resolve(true)
     this.#looking ??= this.#line
       .read()
       .then(

@@ -78,7 +78,7 @@ export abstract class BaseCluster<Tasks> {
     options: CallOptions & { readonly encoding?: Encoding | undefined } = {},
   ): Promise<TaskOutput<Tasks, Name, Encoding>> {
     this.#lifecycle.assertOpen()
-    const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.hub?.outageMs)
+    const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.outageMs)
     if (!durable) return (await this.callNode(request)) as TaskOutput<Tasks, Name, Encoding>
     return this.#durableCalls.call(request, (attempts, signal) =>
       this.submit<Name, Encoding>(task, [decodeValue(request.input) as TaskInput<Tasks, Name>], {

@@ -1,11 +1,10 @@
-import { abortAfter } from '@conclave/core'
+import { abortAfter, type BackoffOptions } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import { credentialsOf } from '../../base/members/member-process.ts'
 import type {
   LeaderFinder,
   LeaderListener,
   LeaderState,
-  QueueHub,
   QueueRoute,
 } from '../../queues/client/queue-route.ts'
 import type { TaskEvent } from '../../base/tasks/task-event.ts'
@@ -20,22 +19,32 @@ const REASON_MS = 1_000
 
 /** The route of an application whose hub writes the znodes for it, and passes its link on to the leader. */
 export class HubRoute implements QueueRoute {
-  readonly hub: QueueHub
+  readonly hasInbox = false
+  readonly mayLackQueues = false
+  readonly outageMs: number
+  /** A tunnel has heartbeats of its own, and may be slow. */
+  readonly silenceMs = Infinity
+  /** A hub announces no new leader, and an attempt needs no handshake. */
+  readonly backoff: BackoffOptions = { baseMs: 20, maxMs: 250 }
   readonly #connection: HubConnection
   readonly #requests: HubRequests
 
   constructor(connection: HubConnection) {
-    const { requests, seat, dialer, values } = connection
     this.#connection = connection
-    this.#requests = requests
-    this.hub = {
-      outageMs: requests.outageMs,
-      get trouble() {
-        return seat.trouble
-      },
-      refusalOf: act => queueRefusal(dialer.grant!, act),
-      putValue: (owner, text, signal) => values.put(owner, text, { signal }),
-    }
+    this.#requests = connection.requests
+    this.outageMs = connection.requests.outageMs
+  }
+
+  get trouble(): string | undefined {
+    return this.#connection.seat.trouble
+  }
+
+  refusalOf(act: Parameters<QueueRoute['refusalOf']>[0]): Error | undefined {
+    return queueRefusal(this.#connection.dialer.grant!, act)
+  }
+
+  putValue(owner: string, text: string, signal: AbortSignal): Promise<ValueReference> {
+    return this.#connection.values.put(owner, text, { signal })
   }
 
   get sessionId(): bigint {

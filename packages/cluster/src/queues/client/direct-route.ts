@@ -1,4 +1,5 @@
 import { NoAuthError, NoNodeError } from '@conclave/client'
+import type { BackoffOptions } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { taskEvents } from '../../jobs/job-events.ts'
 import type { TaskEvent } from '../../base/tasks/task-event.ts'
@@ -17,6 +18,13 @@ import { whyUnserved } from './unserved.ts'
 
 /** The route of a process that has access to the znodes of its cluster. */
 export class DirectRoute implements QueueRoute {
+  readonly hasInbox = true
+  readonly mayLackQueues = true
+  readonly outageMs = undefined
+  /** A leader that is silent for this long may be frozen. */
+  readonly silenceMs = 3_000
+  readonly backoff: BackoffOptions = { baseMs: 20, maxMs: 2_000 }
+  readonly trouble = undefined
   readonly #source: QueueSource
 
   constructor(source: QueueSource) {
@@ -30,6 +38,10 @@ export class DirectRoute implements QueueRoute {
 
   get isSessionSafe(): boolean {
     return this.#source.zk.sessionDeadlineMs > this.#source.platform.clock.nowMs()
+  }
+
+  refusalOf(): undefined {
+    return undefined
   }
 
   async hasQueues(): Promise<boolean> {

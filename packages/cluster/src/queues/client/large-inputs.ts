@@ -153,12 +153,11 @@ export class LargeInputs {
     const inTime = <T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> =>
       within(platform.clock, `storing ${name}`, limits, step)
     await inTime(signal => upload.begin(signal)).catch((error: unknown) => {
-      if (error instanceof TimeoutError && route.hub?.trouble !== undefined)
-        error.message += `; ${route.hub.trouble}`
+      if (error instanceof TimeoutError && route.trouble !== undefined) error.message += `; ${route.trouble}`
       throw error
     })
-    if (route.hub !== undefined)
-      return encodeReference({ ...(await route.hub.putValue(owner, text, this.#signal)), owner })
+    if (route.putValue !== undefined)
+      return encodeReference({ ...(await route.putValue(owner, text, this.#signal)), owner })
     // The timeout for the copies on nodes starts only after the wait for the store.
     const reference = await client.keep(owner, chunks, () => inTime(copy), this.#signal)
     return encodeReference({ ...reference, owner })

@@ -8,9 +8,6 @@ import type { QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
 import { queueFormatOf } from '../model/old-nodes.ts'
 import type { LeaderFinder, LeaderListener, QueueRoute } from './queue-route.ts'
 
-const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 2_000 }
-/** A hub announces no new leader, and an attempt needs no handshake. */
-const HUB_BACKOFF = { baseMs: 20, maxMs: 250 }
 /** How long adds wait for a leader that may be about to begin, before they go to the inbox. */
 const PATIENCE_MS = 2_000
 
@@ -48,10 +45,7 @@ export class LeaderConnection {
   constructor(source: RoutedSource, handler: LeaderConnectionHandler) {
     this.#source = source
     this.#handler = handler
-    this.#backoff = new Backoff(
-      source.platform.random,
-      source.route.hub === undefined ? RECONNECT_BACKOFF : HUB_BACKOFF,
-    )
+    this.#backoff = new Backoff(source.platform.random, source.route.backoff)
     this.#downAtMs = source.platform.clock.nowMs()
     this.#finder = source.route.findLeader({
       onAddress: () => this.#connect(),

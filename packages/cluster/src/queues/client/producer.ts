@@ -8,12 +8,10 @@ import {
   type Deferred,
   type Timer,
 } from '@conclave/core'
-import { Candidates } from '../../base/members/candidates.ts'
 import type { NodeRelease } from '../../base/members/releases.ts'
-import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
-import { FORMAT_3_RELEASE, queueFormatOf, whileRuns } from '../model/old-nodes.ts'
+import { queueFormatOf, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
 import type { LeaderConnection, RoutedSource } from './leader-connection.ts'
 import { featureOf, formatOf, type NewFeature } from './new-features.ts'
@@ -23,13 +21,20 @@ import { Registration } from './registration.ts'
 
 /** How often the producer looks for adds that have waited for too long. */
 const CHECK_MS = 100
-/** A leader that does not answer a frame for this long may be frozen. */
-const SILENCE_MS = 3_000
 /** The backoff after another producer has changed the tally of the inbox first. */
 const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
 
 /** See `InboxAnswer` for the strings. */
 type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
+
+/** What the producer has found out before it cuts a frame. */
+interface Plan {
+  readonly hasNewFeature: boolean
+  /** A node that may read the inbox next, and knows no `NewFeature`. */
+  readonly oldNode: NodeRelease | undefined
+  /** Present if the frame goes to the inbox. */
+  readonly measure: Measure | undefined
+}
 
 /** See `LargeInputs`. */
 interface Uploads {
@@ -46,12 +51,12 @@ export class Producer {
   readonly #leader: () => Promise<LeaderConnection>
   readonly #outcomes: OutcomeWatch
   readonly #outbox = new Outbox()
-  readonly #inbox: InboxWriter
+  readonly #inbox: InboxWriter | undefined
   readonly #conflicts: Backoff
   readonly #closing = new AbortController()
   #registration: Registration | undefined
-  /** Only once this producer has used a `NewFeature`. */
-  #candidates: Candidates | undefined
+  /** Set once this producer has used a `NewFeature`. */
+  #hasNewFeature = false
   #isRunning = false
   #checking: Timer | undefined
   /** The frame that waits for the leader's answer. `undefined` resolves it when the link ends. */
@@ -70,18 +75,17 @@ export class Producer {
     this.#outcomes = outcomes
     this.#source = source
     this.#leader = leader
-    this.#inbox = new InboxWriter(source, this.#closing.signal)
+    this.#inbox = source.route.hasInbox ? new InboxWriter(source, this.#closing.signal) : undefined
     this.#conflicts = new Backoff(source.platform.random, CONFLICT_BACKOFF)
   }
 
   push(entry: Entry): void {
-    const refusal = this.#source.route.hub?.refusalOf(entry.what)
+    const refusal = this.#source.route.refusalOf(entry.what)
     if (refusal !== undefined) {
       entry.isOver = true
       return entry.reject(refusal)
     }
-    if (featureOf(entry) !== undefined)
-      this.#candidates ??= new Candidates(this.#source.zk, this.#source.layout)
+    this.#hasNewFeature ||= featureOf(entry) !== undefined
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
     if (this.#isRunning) return
@@ -102,7 +106,7 @@ export class Producer {
 
   /** Resolves when a leader has read this producer's frames from the inbox, or when no node runs. */
   untilRead(signal: AbortSignal | undefined): Promise<void> {
-    return this.#inbox.untilRead(signal)
+    return this.#inbox?.untilRead(signal) ?? Promise.resolve()
   }
 
   onUnlinked(): void {
@@ -158,49 +162,72 @@ export class Producer {
     this.#registration = await Registration.take(this.#source.route, this.#closing.signal, previous)
   }
 
-  /** Never await between `cut` and the send. An abort there would wrongly report that nothing was added. */
+  /** Never await between `#cut` and the send. An abort there would wrongly report that nothing was added. */
   async #sendNext(leader: LeaderConnection): Promise<void> {
-    const { clock } = this.#source.platform
-    const { signal } = this.#closing
+    const plan = await this.#plan(leader)
+    if (!this.#isCurrent(plan, leader)) return
+    // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
+    const renewing = this.uploads?.renew(this.#registration!.sessionId)
+    if (renewing !== undefined) return renewing
+    const batch = this.#cut(plan, leader)
+    if (batch !== undefined) await this.#deliver(batch, leader, plan.measure)
+  }
+
+  /** Waits for a way to the leader or to the inbox, and for a registration that fits it. */
+  async #plan(leader: LeaderConnection): Promise<Plan> {
     // The link opens meanwhile.
     if (this.#registration === undefined) await this.#register()
-    const { hub } = this.#source.route
-    if (!leader.isOpen && hub !== undefined) return leader.opened
-    if (!leader.isOpen) await leader.awaitBriefly()
-    const candidates = this.#candidates
-    const oldNode =
-      leader.isOpen || candidates === undefined
-        ? undefined
-        : await untilAnswered(this.#source.zk, () => candidates.oldestBefore(FORMAT_3_RELEASE), signal)
-    signal.throwIfAborted()
-    const readable = (): number =>
-      Math.min(
-        leader.queueFormat ?? Infinity,
-        oldNode === undefined ? Infinity : queueFormatOf(oldNode.release),
-      )
-    // An old leader skips inbox frames of a later version. A later frame number would make them look like repeats.
-    if (this.#registration?.isUsable !== true || this.#registration.inboxFormat > readable())
-      await this.#register()
-    if (!leader.isOpen && hub !== undefined) return
-    const measure = leader.isOpen ? undefined : await this.#inbox.measure()
+    if (!leader.isOpen) await this.#awaitLink(leader)
+    const hasNewFeature = this.#hasNewFeature
+    const oldNode = leader.isOpen || !hasNewFeature ? undefined : await this.#inbox?.findOldNode()
+    this.#closing.signal.throwIfAborted()
+    if (!this.#isRegisteredFor(readableFormat(leader, oldNode))) await this.#register()
+    return { hasNewFeature, oldNode, measure: leader.isOpen ? undefined : await this.#inbox?.measure() }
+  }
+
+  /** With an inbox, the link may still be closed afterwards. */
+  async #awaitLink(leader: LeaderConnection): Promise<void> {
+    if (this.#inbox !== undefined) return leader.awaitBriefly()
+    while (!leader.isOpen && !this.#closing.signal.aborted) await leader.opened
+  }
+
+  /** Whether nothing that the plan rests on has changed during its waits. */
+  #isCurrent({ hasNewFeature, oldNode, measure }: Plan, leader: LeaderConnection): boolean {
+    const hasSameWay = leader.isOpen === (measure === undefined)
+    return (
+      hasSameWay &&
+      hasNewFeature === this.#hasNewFeature &&
+      this.#isRegisteredFor(readableFormat(leader, oldNode))
+    )
+  }
+
+  /** An old leader skips inbox frames of a later version. A later frame number would make them look like repeats. */
+  #isRegisteredFor(format: number): boolean {
+    return this.#registration?.isUsable === true && this.#registration.inboxFormat <= format
+  }
+
+  /** Takes the next frame from the outbox, and counts it as sent. */
+  #cut({ oldNode, measure }: Plan, leader: LeaderConnection): Batch | undefined {
     const registration = this.#registration!
-    if (!registration.isUsable || (leader.isOpen && measure !== undefined)) return
-    if (candidates !== this.#candidates) return
-    const format = readable()
-    if (registration.inboxFormat > format) return
-    // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
-    const renewing = this.uploads?.renew(registration.sessionId)
-    if (renewing !== undefined) return renewing
+    const format = readableFormat(leader, oldNode)
     const take = (entry: Entry): Error | string | undefined => {
       const feature = featureOf(entry)
       return feature !== undefined && feature.format > format
         ? tooOld(feature, oldNode)
         : measure?.room.take(entry)
     }
-    const batch = this.#outbox.cut(registration.nextFrame, clock.nowMs(), take)
-    if (batch === undefined) return
+    const batch = this.#outbox.cut(registration.nextFrame, this.#source.platform.clock.nowMs(), take)
+    if (batch === undefined) return undefined
     registration.use(batch.frame)
     for (const entry of batch.entries) entry.isSent = true
+    return batch
+  }
+
+  /** Sends a frame until it has an answer, and passes that to the outbox. */
+  async #deliver(batch: Batch, leader: LeaderConnection, measure: Measure | undefined): Promise<void> {
+    const { clock } = this.#source.platform
+    const { signal } = this.#closing
+    const registration = this.#registration!
     let answer = await (measure === undefined ? this.#toLeader(leader, batch) : this.#toInbox(batch, measure))
     if (answer === 'forgotten' && measure === undefined) {
       // No leader has seen this frame before, so none has applied it.
@@ -223,17 +250,16 @@ export class Producer {
   /** Sends a frame again whose outcome is unknown, to a leader or to the inbox. */
   async #repeat(leader: LeaderConnection, batch: Batch): Promise<Answer | undefined> {
     const { signal } = this.#closing
-    if (this.#source.route.hub !== undefined) while (!leader.isOpen && !signal.aborted) await leader.opened
-    else if (!leader.isOpen) await leader.awaitBriefly()
+    if (!leader.isOpen) await this.#awaitLink(leader)
     signal.throwIfAborted()
     const format = formatOf(batch.entries, this.#registration!.inboxFormat)
     const isServed = (): boolean => (leader.queueFormat ?? 0) >= format
-    // An older release has taken over, and a hub has no inbox.
-    if (this.#source.route.hub !== undefined && !isServed()) return 'forgotten'
-    const hasRoom = isServed() || (await this.#inbox.measure()).room.takesAnyFrame
+    const hasRoom = isServed() || (await this.#inbox?.measure())?.room.takesAnyFrame
     if (this.#registration!.isLost) return 'forgotten'
     if (isServed()) return this.#toLeader(leader, batch)
-    if (hasRoom) return this.#toInbox(batch)
+    // An open link that does not take the frame leads to an older release, which has taken over.
+    if (this.#inbox === undefined) return leader.isOpen ? 'forgotten' : undefined
+    if (hasRoom === true) return this.#toInbox(batch)
     await sleep(this.#source.platform.clock, CHECK_MS, signal)
     return undefined
   }
@@ -257,7 +283,7 @@ export class Producer {
   }
 
   async #toInbox(batch: Batch, measure?: Measure): Promise<Answer> {
-    const answer = await this.#inbox.write(batch, this.#registration!, measure)
+    const answer = await this.#inbox!.write(batch, this.#registration!, measure)
     if (answer !== 'written') return answer
     this.#conflicts.reset()
     this.afterInbox = true
@@ -267,13 +293,20 @@ export class Producer {
   #check(): void {
     const { clock } = this.#source.platform
     const nowMs = clock.nowMs()
-    const { hub } = this.#source.route
-    this.#outbox.expire(nowMs, hub?.trouble)
-    // A tunnel has heartbeats of its own, and may be slow.
-    if (hub === undefined && this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= SILENCE_MS)
+    const { trouble, silenceMs } = this.#source.route
+    this.#outbox.expire(nowMs, trouble)
+    if (this.#exchange !== undefined && nowMs - this.#exchange.sentAtMs >= silenceMs)
       this.#exchange.leader.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }
+}
+
+/** The newest format version that the receiver of the next frame can read. */
+function readableFormat(leader: LeaderConnection, oldNode: NodeRelease | undefined): number {
+  return Math.min(
+    leader.queueFormat ?? Infinity,
+    oldNode === undefined ? Infinity : queueFormatOf(oldNode.release),
+  )
 }
 
 function tooOld({ name, release }: NewFeature, oldNode: NodeRelease | undefined): UsageError {

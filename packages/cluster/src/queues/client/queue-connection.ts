@@ -103,7 +103,7 @@ export class QueueConnection {
 
   constructor(given: QueueSource, route: QueueRoute = new DirectRoute(given)) {
     const source = (this.source = { ...given, route })
-    this.waitMs = route.hub?.outageMs ?? DEFAULT_WAIT_MS
+    this.waitMs = route.outageMs ?? DEFAULT_WAIT_MS
     this.clock = source.platform.clock
     this.#producer = new Producer(source, () => this.#start(), this.#outcomes)
     const { signal } = this.#closing
@@ -148,7 +148,7 @@ export class QueueConnection {
     using _ = WATCHING.includes(request.type)
       ? undefined
       : this.spareLeader?.need(this.#leader?.isOpen === true)
-    const { timeoutMs = this.source.route.hub?.outageMs ?? REQUEST_TIMEOUT_MS } = options
+    const { timeoutMs = this.source.route.outageMs ?? REQUEST_TIMEOUT_MS } = options
     const number = ++this.#lastRequest
     const token = ANSWERED_ONCE.has(request.type) ? uuid(this.source.platform.random) : undefined
     const open: OpenRequest = { request, answer: deferred(), token, sends: 0, watch }
@@ -166,7 +166,7 @@ export class QueueConnection {
       )
     } catch (error) {
       if (!(error instanceof TimeoutError)) throw error
-      const trouble = this.source.route.hub?.trouble
+      const trouble = this.source.route.trouble
       if (trouble !== undefined) error.message += `; ${trouble}`
       if (open.sends > 0) throw error
       throw new NoQueueLeaderError(timeoutMs, await this.whyUnserved())
@@ -275,7 +275,7 @@ export class QueueConnection {
   }
 
   #checkScope(act: Request | 'watch'): void {
-    const refusal = this.source.route.hub?.refusalOf(act)
+    const refusal = this.source.route.refusalOf(act)
     if (refusal !== undefined) throw refusal
   }
 

@@ -1,4 +1,4 @@
-import type { Network } from '@conclave/core'
+import type { BackoffOptions, Network } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import type { TaskEvent } from '../../base/tasks/task-event.ts'
 import type { ValueReference } from '../../storage/values/value-reference.ts'
@@ -12,8 +12,22 @@ export interface QueueRoute {
   readonly sessionId: bigint | undefined
   /** Whether that session cannot have expired yet. */
   readonly isSessionSafe: boolean
-  /** Present if a hub stands between this process and the cluster. There is no inbox then. */
-  readonly hub?: QueueHub
+  /** Whether adds can wait on the servers while no leader answers. Otherwise they wait in this process. */
+  readonly hasInbox: boolean
+  /** Whether the cluster may have nodes of 0.2.0, which run no queues. */
+  readonly mayLackQueues: boolean
+  /** Replaces the default timeouts of adds, requests and calls, except the wait for room in a full queue. */
+  readonly outageMs: number | undefined
+  /** A link is replaced if its leader answers no frame for this long. */
+  readonly silenceMs: number
+  /** The pauses between attempts at a link. */
+  readonly backoff: BackoffOptions
+  /** Why the route leads nowhere, or takes no writes. */
+  readonly trouble: string | undefined
+  /** Returns why this process's credential does not allow the act. The other side enforces that, and this gives callers the reason. */
+  refusalOf(act: Entry['what'] | Request | 'watch'): Error | undefined
+  /** Stores a large value. Without this method, the process copies values to the nodes itself. */
+  putValue?(owner: string, text: string, signal: AbortSignal): Promise<ValueReference>
   hasQueues(): Promise<boolean>
   /** Creates the queues if necessary. */
   prepare(signal: AbortSignal): Promise<void>
@@ -36,16 +50,6 @@ export interface QueueRoute {
   ): AsyncIterable<TaskEvent>
   /** Says why the leader does not serve this process. Never rejects. */
   whyUnserved(connection: LeaderState | undefined): Promise<string | undefined>
-}
-
-export interface QueueHub {
-  /** Replaces the default timeouts of adds and requests, except the wait for room in a full queue. */
-  readonly outageMs: number
-  /** Why the hub cannot be reached, or takes no writes. */
-  readonly trouble: string | undefined
-  /** The hub enforces the scope of the secret. This gives callers the reason. */
-  refusalOf(act: Entry['what'] | Request | 'watch'): Error | undefined
-  putValue(owner: string, text: string, signal: AbortSignal): Promise<ValueReference>
 }
 
 export interface LeaderState {
