@@ -102,9 +102,14 @@ test('hub - a worker and a node recover after their release is removed', async (
     'tasks.mjs': tasks,
     'typed.ts': `
       import { UnrecoverableError } from 'conclave'
-      import { Answer } from './answer.js'
+      import { Answer } from '@/answer.js'
       import { end } from './parts/'
       export function refuseTyped(): never { throw new UnrecoverableError(Answer.No + end) }`,
+    'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
+    'old.cts': `
+      import { UnrecoverableError } from 'conclave'
+      import { Answer } from '@/answer'
+      export function refuseOld(): never { throw new UnrecoverableError(Answer.No + ' way') }`,
     'answer.ts': "export enum Answer { No = 'no' }",
     'parts/index.ts': "export { end } from '../end.cjs'",
     'end.cjs': "exports.end = require('./parts/way')",
@@ -121,7 +126,7 @@ test('hub - a worker and a node recover after their release is removed', async (
     import { existsSync } from 'node:fs'
     import { connectCluster, joinCluster } from 'conclave'
     process.chdir('${release}')
-    const tasks = ['tasks.mjs', 'typed.ts', 'common.cjs'].map(name => new URL(name, 'file://${release}/'))
+    const tasks = ['tasks.mjs', 'typed.ts', 'common.cjs', 'old.cts'].map(name => new URL(name, 'file://${release}/'))
     await joinCluster({ tasks, slots: 1, drainTimeoutMs: 0 })
     const block = (file, { attempt }) => {
       console.log('began')
@@ -137,7 +142,7 @@ test('hub - a worker and a node recover after their release is removed', async (
   const cluster = await scene.connect()
   const [modules, queue] = [cluster.queue('modules'), cluster.queue('q')]
   await expect((await modules.add('crash', null, { attempts: 1, maxLosses: 0 })).result()).rejects.toThrow()
-  for (const name of ['refuse', 'refuseTyped', 'refuseCommon']) {
+  for (const name of ['refuse', 'refuseTyped', 'refuseCommon', 'refuseOld']) {
     const refused = await modules.add(name, null, { attempts: 5 })
     await expect(refused.result()).rejects.toThrow('no way')
     expect((await refused.info()).history).toHaveLength(1)

@@ -13,3 +13,8 @@ export function preloadsWithoutTsx(execArgv: readonly string[]): string[] | unde
   const others = preloads.filter(({ module }) => !TSX.test(module))
   return others.length === preloads.length ? undefined : others.flatMap(({ flag, module }) => [flag, module])
 }
+
+/** Whether this import of a thread is Conclave's loader of TypeScript, or tsx itself. */
+export function isTypeScriptLoader(module: string): boolean {
+  return module.endsWith('/library/modules/typescript-loader.js') || TSX.test(module)
+}

@@ -15,6 +15,7 @@ import { RetryLaterError } from '../base/tasks/retry-later.ts'
 import type { NodeValues } from '../storage/values/node-values.ts'
 import type { RemoteValues, ValueAnswer, ValueQuestion } from '../storage/values/thread-values.ts'
 import { BorrowedThread, type HostPort } from './borrowed-thread.ts'
+import type { CodeRecord } from './code/code-record.ts'
 import type { JobResponder } from './job-questions.ts'
 import { LazyResults } from './lazy-results.ts'
 import { printToLog, printUnchanged, type TaskOutputMode } from './printer.ts'
@@ -24,7 +25,7 @@ import { RunMachine, type RunLimits } from './run-machine.ts'
 import { SessionPermits, type NodeSession } from './session-permits.ts'
 import { StopNotices } from './stop-notices.ts'
 import type { StopTerms } from './stop-terms.ts'
-import { describeCode, type LoadedCode, whileInstalled, type StandIns, type TaskCode } from './task-code.ts'
+import { describeCode, type LoadedCode, type TaskCode } from './task-code.ts'
 import type { TaskModuleError } from './task-module-error.ts'
 import {
   ThreadHandle,
@@ -92,7 +93,7 @@ export class TaskRunner {
   readonly #closed = deferred<void>()
   #program: URL | undefined
   #code: TaskCode | undefined
-  #standIns: StandIns | undefined
+  #record: CodeRecord | undefined
   #loadError: string | undefined
   #nextId = 1
   /** See `LeaderContact`. */
@@ -244,13 +245,11 @@ export class TaskRunner {
       return this.#onReport(thread, { type: 'loaded', tasks: [], code: new Map() })
     }
     const program = this.#findProgram()
-    const standIns =
-      this.#standIns && (program.protocol === 'file:' ? whileInstalled(this.#standIns) : this.#standIns)
     const data = {
       modules: modules.map(String),
       imports,
       code: this.#code,
-      standIns,
+      record: this.#record,
       workerId,
       isShared,
       valuesFolder: values.folder,
@@ -312,7 +311,7 @@ export class TaskRunner {
     switch (report.type) {
       case 'loaded':
         this.#code ??= report.code!
-        this.#standIns ??= report.standIns
+        this.#record ??= report.record
         this.#loadError = undefined
         if (report.code !== undefined) this.#loaded.resolve(describeCode(report.tasks, report.code))
         return this.step({ type: 'threadLoaded', thread })

@@ -93,7 +93,9 @@ export class ThreadHandle implements RunningThread {
     this.#handler = handler
     const workerData: ThreadData = { ...options.data, memory: this.memory.shared }
     const execArgv =
-      workerData.standIns?.isRemoved === true ? preloadsWithoutTsx(process.execArgv) : undefined
+      workerData.record !== undefined && options.program.protocol !== 'file:'
+        ? preloadsWithoutTsx(process.execArgv)
+        : undefined
     this.#worker = startThread(
       options.program,
       { workerData, stdin: false, ...(execArgv && { execArgv }) },

@@ -3,10 +3,11 @@ import type { TaskError } from '../base/tasks/task-error.ts'
 import type { TaskEvent } from '../base/tasks/task-event.ts'
 import type { WaitTarget } from '../base/tasks/task-wait.ts'
 import type { ValueAnswer, ValueQuestion } from '../storage/values/thread-values.ts'
+import type { CodeRecord } from './code/code-record.ts'
 import type { JobAnswer, JobQuestion } from './job-questions.ts'
 import type { AttemptSpec, Lane, ThreadOutcome } from './run-events.ts'
 import type { StopTerms } from './stop-terms.ts'
-import type { StandIns, TaskCode } from './task-code.ts'
+import type { TaskCode } from './task-code.ts'
 
 /** The data that a task thread starts with. */
 export interface ThreadData {
@@ -16,7 +17,7 @@ export interface ThreadData {
   readonly imports: readonly string[]
   /** What the node's first thread has loaded. Absent for that thread. */
   readonly code: TaskCode | undefined
-  readonly standIns?: StandIns | undefined
+  readonly record?: CodeRecord | undefined
   readonly workerId: string
   readonly isShared: boolean
   /** The memory of a `ThreadMemory`. */
@@ -126,12 +127,12 @@ export interface Printed {
 }
 
 export type ThreadMessage =
-  /** `tasks` are the full names of the functions. Only the first thread sends `code` and `standIns`. */
+  /** `tasks` are the full names of the functions. Only the first thread sends `code` and `record`. */
   | {
       readonly type: 'loaded'
       readonly tasks: readonly string[]
       readonly code: TaskCode | undefined
-      readonly standIns?: StandIns | undefined
+      readonly record?: CodeRecord | undefined
     }
   /** `module` is the URL of the module that cannot be loaded. */
   | { readonly type: 'unloadable'; readonly module: string; readonly error: TaskError }

@@ -1,9 +1,10 @@
 import { describeThrown } from '../../base/tasks/task-error.ts'
 import { isTaskNamed, taskModuleName, type TaskContext } from '../../base/tasks/task.ts'
 import { UnrecoverableError } from '../../base/tasks/unrecoverable-error.ts'
+import { CodeRecorder } from '../code/code-recorder.ts'
+import { CodeReplay, isOutdated } from '../code/code-replay.ts'
+import { isTypeScriptLoader } from '../preloads.ts'
 import type { ThreadData, ThreadMessage } from '../thread-messages.ts'
-import { neededImports, pinCode } from './pinned-code.ts'
-import { recordCode } from './record-code.ts'
 
 export type AnyTask = (input: unknown, context: TaskContext) => unknown
 
@@ -23,20 +24,30 @@ export class LoadedTasks {
   readonly #found = new Map<string, AnyTask>()
 
   /** Imports the modules. Returns the message for the node. */
-  async load({ imports, modules, code, standIns }: ThreadData): Promise<ThreadMessage> {
+  async load({ imports, modules, code, record }: ThreadData): Promise<ThreadMessage> {
     let module = modules[0]!
+    const replay = code && record && isOutdated(code, record) ? new CodeReplay(record) : undefined
+    const recorder = code === undefined ? await CodeRecorder.open() : undefined
     try {
-      const unpin = code && (await pinCode(code, standIns))
-      for (module of neededImports(imports, standIns)) await import(module)
-      const readCode = code === undefined ? await recordCode(modules) : undefined
+      for (module of imports) {
+        if (isTypeScriptLoader(module)) {
+          // The record has the compiled text, so only a task's later imports need the loader.
+          await import(module).catch((error: unknown) => replay ?? Promise.reject(error))
+        } else {
+          await (replay ?? recorder)?.attach()
+          await import(module)
+        }
+      }
+      await (replay ?? recorder)?.attach()
+      recorder?.beginTaskCode()
       for (module of modules) {
         for (const [name, task] of functionsOf(await import(module)))
           this.#tasks.push({ ...task, name: `${taskModuleName(new URL(module))}#${name}` })
       }
-      unpin?.()
-      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...readCode?.() }
+      const recorded = await recorder?.close(modules)
+      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...recorded }
     } catch (error) {
-      return { type: 'unloadable', module, error: describeThrown(error) }
+      return { type: 'unloadable', module, error: describeThrown(replay?.explain(error) ?? error) }
     }
   }
 

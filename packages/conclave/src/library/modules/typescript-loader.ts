@@ -17,5 +17,12 @@ type RegisterHooks = (hooks: {
 registerForRequire()
 registerForImport()
 const { registerHooks } = nodeModule as { registerHooks?: RegisterHooks }
-if (registerHooks === undefined) nodeModule.register('./typescript-format.js', import.meta.url)
-else registerHooks({ resolve: (specifier, context, next) => asModule(next(specifier, context)) })
+if (hasHookThread()) nodeModule.register('./typescript-format.js', import.meta.url)
+registerHooks?.({ resolve: (specifier, context, next) => asModule(next(specifier, context)) })
+
+/** Whether tsx uses `module.register`. It does so before 22.22.3, 24.11.1 and 25.1.0. */
+function hasHookThread(): boolean {
+  const [major, minor, patch] = process.versions.node.split('.').map(Number) as [number, number, number]
+  const first = { 22: 22_003, 24: 11_001, 25: 1_000 }[major] ?? (major < 26 ? Infinity : 0)
+  return minor * 1_000 + patch < first
+}

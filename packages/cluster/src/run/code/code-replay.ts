@@ -1,0 +1,120 @@
+import fs from 'node:fs'
+import nodeModule from 'node:module'
+import { dirname } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { messageOf } from '@conclave/core'
+import type { TaskCode } from '../task-code.ts'
+import { MAX_RECORD_BYTES, requireKey, textAt, type CodeRecord, type RecordIndex } from './code-record.ts'
+import { serveManifestReads } from './manifest-reads.ts'
+import { commonJsLoader, registerHooks, type SyncHooks } from './node-loaders.ts'
+
+/**
+ * Module hooks that serve `import` from the record. They are text, because they may run in a thread of Node.js that has no files to
+ * load. They repeat `importKey` and `textAt`.
+ */
+const HOOKS = `
+let bytes, imports, imported
+const isRequire = ({ conditions = [] }) => [...conditions].includes('require')
+export const initialize = data => void ({ bytes, imports, imported } = data)
+export function resolve(specifier, context, next) {
+  const key = specifier.startsWith('file:') ? specifier : context.parentURL?.replace(/[?#].*/, '') + ' ' + specifier
+  const url = imports[key] ?? key
+  const isKnown = !isRequire(context) && (url in imported || key in imports)
+  return isKnown ? { url, format: imported[url]?.format, shortCircuit: true } : next(specifier, context)
+}
+export function load(url, context, next) {
+  if (isRequire(context) || !(url in imported)) return next(url, context)
+  const { format, text: [start, end] } = imported[url]
+  return { format, source: Buffer.from(bytes, start, end - start).toString(), shortCircuit: true }
+}`
+
+/** Whether a thread that loads from the disk would get other code than the first thread, or none. */
+export function isOutdated(code: TaskCode, { files, links }: CodeRecord): boolean {
+  try {
+    return (
+      files.some(path => !fs.existsSync(path)) ||
+      [...links].some(([path, real]) => fs.realpathSync(path) !== real) ||
+      [...code].some(([path, text]) => fs.readFileSync(path, 'utf8') !== text)
+    )
+  } catch {
+    return true
+  }
+}
+
+/** Makes a thread load what is in a `CodeRecord`. Everything else still comes from the disk. */
+export class CodeReplay {
+  readonly #bytes: SharedArrayBuffer
+  readonly #index: RecordIndex
+
+  constructor({ bytes, index }: CodeRecord) {
+    this.#bytes = bytes
+    this.#index = JSON.parse(textAt(bytes, index)) as RecordIndex
+    serveManifestReads(path => {
+      const kept = this.#index.required[path]
+      return kept && textAt(bytes, kept.text)
+    })
+  }
+
+  /** Goes in front of all loaders that are registered so far, because the record has their results. */
+  async attach(): Promise<void> {
+    const { imports, imported, hasSourceMaps } = this.#index
+    if (hasSourceMaps) process.setSourceMapsEnabled(true)
+    this.#serveRequire()
+    const data = { bytes: this.#bytes, imports, imported }
+    if (registerHooks === undefined) {
+      nodeModule.register(urlOf(HOOKS), { data })
+      return this.#linkRequiredModules()
+    }
+    const hooks = (await import(urlOf(HOOKS))) as SyncHooks & { initialize(data: unknown): void }
+    hooks.initialize(data)
+    registerHooks(hooks)
+  }
+
+  /** Names the cause if a file is gone that the record lacks. A package that looks for its addon has errors of its own. */
+  explain(error: unknown): unknown {
+    const gone = this.#index.omitted.filter(path => !fs.existsSync(path))
+    const path = gone.find(each => messageOf(error).includes(each)) ?? gone[0]
+    if (path === undefined) return error
+    const reason = path.endsWith('.node')
+      ? 'a node cannot keep a native addon in memory'
+      : `it was beyond the ${MAX_RECORD_BYTES / 2 ** 20} MiB of code that a node keeps in memory`
+    return new Error(`${path} is gone, and ${reason}, so restart the node from a complete release`, {
+      cause: error,
+    })
+  }
+
+  #serveRequire(): void {
+    const { requires, required } = this.#index
+    const bytes = this.#bytes
+    const resolve = commonJsLoader._resolveFilename
+    commonJsLoader._resolveFilename = (request, parent, ...rest) =>
+      requires[requireKey(request, parent)] ??
+      (Object.hasOwn(required, request) ? request : resolve.call(commonJsLoader, request, parent, ...rest))
+    const { load } = commonJsLoader.prototype
+    commonJsLoader.prototype.load = function (path) {
+      if (!Object.hasOwn(required, path)) return load.call(this, path)
+      const { format, text } = required[path]!
+      this.filename = path
+      this.paths = commonJsLoader._nodeModulePaths(dirname(path))
+      if (format === 'json') this.exports = JSON.parse(textAt(bytes, text).replace(/^\uFEFF/, ''))
+      else this._compile(textAt(bytes, text), path, format)
+      this.loaded = true
+    }
+  }
+
+  /**
+   * `require` loads the imports of an ES module past the hooks of `module.register`, unless the module is linked already. An import
+   * that throws first links the modules, and runs none of them ahead of its turn.
+   */
+  async #linkRequiredModules(): Promise<void> {
+    const paths = Object.keys(this.#index.required).filter(
+      path => this.#index.required[path]!.format === 'module',
+    )
+    const urls = [urlOf('throw new Error()'), ...paths.map(path => pathToFileURL(path).href)]
+    await import(urlOf(urls.map(url => `import ${JSON.stringify(url)}`).join('\n'))).catch(() => {})
+  }
+}
+
+function urlOf(module: string): string {
+  return `data:text/javascript,${encodeURIComponent(module)}`
+}
