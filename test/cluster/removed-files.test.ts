@@ -64,6 +64,7 @@ const PACKAGES = {
   'node_modules/modern/part.js': "import dual from 'dual'; export const part = dual + globalThis.turn",
   'common.cjs': `
     globalThis.turn = ' in turn'
+    exports.again = async () => [(await import('dual')).default, (await import('./own/name.mjs')).default]
     exports.common = [require('dual'), require('./own/folder'), require('dual/data'), require('modern').part]`,
   'preload.mjs': "import dual from 'dual'; globalThis.preloaded = dual",
 }
@@ -73,11 +74,11 @@ const TASKS = `
   import data from 'dual/data' with { type: 'json' }
   import * as nested from 'nested'
   import name from '#own/name'
-  import { common } from './common.cjs'
+  import { again, common } from './common.cjs'
   const computed = import('du' + 'al')
   await computed
   export const report = async () => [dual, version, data, nested.version, nested.hidden, nested.optional, nested.manifest,
-    name, common, (await computed).default, globalThis.preloaded]
+    name, common, (await computed).default, globalThis.preloaded, await again()]
   ${EXIT}`
 
 describe.concurrent('a new thread', () => {
@@ -90,7 +91,7 @@ describe.concurrent('a new thread', () => {
       value: [
         ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
         ['required', 'folder', ['json'], expect.stringMatching(/ in turn$/)],
-        ...['imported', 'imported'],
+        ...['imported', 'imported', ['imported', 'subpath']],
       ],
     })
     expect(await reportWithout(scene, 'release')).toMatchObject({
@@ -160,7 +161,7 @@ describe.concurrent('a new thread', () => {
         'tasks.ts': `import * as all from './barrel.js'; export const report = () => [all.one, all.two]; ${EXIT}`,
         'barrel.ts': "// All parts.\nexport * from './one.js'\nexport * from './inner'",
         'inner/index.ts': "export * from './two.js';\nexport type { Two } from './two.js'",
-        'one.ts': "export const one: number = 1",
+        'one.ts': 'export const one: number = 1',
         'inner/two.ts': 'export type Two = 2; export const two: Two = 2',
       },
     ],

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import nodeModule from 'node:module'
-import { dirname } from 'node:path'
+import { dirname, isAbsolute, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { messageOf } from '@conclave/core'
 import type { TaskCode } from '../task-code.ts'
@@ -8,19 +8,36 @@ import { MAX_RECORD_BYTES, requireKey, textAt, type CodeRecord, type RecordIndex
 import { serveManifestReads } from './manifest-reads.ts'
 import { commonJsLoader, registerHooks, type SyncHooks } from './node-loaders.ts'
 
+/** A task may import a loaded module again, with a specifier that the record lacks. These are the endings that loaders append. */
+const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.json', '/index.ts', '/index.tsx']
+
 /**
  * Module hooks that serve `import` from the record. They are text, because they may run in a thread of Node.js that has no files to
  * load. They repeat `importKey` and `textAt`.
  */
 const HOOKS = `
-let bytes, imports, imported
+let bytes, imports, imported, endings
 const isRequire = ({ conditions = [] }) => [...conditions].includes('require')
-export const initialize = data => void ({ bytes, imports, imported } = data)
+const found = url => ({ url, format: imported[url]?.format, shortCircuit: true })
+export const initialize = data => void ({ bytes, imports, imported, endings } = data)
 export function resolve(specifier, context, next) {
-  const key = specifier.startsWith('file:') ? specifier : context.parentURL?.replace(/[?#].*/, '') + ' ' + specifier
-  const url = imports[key] ?? key
-  const isKnown = !isRequire(context) && (url in imported || key in imports)
-  return isKnown ? { url, format: imported[url]?.format, shortCircuit: true } : next(specifier, context)
+  if (isRequire(context)) return next(specifier, context)
+  const parent = context.parentURL?.replace(/[?#].*/, '')
+  const known = imports[specifier.startsWith('file:') ? specifier : parent + ' ' + specifier]
+  if (known !== undefined) return found(known)
+  const guess = error => {
+    const name = /^(\\.|file:)/.test(specifier) && URL.canParse(specifier, parent) ? new URL(specifier, parent).href : ''
+    const names = [name.replace(/js(x?)$/, 'ts$1'), ...endings.map(ending => name.replace(/[/]$/, '') + ending)]
+    const url = names.find(each => Object.hasOwn(imported, each)) ?? imports[' ' + specifier]
+    if (url === undefined) throw error
+    return found(url)
+  }
+  try {
+    const resolved = next(specifier, context)
+    return resolved.catch?.(guess) ?? resolved
+  } catch (error) {
+    return guess(error)
+  }
 }
 export function load(url, context, next) {
   if (isRequire(context) || !(url in imported)) return next(url, context)
@@ -60,7 +77,7 @@ export class CodeReplay {
     const { imports, imported, hasSourceMaps } = this.#index
     if (hasSourceMaps) process.setSourceMapsEnabled(true)
     this.#serveRequire()
-    const data = { bytes: this.#bytes, imports, imported }
+    const data = { bytes: this.#bytes, imports, imported, endings: ENDINGS }
     if (registerHooks === undefined) {
       nodeModule.register(urlOf(HOOKS), { data })
       return this.#linkRequiredModules()
@@ -86,13 +103,25 @@ export class CodeReplay {
   #serveRequire(): void {
     const { requires, required } = this.#index
     const bytes = this.#bytes
-    const resolve = commonJsLoader._resolveFilename
-    commonJsLoader._resolveFilename = (request, parent, ...rest) =>
-      requires[requireKey(request, parent)] ??
-      (Object.hasOwn(required, request) ? request : resolve.call(commonJsLoader, request, parent, ...rest))
+    const isKept = (path: string): boolean => Object.hasOwn(required, path)
+    const original = commonJsLoader._resolveFilename
+    commonJsLoader._resolveFilename = (request, parent, ...rest) => {
+      const known = isKept(request) ? request : requires[requireKey(request, parent)]
+      try {
+        return known ?? original.call(commonJsLoader, request, parent, ...rest)
+      } catch (error) {
+        const names = [request.replace(/js(x?)$/, 'ts$1'), ...ENDINGS.map(ending => request + ending)]
+        const path =
+          request.startsWith('.') || isAbsolute(request)
+            ? names.map(name => resolve(parent?.path ?? '', name)).find(isKept)
+            : requires[requireKey(request, undefined)]
+        if (path === undefined) throw error
+        return path
+      }
+    }
     const { load } = commonJsLoader.prototype
     commonJsLoader.prototype.load = function (path) {
-      if (!Object.hasOwn(required, path)) return load.call(this, path)
+      if (!isKept(path)) return load.call(this, path)
       const { format, text } = required[path]!
       this.filename = path
       this.paths = commonJsLoader._nodeModulePaths(dirname(path))
@@ -104,14 +133,18 @@ export class CodeReplay {
 
   /**
    * `require` loads the imports of an ES module past the hooks of `module.register`, unless the module is linked already. An import
-   * that throws first links the modules, and runs none of them ahead of its turn.
+   * that throws first links the modules, and runs none of them ahead of its turn. Before Node.js 20.20 and 22.15, `require` may refuse a
+   * module that is only linked, so the modules run at once.
    */
   async #linkRequiredModules(): Promise<void> {
     const paths = Object.keys(this.#index.required).filter(
       path => this.#index.required[path]!.format === 'module',
     )
-    const urls = [urlOf('throw new Error()'), ...paths.map(path => pathToFileURL(path).href)]
-    await import(urlOf(urls.map(url => `import ${JSON.stringify(url)}`).join('\n'))).catch(() => {})
+    const canLink = /^20\.[2-9]\d\./.test(process.versions.node)
+    for (const path of paths) {
+      const urls = [...(canLink ? [urlOf('throw new Error()')] : []), pathToFileURL(path).href]
+      await import(urlOf(urls.map(url => `import ${JSON.stringify(url)}`).join('\n'))).catch(() => {})
+    }
   }
 }
 

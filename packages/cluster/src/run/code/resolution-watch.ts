@@ -1,6 +1,6 @@
 import type { ResolveFnOutput } from 'node:module'
 import { pathToFileURL } from 'node:url'
-import { importKey, pathOf, requireKey } from './code-record.ts'
+import { importKey, isOwn, pathOf, requireKey } from './code-record.ts'
 import { commonJsLoader, registerHooks } from './node-loaders.ts'
 import type { ScriptWatch } from './script-watch.ts'
 
@@ -38,6 +38,8 @@ export class ResolutionWatch {
       const path = original.call(commonJsLoader, request, parent, ...rest)
       if (isAttached && path !== request) {
         this.requires[requireKey(request, parent)] = pathOf(path)
+        if (isShared(request, parent?.filename))
+          this.requires[requireKey(request, undefined)] ??= pathOf(path)
         this.requests.push([request, parent?.filename ?? ''])
       }
       return path
@@ -87,7 +89,13 @@ export class ResolutionWatch {
     if (!url.startsWith('file:')) return
     const parent = pathOf(parentUrl)
     this.imports[importKey(specifier, pathToFileURL(parent).href)] = url
+    if (isShared(specifier, parent)) this.imports[importKey(specifier, '')] ??= url
     this.formats.set(url, format)
     this.requests.push([specifier, parent])
   }
+}
+
+/** The user's files mostly agree on what a package's name means. So a task can import it again from any of them. */
+function isShared(specifier: string, parent: string | null | undefined): boolean {
+  return !specifier.startsWith('.') && isOwn(parent ?? '')
 }
