@@ -95,6 +95,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     `${EVENTS} MAX_QUEUED_EVENTS`,
     `${EVENTS} MAX_EVENTS_PER_JOB`,
   ],
+  'the code that a node keeps for new threads': ['cluster/run/code/code-record MAX_RECORD_BYTES'],
 
   'attempts, and actions': [`${HISTORY} MAX_NOTES_PER_TYPE`],
   'failed runs of steps': [`${HISTORY} MAX_NOTES_PER_TYPE`],

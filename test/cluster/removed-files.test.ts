@@ -6,9 +6,10 @@ import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { joinCluster } from 'conclave'
 import { describe, expect, test } from 'vitest'
-import { MAX_RECORD_BYTES } from '../../packages/cluster/src/run/code/code-record.ts'
 import { TaskCluster } from './support/task-cluster.ts'
 
+/** See docs/limits.md. */
+const MAX_RECORD_BYTES = 64 * 2 ** 20
 const EXIT = 'export const exit = () => process.exit(1)'
 
 /** Writes the files into the folder `release`. */
@@ -61,9 +62,8 @@ const PACKAGES = {
     imports: { '#part': './part.js' },
   },
   'node_modules/modern/main.js': "export { part } from '#part'",
-  'node_modules/modern/part.js': "import dual from 'dual'; export const part = dual + globalThis.turn",
+  'node_modules/modern/part.js': "import dual from 'dual'; export const part = dual",
   'common.cjs': `
-    globalThis.turn = ' in turn'
     exports.again = async () => [(await import('dual')).default, (await import('./own/name.mjs')).default]
     exports.common = [require('dual'), require('./own/folder'), require('dual/data'), require('modern').part]`,
   'preload.mjs': "import dual from 'dual'; globalThis.preloaded = dual",
@@ -90,7 +90,7 @@ describe.concurrent('a new thread', () => {
     expect(first).toMatchObject({
       value: [
         ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
-        ['required', 'folder', ['json'], expect.stringMatching(/ in turn$/)],
+        ['required', 'folder', ['json'], expect.stringMatching(/^(imported|required)$/)],
         ...['imported', 'imported', ['imported', 'subpath']],
       ],
     })

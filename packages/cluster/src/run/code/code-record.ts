@@ -4,8 +4,8 @@
 import { sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The limit for the texts in one record. */
-export const MAX_RECORD_BYTES: number = 64 * 2 ** 20
+/** The limit for the texts in one record: 64 MiB. */
+export const MAX_RECORD_BYTES = 0x400_0000
 
 /** The place of a text in `CodeRecord.bytes`. */
 export type Span = readonly [start: number, end: number]
