@@ -168,6 +168,7 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   'locks extend': async () => [...(await heldLock()), '--ttl', '1h'],
   'locks release': heldLock,
   'locks release-all': () => ['/shop', '--owner', 'ann'],
+  'locks unblock': () => [],
   'services list': () => [],
   'config list': () => [],
   'config get': () => ['app'],

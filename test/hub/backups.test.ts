@@ -42,7 +42,15 @@ test('backups - a scheduled one brings all that lasts to a new disk', async () =
   expect(scene.log).toContainEqual(expect.objectContaining({ level: 'warn', paths: '/locks/cart.ttl-lock' }))
   const locks = new TtlLocks((await scene.connect()).zk, '/locks')
   expect(await locks.extend('cart', { owner: 'b', ttlMs: 1_000 })).toBe(null)
-  expect(await locks.release('cart', { owner: 'restored:a' })).toBe(true)
+
+  const shown = await conclave(['locks', '--connect', scene.url])
+  expect(shown.stderr).toMatch(/were restored .* ago.*'conclave locks unblock'/)
+  const refused = await conclave(['locks', 'unblock', '--connect', scene.url])
+  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining("the scope 'operate'")])
+  const waiting = locks.acquire(['cart', 'new'], { owner: 'c', ttlMs: Infinity })
+  const operator = await scene.hub.addSecret({ name: 'operator', scope: 'operate' })
+  expect((await conclave(['locks', 'unblock', '--connect', operator])).stdout).toContain('released 1 lock ')
+  await waiting
 })
 
 test('backups - a restore into the running hub says what it replaces, and needs a flag for znodes', async () => {
@@ -80,6 +88,9 @@ test('backups - a restore into the running hub says what it replaces, and needs 
   expect(await cluster.zk.exists('/newer')).not.toBe(null)
   // These servers know the true holder.
   expect(await new TtlLocks(cluster.zk, '/locks').release('cart', { owner: 'b' })).toBe(true)
+  expect(
+    await new TtlLocks(cluster.zk, '/locks').tryAcquire('new', { owner: 'c', ttlMs: Infinity }),
+  ).not.toBe(null)
 })
 
 test('backups - a spare hub that is older and busier gets the znodes, and repeats no token', async () => {
@@ -223,6 +234,7 @@ test('backups - without a superuser, the commands name what access lists have re
     expect.stringContaining('/config is only partly restored'),
   ])
   await using cluster = await connectCluster({ connect: server.connectString })
+  expect(restored.stderr).toContain("run 'conclave locks unblock'")
   expect((await cluster.zk.getData('/app')).data).toEqual(Buffer.from('root'))
   expect((await new Config(cluster.zk, 'limits').history()).length).toBe(3)
   await cluster.backup(scene.file)

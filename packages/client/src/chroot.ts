@@ -1,5 +1,5 @@
 import { UsageError } from '@conclave/core'
-import { pathProblem, TOKEN_OFFSET_PATH } from '@conclave/protocol'
+import { LOCK_BLOCK_PATH, pathProblem, TOKEN_OFFSET_PATH } from '@conclave/protocol'
 
 /** The subtree of a client. Adds its path to every request, and removes it from every reply. */
 export class Chroot {
@@ -13,7 +13,7 @@ export class Chroot {
   }
 
   prepend(path: string): string {
-    if (this.#prefix === '' || path === TOKEN_OFFSET_PATH) return path
+    if (this.#prefix === '' || path === TOKEN_OFFSET_PATH || path === LOCK_BLOCK_PATH) return path
     return path === '/' ? this.#prefix : this.#prefix + path
   }
 

@@ -6,6 +6,9 @@ import { isRecord, parseJson } from '@conclave/core'
 /** This znode is outside of any chroot, because clients with different chroots can share a lock. @internal */
 export const TOKEN_OFFSET_PATH = '/zookeeper/conclave-tokens'
 
+/** Its `mtime` is the time of the last restore that has lost locks. It is outside of any chroot, too. @internal */
+export const LOCK_BLOCK_PATH = '/zookeeper/conclave-lock-block'
+
 /** The content of `TOKEN_OFFSET_PATH`. @internal */
 export interface TokenOffset {
   /** For the zxids after the write of this record. */

@@ -1,6 +1,13 @@
-import { ZooKeeper } from '@conclave/client'
+import { OPEN_ACL, ZooKeeper } from '@conclave/client'
 import { deferred, sleep, type Clock } from '@conclave/core'
-import { lockGraph, raiseFencingTokens, TtlLocks } from '@conclave/recipes'
+import {
+  blockTtlLocks,
+  lockGraph,
+  placeStandIn,
+  raiseFencingTokens,
+  TtlLocks,
+  unblockTtlLocks,
+} from '@conclave/recipes'
 import { SimulatedServer, type RequestHooks } from '@conclave/testing'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { noting } from './support/simulation.ts'
@@ -186,6 +193,62 @@ test.each(['release', 'extend', 'tryAcquire'] as const)(
     expect(await locks.extend('a', bob)).toEqual(grant)
   },
 )
+
+test.each([-3_600_000, 3_600_000])(
+  'TtlLocks - a restore blocks each lock for the asked or the saved time to live, if a clock is off by %i ms',
+  async skewMs => {
+    const other = (await connect({}, skewMs)).locks
+    await locks.acquire('own', ann)
+    await blockTtlLocks(zk)
+    const data = Buffer.from(JSON.stringify({ owner: 'ann', ttlMs: 8_000 }))
+    await placeStandIn(zk, '/shop/saved.ttl-lock', { data, acl: OPEN_ACL, ageMs: 0 })
+    const isFree = async (name: string, ttlMs: number) =>
+      (await other.tryAcquire(name, { ...bob, ttlMs })) !== null
+    expect(await locks.tryAcquire('own', ann)).not.toBeNull()
+    expect(await locks.tryAcquire(['own', 'new'], ann)).toBeNull()
+    expect(await locks.extend('new', ann)).toBeNull()
+    await pass(4_999)
+    expect(await isFree('new', 5_000)).toBe(false)
+    await pass(1)
+    expect([await isFree('longer', 5_001), await isFree('new', 5_000)]).toEqual([false, true])
+    await pass(2_999)
+    expect(await isFree('saved', 5_000)).toBe(false)
+    await pass(1)
+    expect([await isFree('saved', 8_001), await isFree('saved', 5_000)]).toEqual([false, true])
+    // A second restore begins the block again.
+    await blockTtlLocks(zk)
+    expect(await isFree('again', 5_000)).toBe(false)
+    expect((await stored()).filter(name => !/^(own|new|saved)\./.test(name))).toEqual([])
+  },
+)
+
+test('TtlLocks - a blocked waiter says why once, delays no shorter lock, and enters in time or when unblocked', async () => {
+  const logged: string[] = []
+  await zk.create('/jail')
+  await using jailed = await ZooKeeper.connect(`${simulated.connectString}/jail`, {
+    platform: simulated.process().platform,
+    logger: { log: (level, message) => void (level === 'warn' && logged.push(message)) },
+  })
+  const blocked = new TtlLocks(jailed, '/shop')
+  await blockTtlLocks(zk)
+  const entered: string[] = []
+  void blocked.acquire('a', { ...ann, ttlMs: Infinity }).then(() => entered.push('ann'))
+  void blocked.acquire('a', { ...bob, ttlMs: 70_000 }).then(() => entered.push('bob'))
+  for (const name of ['b', 'c']) expect(await blocked.tryAcquire(name, eve)).toBeNull()
+  await pass(69_999)
+  expect(entered).toEqual([])
+  await pass(1)
+  expect(entered).toEqual(['bob'])
+  expect(logged).toEqual(Array(3).fill(expect.stringContaining('before a restore')))
+
+  await blocked.release('a', bob)
+  const data = Buffer.from(JSON.stringify({ owner: 'eve', ttlMs: null }))
+  await placeStandIn(zk, '/jail/shop/a.ttl-lock', { data, acl: OPEN_ACL, ageMs: 0 })
+  await blocked.acquire('b', { ...eve, owner: 'restored:by name only' })
+  expect(await unblockTtlLocks(zk)).toEqual({ released: 1, hidden: [] })
+  await pass()
+  expect([entered, logged.length]).toEqual([['bob', 'ann'], 3])
+})
 
 test('TtlLocks - expired locks do not pile up', async () => {
   await locks.acquire('kept', { ...ann, ttlMs: 60_000 })

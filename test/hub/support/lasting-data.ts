@@ -38,10 +38,10 @@ export async function takeTokens(url: string): Promise<bigint[]> {
   await using zk = await ZooKeeper.connect(url)
   await using lease = await new Lock(zk, '/locks/plain').acquire()
   await using office = await new LeaderElection(zk, '/locks/election').campaign()
-  const ttlToken = await new TtlLocks(zk, '/locks').withLock('brief', lock => lock.fencingToken, {
-    ttlMs: HOUR_MS,
-  })
-  return [lease.fencingToken, office.fencingToken, ttlToken]
+  // After a restore, an acquisition waits for its time to live.
+  const brief = await new TtlLocks(zk, '/locks').acquire('brief', { owner: 'a', ttlMs: 1 })
+  await new TtlLocks(zk, '/locks').release('brief', { owner: 'a' })
+  return [lease.fencingToken, office.fencingToken, brief.fencingToken]
 }
 
 export async function storeData(url: string): Promise<void> {
@@ -80,6 +80,7 @@ export async function goOn(url: string) {
   await new Config(zk, 'limits').set({ max: 4 })
   await new TtlLocks(zk, '/locks').release('cart', { owner: 'a' })
   await new TtlLocks(zk, '/locks').acquire('cart', { owner: 'b', ttlMs: HOUR_MS })
+  await new TtlLocks(zk, '/later').acquire('order', { owner: 'b', ttlMs: HOUR_MS })
   await consul.put('agent/service/register', { Name: 'db', Port: 6543 })
   await consul.put('kv/color', 'blue')
   await consul.put('kv/later', 'x')
@@ -135,5 +136,7 @@ export async function expectData(url: string, { indexes, tokens }: Awaited<Retur
   for (const token of await takeTokens(url)) expect(tokens.filter(earlier => earlier >= token)).toEqual([])
   // The owner `b` still believes that it holds the lock.
   for (const other of ['a', 'c'])
-    expect(await new TtlLocks(zk, '/locks').tryAcquire('cart', { owner: other, ttlMs: 1_000 })).toBe(null)
+    expect(await new TtlLocks(zk, '/locks').tryAcquire('cart', { owner: other, ttlMs: 1 })).toBe(null)
+  // No backup knows this lock.
+  expect(await new TtlLocks(zk, '/later').tryAcquire('order', { owner: 'c', ttlMs: HOUR_MS })).toBe(null)
 }

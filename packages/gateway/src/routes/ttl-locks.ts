@@ -36,7 +36,10 @@ export function ttlLockRoutes(zk: ZooKeeper): readonly Route[] {
           if (!(error instanceof TimeoutError) || error.outcome === 'unknown') throw error
         }
         if (grant === null)
-          throw new HttpError(409, 'one of these locks is in use: GET /locks shows its owner')
+          throw new HttpError(
+            409,
+            'one of these locks is in use, or blocked after a restore: GET /locks shows the owners',
+          )
         return encodeGrant(grant)
       },
     }),

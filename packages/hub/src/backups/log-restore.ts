@@ -6,7 +6,7 @@ const MAX_NAMED = 20
 /** Says what `--restore` has left to the operator. */
 export function logRestore(
   logger: Logger,
-  { restoredZnodes, hiddenZnodes = [], lockTokens }: RestoreInfo,
+  { restoredZnodes, hiddenZnodes = [], lockTokens, ttlLocks }: RestoreInfo,
 ): void {
   const { trees = [], blockedLocks = [], lowCounters = [] } = restoredZnodes ?? {}
   const warn = (message: string, paths: readonly string[]): void => {
@@ -19,6 +19,13 @@ export function logRestore(
     logger.log(
       'warn',
       "the fencing tokens of locks may have fallen: run 'conclave zk raise-tokens' as the super user",
+    )
+  if (ttlLocks !== undefined)
+    logger.log(
+      'warn',
+      ttlLocks === 'blocked'
+        ? "each lock with a time to live is blocked for that time: when all earlier holders have stopped, run 'conclave locks unblock'"
+        : 'an access list has refused the block of locks, so a lock with a time to live can get a second holder',
     )
   warn('the backup was not allowed to read some znodes', hiddenZnodes)
   warn(

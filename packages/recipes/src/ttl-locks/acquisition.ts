@@ -1,6 +1,6 @@
-import type { TransactionOp } from '@conclave/client'
+import { shutdownOf, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
-import { childPath } from '@conclave/protocol'
+import { childPath, LOCK_BLOCK_PATH, type Stat } from '@conclave/protocol'
 import { LockCall, type Grant } from './lock-call.ts'
 import {
   dropOps,
@@ -17,9 +17,14 @@ import {
   type Terms,
   type TimedHolder,
 } from './lock-znodes.ts'
+import { ageOfBlock, ttlLocksBlockedSince } from './restore-block.ts'
+import { isStandIn } from './stand-in.ts'
 
 /** The first waiter asks for the time at least this often, because the clock of the servers can jump. */
 const MAX_SLEEP_MS = 60_000
+
+/** The clients that have logged why `tryAcquire` fails after a restore. Programs call it in a loop. */
+const WARNED = new WeakSet<ZooKeeper>()
 
 export interface LockRequest extends Terms {
   readonly locks: readonly string[]
@@ -48,6 +53,7 @@ export class Acquisition {
   /** A request can take a lock twice, after a lost reply. Each holder still needs a mark of its own. */
   #marks = 0
   #stopWatching: (() => void) | undefined
+  #hasWarned = false
 
   constructor(call: LockCall, request: LockRequest) {
     this.#call = call
@@ -80,8 +86,18 @@ export class Acquisition {
 
   async #step(wake: () => void): Promise<Grant | false | undefined> {
     this.#stopWatching?.()
-    const seen = await this.#read()
+    // The second read follows the `sync` of the first.
+    const [seen, sinceMs] = await Promise.all([this.#read(), ttlLocksBlockedSince(this.#call.zk)])
+    const blockedMs = await this.#blockedMs(seen, sinceMs)
     const busy = seen.filter(each => this.#isBusy(each))
+    const standInsMs = busy.map(({ holder }) => (holder && isStandIn(holder) ? holder.remainingMs : 0))
+    this.#warnOfRestore(Math.max(blockedMs, ...standInsMs))
+    // A blocked request joins no queue, where it would delay requests with a shorter time to live.
+    if (blockedMs > 0) {
+      if (!this.#request.waits) return false
+      await this.#wakeOnChange(LOCK_BLOCK_PATH, blockedMs, wake)
+      return undefined
+    }
     if (busy.length === 0) return this.#take(seen)
     if (!this.#request.waits) return false
     const toJoin = busy.filter(each => !this.#isQueued(each))
@@ -103,6 +119,29 @@ export class Acquisition {
       holder: holders.find(each => each.lock === lock),
       waiters: waitersAmong(lists[index]?.children ?? []),
     }))
+  }
+
+  /** A restore does not hold back a request that only renews its own locks. */
+  async #blockedMs(seen: readonly SeenLock[], sinceMs: number | undefined): Promise<number> {
+    const { zk, root } = this.#call
+    const { ttlMs } = this.#request
+    const isOwn = (each: SeenLock): boolean => (each.holder?.remainingMs ?? 0) > 0 && !this.#isBusy(each)
+    if (sinceMs === undefined || seen.every(isOwn)) return 0
+    return Math.max(0, ttlMs - (await ageOfBlock(zk, sinceMs, { folder: root, enoughMs: ttlMs })))
+  }
+
+  #warnOfRestore(remainingMs: number): void {
+    const { zk, root } = this.#call
+    const { waits } = this.#request
+    if (remainingMs === 0 || (waits ? this.#hasWarned : WARNED.has(zk))) return
+    this.#hasWarned = true
+    if (!waits) WARNED.add(zk)
+    const message = 'a lock is blocked, because its holder from before a restore may still be at work'
+    shutdownOf(zk).settings.logger.log('warn', message, {
+      path: root,
+      ...(remainingMs < Infinity && { remainingMs }),
+      advice: "if all such holders have stopped, run 'conclave locks unblock'",
+    })
   }
 
   #isBusy(seen: SeenLock): boolean {
@@ -153,17 +192,23 @@ export class Acquisition {
   }
 
   async #watch(seen: SeenLock, wake: () => void): Promise<void> {
-    const { zk } = this.#call
     const predecessor = this.#predecessorAt(seen)
     const holder = predecessor === undefined ? seen.holder : undefined
     const path = predecessor === undefined ? holderPath(seen.lock) : childPath(seen.lock, predecessor)
-    const timer = holder && zk.platform.clock.setTimer(Math.min(holder.remainingMs, MAX_SLEEP_MS), wake)
+    const stat = await this.#wakeOnChange(path, holder?.remainingMs, wake)
+    if (holder !== undefined && stat.mzxid !== holder.stat.mzxid) wake()
+  }
+
+  /** Also wakes after `afterMs`. Rejects with `NO_NODE` if the znode is gone, which repeats the step. */
+  async #wakeOnChange(path: string, afterMs: number | undefined, wake: () => void): Promise<Stat> {
+    const { zk } = this.#call
+    const timer =
+      afterMs === undefined ? undefined : zk.platform.clock.setTimer(Math.min(afterMs, MAX_SLEEP_MS), wake)
     this.#stopWatching = () => {
       timer?.cancel()
       zk.forgetWatcher(path, wake)
     }
     // Unlike `exists`, this leaves no watch on a znode that is gone.
-    const { stat } = await zk.getData(path, { watch: wake })
-    if (holder !== undefined && stat.mzxid !== holder.stat.mzxid) wake()
+    return (await zk.getData(path, { watch: wake })).stat
   }
 }

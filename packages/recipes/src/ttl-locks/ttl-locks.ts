@@ -48,6 +48,8 @@ const MAX_TEXT_CHARS = 1_000
  *
  * Suspended, or session lost: the locks stay. Calls go on after the reconnect, unless `timeoutMs` or `signal` ends them.
  *
+ * After a restore on other servers: an acquisition waits until its `ttlMs` has passed since the restore, or until `conclave locks unblock`.
+ *
  * Znodes: `<path>/<name>.ttl-lock`, with a persistent holder and ephemeral waiters.
  *
  * @example
@@ -75,7 +77,7 @@ export class TtlLocks {
     return publicGrant((await this.#take(this.#requestOf(names, options), options)) as Grant)
   }
 
-  /** Takes all names, or resolves with `null` if others hold or await one of them. Waits only for the servers. */
+  /** Takes all names, or resolves with `null` if others hold or await one of them, or a restore blocks them. Waits only for the servers. */
   async tryAcquire(
     names: string | readonly string[],
     options: TtlLockAcquireOptions,

@@ -1,6 +1,6 @@
 import { NoAuthError, OPEN_ACL, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, isLoopback } from '@conclave/core'
-import { fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
+import { blockTtlLocks, fencingTokenOf, hasZnodesFrom, raiseFencingTokens } from '@conclave/recipes'
 import { ensureCluster } from '../../base/znodes/access.ts'
 import { numberAt, reserveNumbers } from '../../base/znodes/counter.ts'
 import { settleIdentity } from '../../base/znodes/cluster-id.ts'
@@ -54,6 +54,11 @@ export interface RestoreInfo extends BackupInfo {
    * of all locks and elections on them, unless an access list has refused that.
    */
   readonly lockTokens?: 'raised' | 'refused' | undefined
+  /**
+   * Present if these servers may lack locks that still have a holder. Each acquisition of `TtlLocks` then waits until its `ttlMs` has
+   * passed since the restore, unless an access list has refused that block.
+   */
+  readonly ttlLocks?: 'blocked' | 'refused' | undefined
   /** Present if the file has the znodes of a hub's applications. */
   readonly restoredZnodes?: RestoredTrees | undefined
 }
@@ -95,6 +100,9 @@ export async function restore(
   // On other saved servers, the tokens stay plain zxids, which programs with other clients can compute.
   const mustRaise = areServersNew || backup.moment.mark !== undefined
   const lockTokens = mustRaise ? await ask(() => raiseLockTokens(zk, backup.moment, signal)) : undefined
+  const ttlLocks = areServersNew
+    ? await ask(() => blockLostLocks(options.superuser ?? zk, backup.moment, signal))
+    : undefined
   if (areServersNew && options.superuser !== undefined)
     await blockLocksFirst(options.superuser, backup, signal)
   const existing = await clearCluster(source, rewrite, { hasQueues: backup.info.hasQueues, signal })
@@ -134,6 +142,7 @@ export async function restore(
     keptStore: objects?.replaced,
     hasLostProtection: backup.moment.isProtected && zk.acl === OPEN_ACL,
     ...(lockTokens !== undefined && { lockTokens }),
+    ...(ttlLocks !== undefined && { ttlLocks }),
     ...(restoredZnodes !== undefined && { restoredZnodes }),
   }
 }
@@ -157,6 +166,22 @@ async function raiseLockTokens(
   try {
     await raiseFencingTokens(zk, { above: BigInt(lockToken), signal })
     return 'raised'
+  } catch (error) {
+    if (error instanceof NoAuthError) return 'refused'
+    throw error
+  }
+}
+
+async function blockLostLocks(
+  zk: ZooKeeper,
+  { mark, takenAtMs }: Moment,
+  signal: AbortSignal | undefined,
+): Promise<RestoreInfo['ttlLocks']> {
+  // A backup without znodes only adds a cluster to servers that are in use. The locks of their other programs must go on.
+  if (mark === undefined && (await hasZnodesFrom(zk, takenAtMs))) return undefined
+  try {
+    await blockTtlLocks(zk, signal)
+    return 'blocked'
   } catch (error) {
     if (error instanceof NoAuthError) return 'refused'
     throw error

@@ -44,6 +44,8 @@ export function verdictOf({ lacks, externalValues }: BackupInfo): string {
   return `lacks ${count(externalValues, 'large value')}, which only a valueStore of yours can have`
 }
 
+export const LOCKS_BLOCKED =
+  "Each lock with a time to live is blocked until that time has passed since the restore. When all earlier holders have stopped, run 'conclave locks unblock'."
 export const TOKENS_RAISED = 'Raised the fencing tokens of locks and elections on these servers.'
 export const TOKENS_REFUSED =
   "the fencing tokens of locks and elections may have fallen: run 'conclave zk raise-tokens' as the super user"

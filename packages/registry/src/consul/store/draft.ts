@@ -8,14 +8,17 @@ export interface KeyVersion extends KeyContent {
 /** The keys of a state with the changes of a transaction that is not written yet. Later operations see the earlier ones. */
 export class Draft {
   readonly state: StoreState
+  /** The time since a restore that has lost locks, or `Infinity`. */
+  readonly restoreAgeMs: number
   readonly changes: KeyChange[] = []
   /** `undefined` marks a deleted key. */
   readonly #changed = new Map<string, KeyVersion | undefined>()
   #keyCount: number
   #totalBytes: number
 
-  constructor(state: StoreState) {
+  constructor(state: StoreState, restoreAgeMs: number) {
     this.state = state
+    this.restoreAgeMs = restoreAgeMs
     this.#keyCount = state.entries.size
     this.#totalBytes = state.totalBytes
   }

@@ -26,7 +26,7 @@ export class KeyStore {
     this.#logger = logger
     this.#layout = new StoreLayout(root)
     this.#follower = new LogFollower(zk, this.#layout, logger)
-    this.#writer = new LogWriter(zk, this.#layout, this.#follower)
+    this.#writer = new LogWriter(zk, this.#layout, this.#follower, logger)
     this.#expiry = new SessionExpiry(zk, this.#layout.sessions, due => this.#expire(due))
   }
 

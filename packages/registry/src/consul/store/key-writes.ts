@@ -71,8 +71,11 @@ function put(draft: Draft, write: KeyWrite & { type: 'put' }, nowMs: number): Ou
   }
   if (condition.type === 'acquire' && session !== condition.session) {
     if (draft.state.isDelayed(key, nowMs)) return REFUSED
-    if (!draft.state.sessions.has(condition.session)) return { type: 'unknownSession', id: condition.session }
+    const asking = draft.state.sessions.get(condition.session)
+    if (asking === undefined) return { type: 'unknownSession', id: condition.session }
     if (session !== undefined) return REFUSED
+    // A session that the backup lacks may hold the key. It is assumed to have the settings of the asking session.
+    if (draft.restoreAgeMs < asking.ttlMs + asking.lockDelayMs) return REFUSED
     session = condition.session
     lockIndex++
     if (Buffer.byteLength(JSON.stringify([...draft.keysOf(session), key])) > STORE_LIMITS.maxHeldKeyBytes) {

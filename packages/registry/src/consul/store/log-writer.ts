@@ -1,5 +1,6 @@
 import { BadVersionError, MultiError, type TransactionOp, type ZooKeeper } from '@conclave/client'
-import { orAborted, sleep } from '@conclave/core'
+import { orAborted, sleep, type Logger } from '@conclave/core'
+import { ageOfBlock, ttlLocksBlockedSince } from '@conclave/recipes'
 import { encodeRecord, type LogRecord } from './change.ts'
 import type { LogFollower } from './log-follower.ts'
 import { encodeRenewal } from './session-expiry.ts'
@@ -10,6 +11,8 @@ import { decide, recordsOf, type Command, type Verdict } from './write-machine.t
 const PATIENCE = 2
 /** The others then pause for this time, which is enough to read a few records and to send a transaction. */
 const TURN_MS = 20
+/** The longest time to live of a session, plus the longest lock delay. */
+const MAX_BLOCK_MS = 86_400_000 + 60_000
 
 /**
  * Appends to the log. A transaction succeeds only if its change was decided on the newest state, so the writes of all
@@ -19,14 +22,17 @@ export class LogWriter {
   readonly #zk: ZooKeeper
   readonly #layout: StoreLayout
   readonly #follower: LogFollower
+  readonly #logger: Logger
+  #hasWarned = false
   #queue: Promise<unknown> = Promise.resolve()
   /** A request for a turn raises the version of `head`. This process has granted or made all requests up to this version. */
   #grantedVersion = 0
 
-  constructor(zk: ZooKeeper, layout: StoreLayout, follower: LogFollower) {
+  constructor(zk: ZooKeeper, layout: StoreLayout, follower: LogFollower, logger: Logger) {
     this.#zk = zk
     this.#layout = layout
     this.#follower = follower
+    this.#logger = logger
   }
 
   /** Resolves when the follower's state shows the result. After an error whose `outcome` is `unknown`, the write may still happen. */
@@ -42,11 +48,12 @@ export class LogWriter {
       this.#grantedVersion = this.#follower.headVersion
       await sleep(clock, TURN_MS, signal)
     }
+    const restoreAgeMs = await orAborted(this.#restoreAgeFor(command), signal)
     let isCurrent = false
     for (let losses = 0; ;) {
       signal.throwIfAborted()
       const { state } = this.#follower
-      const { changes, verdict } = decide(state, command, clock.nowMs())
+      const { changes, verdict } = decide(state, command, clock.nowMs(), restoreAgeMs)
       if (changes.length === 0) {
         if (isCurrent) return verdict
         // An `acquire` by the holder needs no record, but only a majority can say that the session still holds the key.
@@ -59,6 +66,23 @@ export class LogWriter {
       if (++losses >= PATIENCE) await this.#askForTurn(signal)
       await orAborted(this.#follower.catchUp('session'), signal)
     }
+  }
+
+  /** Costs a read for each `acquire`, and also a write on the first day after a restore. */
+  async #restoreAgeFor(command: Command): Promise<number> {
+    const operations = command.type === 'transaction' ? command.operations : [command]
+    if (!operations.some(each => each.type === 'put' && each.condition.type === 'acquire')) return Infinity
+    const sinceMs = await ttlLocksBlockedSince(this.#zk)
+    if (sinceMs === undefined) return Infinity
+    const ageMs = await ageOfBlock(this.#zk, sinceMs, { folder: this.#layout.root, enoughMs: MAX_BLOCK_MS })
+    if (ageMs < MAX_BLOCK_MS && !this.#hasWarned) {
+      this.#hasWarned = true
+      this.#logger.log('warn', 'after a restore, a session acquires no key for its TTL and its lock delay', {
+        restoredAgoMs: ageMs,
+        advice: "if all earlier holders have stopped, run 'conclave locks unblock'",
+      })
+    }
+    return ageMs
   }
 
   /** `overtaken`: another process has appended first. `renewed`: the session that should expire lives on. */

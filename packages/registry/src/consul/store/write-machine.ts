@@ -19,7 +19,12 @@ export interface Decision {
   readonly verdict: Verdict
 }
 
-export function decide(state: StoreState, command: Command, nowMs: number): Decision {
+export function decide(
+  state: StoreState,
+  command: Command,
+  nowMs: number,
+  restoreAgeMs = Infinity,
+): Decision {
   if (command.type === 'open') {
     if (state.sessions.size < STORE_LIMITS.maxSessions) return { changes: [command], verdict: DONE }
     return {
@@ -33,7 +38,7 @@ export function decide(state: StoreState, command: Command, nowMs: number): Deci
     const { id, behavior, lockDelayMs } = session
     return { changes: [{ type: 'end', id, behavior, lockDelayMs, keys: state.keysOf(id) }], verdict: DONE }
   }
-  const draft = new Draft(state)
+  const draft = new Draft(state, restoreAgeMs)
   const verdict =
     command.type === 'transaction'
       ? transact(draft, command.operations, nowMs)

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { importTree, MultiError, OPEN_ACL, type ZooKeeper } from '@conclave/client'
 import { codeOf, messageOf } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
-import { blockTtlLock, HISTORY_ROOT } from '@conclave/recipes'
+import { HISTORY_ROOT, placeStandIn } from '@conclave/recipes'
 import { ignoring } from '../../../base/znodes/ignoring.ts'
 import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import { untilAnswered } from '../../../base/znodes/until-answered.ts'
@@ -196,7 +196,7 @@ async function blockLocks({ zk, saved, dataOf, signal }: TreeReader, takenAtMs: 
     const lock = parentPath(path)
     const holder = { data: await dataOf(path), acl, ageMs: takenAtMs - mtime }
     const block = (): Promise<boolean | undefined> =>
-      blockTtlLock(zk, lock, holder).catch(ignoring('NO_AUTH'))
+      placeStandIn(zk, lock, holder).catch(ignoring('NO_AUTH'))
     return (await untilAnswered(zk, block, signal)) === true ? [lock] : []
   })
   return blocked.flat().sort()

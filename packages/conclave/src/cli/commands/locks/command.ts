@@ -1,12 +1,14 @@
 import type { LockContender, LockGraph, LockWait } from '@conclave/recipes'
 import { Argument, Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
+import { LOCKS_BLOCKED } from '../../terminal/describe-backup.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { duration, say, toJson } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 import { withRunningServers } from '../../connecting/with-running-servers.ts'
 import { checkPath } from '../../input/znode-path.ts'
 import { acquireCommand, extendCommand, releaseAllCommand, releaseCommand } from './ttl-commands.ts'
+import { unblockCommand } from './unblock-command.ts'
 import { withLockServers } from './with-lock-servers.ts'
 
 interface LocksValues extends ConnectionValues {
@@ -38,11 +40,12 @@ Examples:
     .addCommand(extendCommand())
     .addCommand(releaseCommand())
     .addCommand(releaseAllCommand())
+    .addCommand(unblockCommand())
     .action(showLocks)
 }
 
 async function showLocks(path: string, options: LocksValues, command: Command): Promise<void> {
-  const { lockGraph } = await import('@conclave/recipes')
+  const { lockGraph, ttlLocksBlockedSince } = await import('@conclave/recipes')
   const { resolveTarget } = await import('../../../library/connect.ts')
   const { hasEmbeddedData } = await import('../../connecting/existing-cluster.ts')
   // Locks with a time to live also outlive an embedded server.
@@ -57,6 +60,9 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
     await output.end()
     if (options.json === true) return
     if (graph.locks.length === 0) say('No lock is in use.')
+    const sinceMs = await ttlLocksBlockedSince(zk)
+    if (sinceMs !== undefined)
+      say(`The servers were restored ${duration(Math.max(0, Date.now() - sinceMs))} ago. ${LOCKS_BLOCKED}`)
     if (graph.hidden.length > 0)
       say(`Not searched, because of missing permissions: ${graph.hidden.join(', ')}`)
   })

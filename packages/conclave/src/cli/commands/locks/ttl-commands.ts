@@ -1,3 +1,4 @@
+import type { ZooKeeper } from '@conclave/client'
 import { TimeoutError } from '@conclave/core'
 import type { TtlLockGrant, TtlLockOwnerOptions, TtlLocks } from '@conclave/recipes'
 import { Command, InvalidArgumentError } from 'commander'
@@ -19,6 +20,7 @@ interface TtlValues extends ConnectionValues {
 }
 
 interface Use {
+  readonly zk: ZooKeeper
   readonly locks: TtlLocks
   readonly names: readonly string[]
   readonly values: TtlValues
@@ -74,7 +76,7 @@ function subcommand(name: string, act: (use: Use) => Promise<void>): Command {
       const values = command.optsWithGlobals<TtlValues>()
       const options = { owner: values.owner, signal: interruptSignal(), timeoutMs: SERVER_TIMEOUT_MS }
       await withLockServers(values, command, zk =>
-        act({ locks: new TtlLocks(zk, path), names, values, options }),
+        act({ zk, locks: new TtlLocks(zk, path), names, values, options }),
       )
     })
 }
@@ -96,11 +98,14 @@ function parseOwner(text: string): string {
   return text
 }
 
-async function acquire({ locks, names, values, options }: Use): Promise<void> {
+async function acquire({ zk, locks, names, values, options }: Use): Promise<void> {
   const { ttl: ttlMs, reentrant, timeout: timeoutMs } = values
-  const busy = `${names.join(' or ')} is in use: 'conclave locks ${locks.path}' shows its owner`
   const grant = await locks.tryAcquire(names, { ...options, ttlMs, reentrant })
   if (grant !== null) return printGrant(grant, values)
+  const { ttlLocksBlockedSince } = await import('@conclave/recipes')
+  const wasRestored = (await ttlLocksBlockedSince(zk)) !== undefined
+  const state = wasRestored ? 'is in use, or blocked after a restore' : 'is in use'
+  const busy = `${names.join(' or ')} ${state}: 'conclave locks ${locks.path}' shows ${wasRestored ? 'which' : 'its owner'}`
   if (timeoutMs === 0) fail(busy, ExitCode.notInTime)
   say(`Waiting, because ${busy}.`)
   try {

@@ -12,6 +12,7 @@ import { clusterOption, valuesFolderOption } from '../../input/options.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import {
   describeBackup,
+  LOCKS_BLOCKED,
   TOKENS_RAISED,
   TOKENS_REFUSED,
   verdictOf,
@@ -105,6 +106,10 @@ async function restore(place: string, options: RestoreValues, command: Command):
       'auth or sasl protected the saved cluster, but everybody who reaches these servers can use the restored one',
     )
   if (info.lockTokens === 'refused') warn(TOKENS_REFUSED)
+  if (info.ttlLocks === 'refused')
+    warn(
+      'an access list has refused the block of locks, so a lock with a time to live can get a second holder',
+    )
   if (json === true) process.stdout.write(`${toJson(info)}\n`)
   else sayRestored(info, name, paused === true)
   if (!isWhole) throw new Exit(ExitCode.failure)
@@ -113,6 +118,7 @@ async function restore(place: string, options: RestoreValues, command: Command):
 function sayRestored(info: RestoreInfo, name: string, isPaused: boolean): void {
   say(`Restored ${describeBackup(info)}${name === info.cluster ? '' : `, under the name '${name}'`}.`)
   if (info.lockTokens === 'raised') say(TOKENS_RAISED)
+  if (info.ttlLocks === 'blocked') say(LOCKS_BLOCKED)
   if (info.localFolder !== undefined)
     say(`The large values are in ${info.localFolder}. Start a node on this host, as this user.`)
   if (info.keptStore !== undefined)

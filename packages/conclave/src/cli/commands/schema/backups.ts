@@ -48,6 +48,10 @@ const Restore = Backup.extend({
     .enum(['raised', 'refused'])
     .optional()
     .describe('Present if the fencing tokens of locks and elections had to rise.'),
+  ttlLocks: z
+    .enum(['blocked', 'refused'])
+    .optional()
+    .describe('Present if locks with a time to live may have holders that these servers do not know.'),
   restoredZnodes: z
     .object({
       trees: Trees,

@@ -228,7 +228,7 @@ export const LocksInUse = z.object({
 /** `conclave locks acquire` and `extend` */
 export const LockGrant = contract.TtlLockGrant
 
-/** `conclave locks release` and `release-all` */
+/** `conclave locks release`, `release-all` and `unblock` */
 export const LockRelease = contract.ReleasedLocks
 
 /** `conclave services list` */

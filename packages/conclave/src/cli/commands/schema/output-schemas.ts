@@ -31,6 +31,7 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   'locks extend': cluster.LockGrant,
   'locks release': cluster.LockRelease,
   'locks release-all': cluster.LockRelease,
+  'locks unblock': cluster.LockRelease,
   'services list': cluster.ServiceInstance,
   'services watch': cluster.InstanceChange,
   'services serve': cluster.RegistryEndpoints,
