@@ -39,7 +39,9 @@ test('restore - joins the parts of a downloaded backup', async () => {
   const bytes = readFileSync(file)
   writeFileSync(file, bytes.subarray(0, 40))
   writeFileSync(`${file}.part-000001`, bytes.subarray(40, 80))
-  expect((await conclave(['restore', '--check', file])).stderr).toContain('it is cut off')
+  expect((await conclave(['restore', '--check', file])).stderr).toContain(
+    `${file} cannot be restored: it is cut off`,
+  )
   writeFileSync(`${file}.part-000002`, bytes.subarray(80))
   expect((await conclave(['restore', '--check', file])).stderr).toContain(`${file} is whole`)
 

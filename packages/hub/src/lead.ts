@@ -25,7 +25,8 @@ export async function lead(
       reason:
         "to load the backup, start with an empty data folder, or use 'conclave restore' while the hub runs",
     })
-  const cluster = await chooseCluster(zk, backup && (await checkBackup(backup.file)).cluster, settings)
+  const saved = backup && (await checkBackup(backup.file, { source: restore }))
+  const cluster = await chooseCluster(zk, saved?.cluster, settings)
   const connection = { ...server.client, auth, sasl, cron, openS3, store, storeFolder, logger, cluster }
   const valuesFolder = fileOf(settings, 'values')
   if (backup !== undefined) {

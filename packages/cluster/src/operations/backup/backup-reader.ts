@@ -49,23 +49,28 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   readonly objects: Map<string, Extent> = new Map()
   /** The znodes of a hub's applications, by path. */
   readonly trees: Map<string, TreeZnode & Extent> = new Map()
-  readonly #path: string
+  readonly #name: string
   readonly #file: DiskFile
   #moment!: Moment
   #bytes = 0
   #ahead: { readonly position: number; readonly data: Buffer } = { position: 0, data: Buffer.alloc(0) }
 
-  private constructor(path: string, file: DiskFile) {
-    this.#path = path
+  private constructor(name: string, file: DiskFile) {
+    this.#name = name
     this.#file = file
   }
 
-  /** Reads the whole file. Throws `UsageError`, `NewerFormatError` and `CORRUPT_BACKUP`. */
-  static async open(disk: Disk, path: string, signal: AbortSignal | undefined): Promise<BackupReader> {
+  /** Reads the whole file. Throws `UsageError`, `NewerFormatError` and `CORRUPT_BACKUP`. The last two call the file `name`. */
+  static async open(
+    disk: Disk,
+    path: string,
+    signal: AbortSignal | undefined,
+    name = path,
+  ): Promise<BackupReader> {
     let file: DiskFile | undefined
     try {
       file = await disk.open(path, 'read')
-      const reader = new BackupReader(path, file)
+      const reader = new BackupReader(name, file)
       await reader.#scan(signal)
       reader.#moment = { ...reader.#moment, gaps: reader.#moment.gaps ?? (await reader.#findGaps(signal)) }
       return reader
@@ -141,7 +146,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       hash.update(lengths).update(json)
       if (head['type'] === 'end') {
         if (!hash.digest().equals(data)) throw this.#corrupt('it is damaged, because its checksum is wrong')
-        acceptFormat(head, BACKUP_FORMAT, this.#path)
+        acceptFormat(head, BACKUP_FORMAT, this.#name)
       } else hash.update(data)
       if (!isHead(head)) strangeAt ??= start
       else if (head.type === 'znode') this.znodes.set(head.path, { ...head, ...extent })
@@ -185,7 +190,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
   }
 
   #corrupt(reason: string): ConclaveError {
-    return new ConclaveError(`${this.#path} cannot be restored: ${reason}`, { code: 'CORRUPT_BACKUP' })
+    return new ConclaveError(`${this.#name} cannot be restored: ${reason}`, { code: 'CORRUPT_BACKUP' })
   }
 }
 

@@ -4,10 +4,14 @@ import type { BackupInfo } from './backup-records.ts'
 /** Reads a whole backup, and returns what it contains and `lacks`. Throws `CORRUPT_BACKUP` if the file is cut or damaged. */
 export async function checkBackup(
   file: string,
-  options: { readonly signal?: AbortSignal | undefined } = {},
+  options: {
+    readonly signal?: AbortSignal | undefined
+    /** What errors call the backup if the file is a temporary copy. @internal */
+    readonly source?: string | undefined
+  } = {},
 ): Promise<BackupInfo> {
   // The reader needs every stored format, which applications need not load.
   const { BackupReader } = await import('./backup-reader.ts')
-  await using backup = await BackupReader.open(nodeDisk, file, options.signal)
+  await using backup = await BackupReader.open(nodeDisk, file, options.signal, options.source)
   return backup.info
 }

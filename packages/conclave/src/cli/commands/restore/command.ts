@@ -62,7 +62,7 @@ async function restore(place: string, options: RestoreValues, command: Command):
   )
   const { file } = fetched
   // A damaged file must not even start an embedded server.
-  const saved = await checkBackup(file, { signal })
+  const saved = await checkBackup(file, { signal, source: place })
   warnOfGaps(saved)
   if (options.check === true) {
     if (json === true) process.stdout.write(`${toJson(saved)}\n`)
