@@ -182,7 +182,7 @@ test('a restore on empty servers before the nodes return - the nodes find its la
     await early.restore(scene.path('backup'), { valuesFolder: scene.path('') })
   })
   await eventually(() =>
-    scene.logs.some(({ message }) => String(message).includes('the servers have lost data')),
+    scene.logs.some(({ message }) => String(message).includes('data were restored or replaced')),
   )
   await using cluster = await connectCluster({ connect: scene.connect })
   expect(await cluster.task(task.id).result()).toHaveLength(300_000)

@@ -343,9 +343,9 @@ export class Worker {
     this.#assignments.leader?.send({ type: 'session', credentials: this.#options.session() })
   }
 
-  /** The servers have lost their data, so the tasks and the token of earlier leaders mean nothing. */
+  /** A restore or a loss has replaced the cluster's data, so the tasks and the token of earlier leaders mean nothing. */
   forgetLeaders(): void {
-    this.#logger.log('warn', 'the servers have lost data, so the node drops its tasks')
+    this.#logger.log('warn', "the cluster's data were restored or replaced, so the node drops its tasks")
     this.pools.onUnlinked()
     this.#options.lease?.state.dropGrace()
     for (const each of this.#allAssignments) each.forgetLeaders()
