@@ -4,7 +4,7 @@ import { decodeObject } from '../../src/storage/store/object-frame.ts'
 import { decodeContents } from '../../src/queues/archive/contents.ts'
 import { countOf } from '../../src/queues/ledger/outcome-summary.ts'
 import { repairCluster } from '../../src/operations/repair/repair-cluster.ts'
-import { decodeDamage, MAX_LISTED, tasksIn, totalsOf } from '../../src/base/znodes/damage.ts'
+import { decodeDamage, decodeLosses, MAX_LISTED, tasksIn, totalsOf } from '../../src/base/znodes/damage.ts'
 import { SMALL } from '../support/queues/archive-rig.ts'
 import { startScene } from '../support/queues/control-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
@@ -76,7 +76,7 @@ describe.for(['fail', 'hang'] as const)('objects that %s', how => {
       await does(repairCluster(world.leader!.zk!, world.layout.cluster, undefined, options)),
     ).toMatchObject(named)
     expect(await scene.damage()).toMatchObject(named)
-    expect(tasksIn(await scene.damage())).toBe(held)
+    expect(tasksIn(decodeLosses(await scene.published()))).toBe(held)
 
     scene.spoil(how, [])
     await does(a.drained())

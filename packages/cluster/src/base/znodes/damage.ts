@@ -17,7 +17,12 @@ export interface Damage {
 export interface Loss extends Damage {
   /** Whether nothing is lost, as when other records have the same information. */
   readonly isHarmless?: boolean | undefined
+  /** How many tasks are lost, as far as the record tells. */
+  readonly tasks?: number | undefined
 }
+
+/** What goes with a record. */
+export type Cost = Omit<Loss, 'path' | 'problem'>
 
 /** Keeps a published list far below the size of a znode. */
 export const MAX_LISTED = 100
@@ -40,38 +45,57 @@ export function isUnreadable({ problem }: Damage): boolean {
   return problem.startsWith(UNREADABLE)
 }
 
-/** The totals of the unlisted records follow the list. Earlier releases skip that entry. */
-export function encodeDamage(all: readonly Damage[]): string {
+/**
+ * The totals of the unlisted records follow the list. Earlier releases skip that entry. Readers take the totals from
+ * the last entry, so no other entry may have a field `tasks`.
+ */
+export function encodeDamage(all: readonly Loss[]): string {
+  const listed = all
+    .slice(0, MAX_LISTED)
+    .map(each => ({ ...damageOf(each), isHarmless: each.isHarmless === true, lostTasks: each.tasks ?? 0 }))
   const rest = all.slice(MAX_LISTED)
   const totals: DamageTotals[] = rest.length === 0 ? [] : [{ records: rest.length, tasks: tasksIn(rest) }]
-  return JSON.stringify([...all.slice(0, MAX_LISTED), ...totals])
+  return JSON.stringify([...listed, ...totals])
 }
 
-/** Adds the records that the published list leaves out. */
+/** `listed` has all damage of a status. The published list adds the records that it leaves out, and has all counts of tasks. */
 export function totalsOf(listed: readonly Damage[], published: Uint8Array | null): DamageTotals {
   const list = parseJson(published)
   const last: unknown = Array.isArray(list) ? list.at(-1) : undefined
   const unlisted = (name: keyof DamageTotals): number => (isRecord(last) && Number(last[name])) || 0
-  return { records: listed.length + unlisted('records'), tasks: tasksIn(listed) + unlisted('tasks') }
+  return {
+    records: listed.length + unlisted('records'),
+    tasks: tasksIn(decodeLosses(published)) + unlisted('tasks'),
+  }
+}
+
+/** Reads the list that the leader publishes, with only the fields that users see. */
+export function decodeDamage(data: Uint8Array | null): Damage[] {
+  return decodeLosses(data).map(damageOf)
 }
 
 /** Reads the list that the leader publishes. */
-export function decodeDamage(data: Uint8Array | null): Damage[] {
-  const list = parseJson(data)
-  return Array.isArray(list) ? list.filter(isDamage) : []
-}
-
-/** Reads the published list as losses. Its stored format has only the text, whose start tells a harmless loss in every release. */
 export function decodeLosses(data: Uint8Array | null): Loss[] {
-  return decodeDamage(data).map(each => ({ ...each, isHarmless: each.lost.startsWith('nothing') }))
+  const list = parseJson(data)
+  return (Array.isArray(list) ? list.filter(isDamage) : []).map(each => {
+    const { isHarmless, lostTasks: tasks } = each as { isHarmless?: boolean; lostTasks?: number }
+    return { ...damageOf(each), ...(tasks === undefined ? fieldsInText(each) : { isHarmless, tasks }) }
+  })
 }
 
-/** Adds up the tasks that these reports name. It reads `lost`, because the reports of earlier releases have no other field. */
-export function tasksIn(damage: Iterable<Damage>): number {
+/** Leaders up to 0.5.0 publish only the text, so this reads the fields from their words. */
+function fieldsInText({ lost }: Damage): Pick<Loss, 'isHarmless' | 'tasks'> {
   let tasks = 0
-  for (const { lost } of damage)
-    for (const [, count] of lost.matchAll(/(?:^|\) and )(\d+) tasks?\b/g)) tasks += Number(count)
-  return tasks
+  for (const [, count] of lost.matchAll(/(?:^|\) and )(\d+) tasks?\b/g)) tasks += Number(count)
+  return { isHarmless: lost.startsWith('nothing'), tasks }
+}
+
+export function damageOf({ path, problem, lost }: Damage): Damage {
+  return { path, problem, lost }
+}
+
+export function tasksIn(losses: readonly Loss[]): number {
+  return losses.reduce((sum, { tasks = 0 }) => sum + tasks, 0)
 }
 
 function isDamage(value: unknown): value is Damage {

@@ -1,7 +1,7 @@
 // Says what a backup lacks.
 
 import { ConclaveError } from '@conclave/core'
-import { MAX_LISTED, MISSING, tasksIn, type Damage, type Loss } from '../../base/znodes/damage.ts'
+import { damageOf, MAX_LISTED, MISSING, tasksIn, type Damage, type Loss } from '../../base/znodes/damage.ts'
 import { isQueuedOwner, taskIdOfOwner } from '../../storage/values/queued-owner.ts'
 import { splitName } from '../../storage/values/value-files.ts'
 import type { Gaps } from './backup-records.ts'
@@ -15,9 +15,7 @@ export interface Findings {
 }
 
 export function gapsOf({ damage, lostValues, externalValues }: Findings): Gaps {
-  const costly = damage.flatMap(({ path, problem, lost, isHarmless }) =>
-    isHarmless === true ? [] : { path, problem, lost },
-  )
+  const costly = damage.filter(({ isHarmless }) => isHarmless !== true)
   const records = [...new Map(costly.map(each => [each.path, each])).values()]
   const znodes = records.filter(({ path }) => path.startsWith('/')).length
   const parts = [
@@ -28,7 +26,7 @@ export function gapsOf({ damage, lostValues, externalValues }: Findings): Gaps {
   const tasks = counted(tasksIn(records), 'task').map(each => `, with at least ${each}`)
   return {
     ...(parts.length > 0 && { lacks: new Intl.ListFormat('en').format(parts) + tasks.join('') }),
-    damage: [...records, ...lostValues.map(lossOfValue)].slice(0, MAX_LISTED),
+    damage: [...records.map(damageOf), ...lostValues.map(lossOfValue)].slice(0, MAX_LISTED),
     externalValues,
   }
 }

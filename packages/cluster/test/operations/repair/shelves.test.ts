@@ -70,5 +70,8 @@ test.for([
 test('shelves - the report of a damaged page counts their tasks', () => {
   const { ledger, ids } = history()
   const [page] = packTasks(ledger, [ledger.tasks.rowOf(ids[3]!), [...ledger.shelves.values()][0]!.row])
-  expect(describePage(ledger, '', page!.data)).toMatch(/^1 task \(\S+\) and 2 tasks on shelves in q$/)
+  expect(describePage(ledger, '', page!.data)).toEqual({
+    lost: expect.stringMatching(/^1 task \(\S+\) and 2 tasks on shelves in q$/),
+    tasks: 3,
+  })
 })

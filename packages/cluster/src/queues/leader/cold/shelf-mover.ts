@@ -1,3 +1,4 @@
+import type { Cost } from '../../../base/znodes/damage.ts'
 import type { QueueEffect } from '../../state/effects.ts'
 import type { Loan } from '../../ledger/loans.ts'
 import type { Shelf } from '../../ledger/shelf.ts'
@@ -58,13 +59,13 @@ export class ShelfMover {
         return onDamage?.({
           path: objects.describe(shelf.summary.object),
           problem,
-          lost: describeShelf(shelf),
+          ...describeShelf(shelf),
         })
       }
       case 'loanLost': {
         const { loan, problem } = effect
-        const lost = describeLoan(this.#options.ledger.tasks, loan)
-        return onDamage?.({ path: objects.describe(loan.object), problem, lost })
+        const cost = describeLoan(this.#options.ledger.tasks, loan)
+        return onDamage?.({ path: objects.describe(loan.object), problem, ...cost })
       }
     }
   }
@@ -97,15 +98,17 @@ export class ShelfMover {
 }
 
 /** Describes the tasks that are lost with the object of a loan. */
-export function describeLoan(tasks: TaskTable, loan: Loan): string {
+export function describeLoan(tasks: TaskTable, loan: Loan): Cost {
   const rows = tasks.loans.rowsOf(loan)
-  if (rows.length === 0) return LOST.nothing
-  return `${describeIds(rows.map(row => tasks.ids[row]!))} in ${tasks.kinds[rows[0]!]!.queue.name}`
+  if (rows.length === 0) return { lost: LOST.nothing, isHarmless: true }
+  const lost = `${describeIds(rows.map(row => tasks.ids[row]!))} in ${tasks.kinds[rows[0]!]!.queue.name}`
+  return { lost, tasks: rows.length }
 }
 
 /** Describes the tasks that are lost with the object of a shelf. */
-export function describeShelf(shelf: Shelf): string {
-  const { state } = shelf.summary
-  const what = state === 'remembered' ? 'the own ids and dedup keys of ' : ''
-  return `${what}${describeIds([...shelf.ids()])} in ${shelf.kind.queue.name}`
+export function describeShelf(shelf: Shelf): Cost {
+  const ids = [...shelf.ids()]
+  const lost = `${describeIds(ids)} in ${shelf.kind.queue.name}`
+  if (shelf.summary.state === 'remembered') return { lost: `the own ids and dedup keys of ${lost}` }
+  return { lost, tasks: ids.length }
 }

@@ -256,7 +256,8 @@ export class Archivist {
     const path = objects.describe(object)
     if (part === 'contents') this.#machine.onUnreadable(volume)
     if (part === 'copy' || part === 'block') this.#machine.onWorn(volume)
-    if (!this.#repaired.has(path)) onDamage?.({ path, problem, lost })
+    if (!this.#repaired.has(path))
+      onDamage?.({ path, problem, lost, ...(part === 'copy' && { isHarmless: true }) })
     this.advance()
   }
 

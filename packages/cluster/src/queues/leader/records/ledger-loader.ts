@@ -1,7 +1,7 @@
 import { NoAuthError } from '@conclave/client'
 import { ConclaveError, InvariantError, isCount, parseJson } from '@conclave/core'
 import { hasChecksum } from '../../../base/znodes/checksum.ts'
-import { CHANGED, FORBIDDEN, MISSING } from '../../../base/znodes/damage.ts'
+import { CHANGED, FORBIDDEN, MISSING, type Cost } from '../../../base/znodes/damage.ts'
 import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { Znode } from '../../../base/znodes/requests.ts'
 import type { LogPosition } from '../../state/commit-log.ts'
@@ -197,7 +197,7 @@ class LedgerLoader {
   async #restorePages({ pages, taskCount }: Manifest): Promise<void> {
     const ledger = this.#ledger
     const paths = pages.map(([number]) => this.#reader.layout.page(number))
-    const damaged: { path: string; problem: string; tasks: string }[] = []
+    const damaged: { path: string; problem: string; named: Cost | undefined }[] = []
     let at = 0
     for (const [path, read] of this.#reader.readAhead(paths, PAGES_AHEAD)) {
       const listed = pages[at++]!
@@ -207,17 +207,16 @@ class LedgerLoader {
       })
       if (problem === undefined) continue
       const data = (await read.catch(() => undefined))?.data
-      damaged.push({ path, problem, tasks: describePage(ledger, listed[1], data) })
+      damaged.push({ path, problem, named: describePage(ledger, listed[1], data) })
     }
-    const all = countOf(taskCount - ledger.tasks.count)
-    const unnamed = damaged.length === 1 ? all : `some of the ${all} in damaged pages`
-    for (const { path, problem, tasks } of damaged)
-      this.#lose({
-        path,
-        problem,
-        lost: tasks || unnamed + (ledger.usesStore ? ', or whole shelves in their place' : ''),
-        stops: [],
-      })
+    const tasks = taskCount - ledger.tasks.count
+    const orShelves = ledger.usesStore ? ', or whole shelves in their place' : ''
+    const unnamed: Cost =
+      damaged.length === 1
+        ? { lost: countOf(tasks) + orShelves, tasks }
+        : { lost: `some of the ${countOf(tasks)} in damaged pages${orShelves}` }
+    for (const { path, problem, named } of damaged)
+      this.#lose({ path, problem, ...(named ?? unnamed), stops: [] })
   }
 
   /** Resolves to the number of commits. */

@@ -1,7 +1,7 @@
 // Describes the losses from damaged records, and loads the rest of the queues without those records.
 
 import { isRecord, parseJson } from '@conclave/core'
-import type { Loss } from '../../../base/znodes/damage.ts'
+import type { Cost, Loss } from '../../../base/znodes/damage.ts'
 import { formatTaskId, type TaskId, type Ticket } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/columns.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
@@ -145,10 +145,14 @@ export function releasePages(ledger: Ledger, numbers: ReadonlySet<number>): void
 }
 
 /** Names the tasks of a damaged page, if its first line is still JSON. That line may be wrong, too. */
-export function describePage(ledger: Ledger, goneRows: string, data: Buffer | null | undefined): string {
+export function describePage(
+  ledger: Ledger,
+  goneRows: string,
+  data: Buffer | null | undefined,
+): Cost | undefined {
   const header = parseJson(data?.subarray(0, data.indexOf('\n')) ?? null)
   const { ids: steps, kinds, details } = isRecord(header) ? header : {}
-  if (!Array.isArray(steps) || !steps.every(Number.isSafeInteger) || !Array.isArray(kinds)) return ''
+  if (!Array.isArray(steps) || !steps.every(Number.isSafeInteger) || !Array.isArray(kinds)) return undefined
   const isGone = isGoneIn(goneRows)
   const ids: TaskId[] = []
   const queues = new Set<string>()
@@ -165,7 +169,8 @@ export function describePage(ledger: Ledger, goneRows: string, data: Buffer | nu
     ids.length > 0 || shelved === 0 ? describeIds(ids) : [],
     shelved > 0 ? `${countOf(shelved)} on shelves` : [],
   ]
-  return `${tasks.flat().join(' and ')} in ${someOf([...queues], MAX_NAMED_QUEUES)}`
+  const lost = `${tasks.flat().join(' and ')} in ${someOf([...queues], MAX_NAMED_QUEUES)}`
+  return { lost, tasks: ids.length + shelved }
 }
 
 export function describeLostCommits(queues: readonly string[]): string {

@@ -1,6 +1,6 @@
 import type { Clock } from '@conclave/core'
 import type { TermObjects } from '../../../storage/store/term-objects.ts'
-import type { Damage } from '../../../base/znodes/damage.ts'
+import type { Loss } from '../../../base/znodes/damage.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { QueueMachine } from '../../machine/queue-machine.ts'
 
@@ -12,7 +12,7 @@ export interface ServiceContext {
   readonly clock: Clock
   /** Performs the machine's effects. */
   readonly flush: () => void
-  readonly onDamage?: ((damage: Damage) => void) | undefined
+  readonly onDamage?: ((damage: Loss) => void) | undefined
   readonly onFailure: (error: unknown) => void
   /** Aborts when the term ends. */
   readonly signal: AbortSignal

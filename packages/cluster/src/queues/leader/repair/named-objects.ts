@@ -46,8 +46,9 @@ export function lossesOfObjects(
     const [problem, shelf] = [problems.get(name), shelves.get(name)]
     if (problem === undefined) return []
     const loan = ledger.tasks.loans.named(name)
-    const tasks = shelf ? describeShelf(shelf) : loan && describeLoan(ledger.tasks, loan)
-    const lost = tasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes)
-    return { path: name, problem, lost, isHarmless: lost === LOST.nothing }
+    const ofTasks = shelf ? describeShelf(shelf) : loan && describeLoan(ledger.tasks, loan)
+    const cost =
+      ofTasks ?? (hasCopy(name) ? { lost: LOST.nothing, isHarmless: true } : { lost: LOST.outcomes })
+    return { path: name, problem, ...cost }
   })
 }

@@ -66,7 +66,7 @@ export class ObjectCensus {
       if (listed.has(shelf.summary.object)) repair.withdraw(path, MISSING)
       else if (ledger.shelves.has(shelf)) {
         missing.add(path)
-        repair.report({ path, problem: MISSING, lost: describeShelf(shelf) })
+        repair.report({ path, problem: MISSING, ...describeShelf(shelf) })
       }
     }
     this.#missing = missing
@@ -82,13 +82,13 @@ export class ObjectCensus {
     }
     const names = new Set([...objects.unreadable.keys()].filter(name => !this.#unreadable.has(name)))
     if (names.size === 0) return
-    for (const { path, problem, lost } of lossesOfObjects(
+    for (const { path, problem, ...cost } of lossesOfObjects(
       ledger,
       { names, isComplete: false },
       objects.unreadable,
     )) {
       this.#unreadable.add(path)
-      repair.report({ path: objects.describe(path), problem: `${UNREADABLE}: ${problem}`, lost })
+      repair.report({ path: objects.describe(path), problem: `${UNREADABLE}: ${problem}`, ...cost })
     }
   }
 }

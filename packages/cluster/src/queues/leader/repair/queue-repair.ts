@@ -5,7 +5,8 @@ import type { Watcher } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
 import { applyFenced } from '../../../base/znodes/apply-fenced.ts'
 import {
-  decodeDamage,
+  damageOf,
+  decodeLosses,
   encodeDamage,
   isUnreadable,
   isZnodeOf,
@@ -13,6 +14,7 @@ import {
   MAX_LISTED,
   MISSING,
   type Damage,
+  type Loss,
 } from '../../../base/znodes/damage.ts'
 import type { Term } from '../../../base/znodes/duty.ts'
 import { ignoring } from '../../../base/znodes/ignoring.ts'
@@ -42,7 +44,7 @@ export class QueueRepair {
   readonly #signal: AbortSignal
   readonly #setAside: SetAside
   readonly #onChange: Watcher = () => this.#enqueue(() => this.#answer())
-  readonly #known = new Map<string, Damage>()
+  readonly #known = new Map<string, Loss>()
   #work: Promise<void> = Promise.resolve()
   #isPublishPlanned = false
   /** An earlier publication would replace the list of the last term before `announce` has read it. */
@@ -73,11 +75,11 @@ export class QueueRepair {
    * Resolves when the damage that a load has found is published, with copies of its records. What a fold has
    * dropped stays in the list, because no load finds it again.
    */
-  announce(found: readonly Damage[], listedPages: readonly number[]): Promise<void> {
+  announce(found: readonly Loss[], listedPages: readonly number[]): Promise<void> {
     const { layout } = this.#term
     for (const damage of found) this.#note(damage)
     this.#enqueue(async () => {
-      const earlier = decodeDamage((await this.#read(layout.damage)) ?? null)
+      const earlier = decodeLosses((await this.#read(layout.damage)) ?? null)
       const listed = new Set(listedPages.map(number => layout.queues.page(number)))
       for (const damage of earlier)
         if (!listed.has(damage.path) && !stopsAllQueues(damage) && !isUnreadable(damage)) this.#note(damage)
@@ -92,7 +94,7 @@ export class QueueRepair {
     this.#enqueue(() => this.#answer())
   }
 
-  report(damage: Damage): void {
+  report(damage: Loss): void {
     // A read can outlast its term, and the next leader may have merged and deleted the object.
     if (!this.#signal.aborted && this.#note(damage)) this.#publishSoon()
   }
@@ -107,12 +109,12 @@ export class QueueRepair {
   /** Whether an earlier load has reported a znode that no repair has set aside. */
   async hasDamagedZnode(): Promise<boolean> {
     const { layout } = this.#term
-    return decodeDamage((await this.#read(layout.damage)) ?? null).some(({ path }) => isZnodeOf(layout, path))
+    return decodeLosses((await this.#read(layout.damage)) ?? null).some(({ path }) => isZnodeOf(layout, path))
   }
 
-  #note({ path, problem, lost }: Damage): boolean {
+  #note({ path, problem, lost, isHarmless, tasks }: Loss): boolean {
     if (this.#known.has(path)) return false
-    this.#known.set(path, { path, problem, lost })
+    this.#known.set(path, { path, problem, lost, isHarmless, tasks })
     const message = isUnreadable({ path, problem, lost })
       ? 'an object of the store cannot be read, so its tasks wait'
       : "a record of the queues is damaged; 'conclave repair' sets it aside"
@@ -155,7 +157,10 @@ export class QueueRepair {
     await this.#publish()
     const data = JSON.stringify({
       paths: [],
-      givenUp: known.filter(({ path }) => !intact.has(path)).slice(0, MAX_LISTED),
+      givenUp: known
+        .filter(({ path }) => !intact.has(path))
+        .slice(0, MAX_LISTED)
+        .map(damageOf),
       intact: request.paths.filter(path => intact.has(path)),
     } satisfies RepairRequest)
     // The command may have given up, and another may have asked since.
