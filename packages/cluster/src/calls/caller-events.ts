@@ -11,7 +11,7 @@ export interface PendingCall {
 }
 
 /** Where an attempt at a call runs. */
-export interface CallPlace {
+export interface CallAttempt {
   readonly callId: string
   readonly nodeId: string
   readonly attempt: number

@@ -19,7 +19,7 @@ import { cannotReach, ServiceLink } from '../base/link/service-link.ts'
 import type { CallAnswer, CallerMessage } from './call-messages.ts'
 import { CallFailedError, CallLostError, NoTaskNodeError } from './call-errors.ts'
 import { OverloadedError } from '../base/tasks/overloaded-error.ts'
-import type { CallerEffect, CallerEvent, CallPlace } from './caller-events.ts'
+import type { CallerEffect, CallerEvent, CallAttempt } from './caller-events.ts'
 import { CallerMachine } from './caller-machine.ts'
 import { ClusterNodes, type CallableNode, type ReachableNode } from '../base/members/cluster-nodes.ts'
 import { decodeClaims, moduleAwaited } from '../base/members/module-claims.ts'
@@ -46,11 +46,11 @@ export interface CallRequest {
   /** Those of earlier requests for the same call. They only raise the number that the task sees. */
   readonly usedAttempts?: number | undefined
   /** Learns of each attempt that another caller could adopt. Such an attempt outlasts `close`. */
-  readonly onPlace?: ((place: CallPlace) => void) | undefined
+  readonly onPlace?: ((place: CallAttempt) => void) | undefined
   /** A large result leaves its node only when this has resolved. It is called at most once, and must not reject. */
   readonly makeRoom?: ((chars: number) => Promise<void>) | undefined
   /** The call only waits for the answer of this attempt. Without one, it throws `CallLostError`. */
-  readonly adopts?: CallPlace | undefined
+  readonly adopts?: CallAttempt | undefined
 }
 
 interface OpenCall {

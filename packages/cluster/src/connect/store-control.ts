@@ -11,7 +11,7 @@ import { settingAt, settingOfCopy } from '../storage/store/setting-changes.ts'
 import { storeUnusable } from '../storage/store/store-errors.ts'
 import { holdStore } from '../storage/store/store-hold.ts'
 import { readKeeping, writeKeeping, type StoreKeeping } from '../storage/store/store-keeping.ts'
-import { NO_STORE, type StorePlace, type StoreSetting } from '../storage/store/store-setting.ts'
+import { NO_STORE, type StoreLocation, type StoreSetting } from '../storage/store/store-setting.ts'
 import { checkedStoreUrl } from '../storage/store/store-url.ts'
 import { storeInfoOf, type StoreInfo } from './store-info.ts'
 import { isWholeStore } from './whole-store.ts'
@@ -142,7 +142,7 @@ export function storeControlOf(source: StoreSource, openS3: OpenS3 | undefined):
 /** A folder of the operator's own machine would leave the cluster without a leader. */
 async function checkNodes(
   source: ValueSource,
-  place: StorePlace,
+  place: StoreLocation,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const client = new ValueClient(source)

@@ -3,7 +3,7 @@ import { listAll } from '../storage/store/checked-store.ts'
 import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from '../storage/store/cluster-store.ts'
 import { HELD, PAGES, VALUES } from '../storage/store/object-names.ts'
 import { readKeeping, type StoreKeeping } from '../storage/store/store-keeping.ts'
-import type { StorePlace, StoreSetting } from '../storage/store/store-setting.ts'
+import type { StoreLocation, StoreSetting } from '../storage/store/store-setting.ts'
 import { decodeUnused } from '../storage/store/unused-objects.ts'
 import { untilAnswered } from '../base/znodes/until-answered.ts'
 import type { StoreSource } from '../storage/values/store-source.ts'
@@ -64,7 +64,7 @@ async function contentsOf(
   setting: StoreSetting,
   signal: AbortSignal | undefined,
 ): Promise<Pick<StoreInfo, 'objects' | 'unused' | 'copiedFrom'>> {
-  const find = (place: StorePlace): Promise<void> =>
+  const find = (place: StoreLocation): Promise<void> =>
     store.request(ANSWER_MS, signal, async limit => store.at(place).check(limit))
   const list = async (folder: string): Promise<Set<string>> =>
     new Set(await store.request(LIST_MS, signal, limit => listAll(store.open(setting), folder, limit)))

@@ -14,7 +14,7 @@ export interface RegistryLimits {
 }
 
 /** What a write in flight adds to the registry. */
-export interface Claim {
+export interface Reservation {
   instances: number
   bytes: number
 }
@@ -23,26 +23,26 @@ export interface Claim {
 export class RegistryRoom {
   readonly #catalog: ServiceCatalog
   readonly #limits: RegistryLimits
-  readonly #claimed: Claim = { instances: 0, bytes: 0 }
+  readonly #claimed: Reservation = { instances: 0, bytes: 0 }
 
   constructor(catalog: ServiceCatalog, limits: RegistryLimits) {
     this.#catalog = catalog
     this.#limits = limits
   }
 
-  /** Releases the claim when the write has ended. */
-  async during<Result>(write: (claim: Claim) => Promise<Result>): Promise<Result> {
-    const claim: Claim = { instances: 0, bytes: 0 }
+  /** Releases the reservation when the write has ended. */
+  async during<Result>(write: (reservation: Reservation) => Promise<Result>): Promise<Result> {
+    const reservation: Reservation = { instances: 0, bytes: 0 }
     try {
-      return await write(claim)
+      return await write(reservation)
     } finally {
-      this.#claimed.instances -= claim.instances
-      this.#claimed.bytes -= claim.bytes
+      this.#claimed.instances -= reservation.instances
+      this.#claimed.bytes -= reservation.bytes
     }
   }
 
   /** Throws `RegistryFullError`. */
-  claimInstance(claim: Claim, serviceName: string): void {
+  claimInstance(reservation: Reservation, serviceName: string): void {
     const { maxInstances = 20_000 } = this.#limits
     if (this.#catalog.size + this.#claimed.instances >= maxInstances)
       throw new RegistryFullError(`the registry has its maximum of ${maxInstances} instances`)
@@ -56,20 +56,20 @@ export class RegistryRoom {
       listBytes(originalsOf(this.#catalog).current.services, ({ name }) => name) > MAX_LIST_BYTES
     )
       throw new RegistryFullError('ZooKeeper cannot list more services; shorter names make room')
-    claim.instances++
+    reservation.instances++
     this.#claimed.instances++
   }
 
   /** Returns `after`. If that does not fit, it returns `shorter`, or throws `RegistryFullError` without it. */
   fit(
-    claim: Claim,
+    reservation: Reservation,
     before: DurableRecord | undefined,
     after: DurableRecord,
     shorter?: DurableRecord,
   ): DurableRecord {
     const { maxBytes = 128 << 20 } = this.#limits
     // A write decides again if somebody else was faster.
-    const more = recordBytes(after) - recordBytes(before) - claim.bytes
+    const more = recordBytes(after) - recordBytes(before) - reservation.bytes
     if (more <= 0) return after
     if (this.#catalog.bytes + this.#claimed.bytes + more > maxBytes) {
       if (shorter !== undefined) return shorter
@@ -77,7 +77,7 @@ export class RegistryRoom {
         `with ${after.id}, the instances would exceed the registry's maximum of ${maxBytes} bytes`,
       )
     }
-    claim.bytes += more
+    reservation.bytes += more
     this.#claimed.bytes += more
     return after
   }

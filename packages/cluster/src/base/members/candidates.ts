@@ -8,7 +8,7 @@ import { candidateOf, type CandidateData } from './observe-leader.ts'
 import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
 
 /** A candidate in the election of a cluster. */
-export interface CandidatePlace {
+export interface ListedCandidate {
   readonly path: string
   readonly czxid: bigint
   /** `undefined` if another program has created the candidate. */
@@ -20,7 +20,7 @@ export class Candidates {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #path: string
-  #known = new Map<string, CandidatePlace>()
+  #known = new Map<string, ListedCandidate>()
 
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
     this.#zk = zk
@@ -29,7 +29,7 @@ export class Candidates {
   }
 
   /** The candidates from the oldest, which leads, to the newest. */
-  async read(): Promise<readonly CandidatePlace[]> {
+  async read(): Promise<readonly ListedCandidate[]> {
     const { children } = await this.#zk.getChildren(this.#path)
     const found = await Promise.all(children.map(name => this.at(childPath(this.#path, name))))
     const candidates = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
@@ -65,7 +65,7 @@ export class Candidates {
   }
 
   /** Returns `undefined` if there is no such candidate. It may return a candidate that has left since the last `read`. */
-  async at(path: string): Promise<CandidatePlace | undefined> {
+  async at(path: string): Promise<ListedCandidate | undefined> {
     const known = this.#known.get(path)
     if (known !== undefined) return known
     const znode = await this.#zk.getData(path).catch(ignoring('NO_NODE'))

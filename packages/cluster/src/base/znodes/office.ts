@@ -18,12 +18,12 @@ export type OfficeWork = (office: Office) => Promise<unknown>
  * Resolves like the last call of `work`.
  */
 export async function holdOffice(zk: ZooKeeper, lease: Lease, work: OfficeWork): Promise<unknown> {
-  let claim: Claim | undefined = { path: lease.path, version: 0, fencingToken: lease.fencingToken }
-  while (claim !== undefined) {
-    const term = new Term(zk, claim, lease)
+  let start: TermStart | undefined = { path: lease.path, version: 0, fencingToken: lease.fencingToken }
+  while (start !== undefined) {
+    const term = new Term(zk, start, lease)
     const failure = await term.run(work)
     if (!term.wasTaken || !lease.isHeld()) return failure
-    claim = await claimOffice(zk, lease.path, lease.signal)
+    start = await claimOffice(zk, lease.path, lease.signal)
   }
   return undefined
 }
@@ -38,23 +38,23 @@ export async function standIn(
   signal: AbortSignal,
   work: OfficeWork,
 ): Promise<boolean> {
-  const claim = await claimOffice(zk, path, signal)
-  if (claim === undefined) return !signal.aborted
-  const term = new Term(zk, claim, { signal, isHeld: () => !signal.aborted })
+  const start = await claimOffice(zk, path, signal)
+  if (start === undefined) return !signal.aborted
+  const term = new Term(zk, start, { signal, isHeld: () => !signal.aborted })
   await term.run(work)
   return term.isVacant
 }
 
 /** The write to the first candidate's znode that began a term. */
-interface Claim {
+interface TermStart {
   readonly path: string
   readonly version: number
   readonly fencingToken: bigint
 }
 
 /** Returns `undefined` if the znode is gone, or the signal has aborted. */
-async function claimOffice(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Claim | undefined> {
-  const write = async (): Promise<Claim> => {
+async function claimOffice(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<TermStart | undefined> {
+  const write = async (): Promise<TermStart> => {
     const { data } = await zk.getData(path, { signal })
     const { version, mzxid } = await zk.setData(path, data, { signal })
     return { path, version, fencingToken: mzxid }
@@ -85,7 +85,7 @@ class Term implements Office {
 
   constructor(
     zk: ZooKeeper,
-    { path, version, fencingToken }: Claim,
+    { path, version, fencingToken }: TermStart,
     right: Pick<Lease, 'signal' | 'isHeld'>,
   ) {
     this.fencingToken = fencingToken
@@ -110,7 +110,7 @@ class Term implements Office {
     if (signal.aborted) this.#end()
     // The watch ends with the session.
     const off = this.#zk.on('state', ({ state }) => state === 'lost' && this.#end())
-    // The watch notices this claim like that of a stand-in, so the leader begins another term.
+    // The watch notices this write like that of a stand-in, so the leader begins another term.
     using _ = new Continuity(this.#zk, this.check, this.signal, () =>
       claimOffice(this.#zk, this.path, this.signal),
     )

@@ -1,7 +1,7 @@
 import { codeOf } from '@conclave/core'
 import { CallLostError } from '../../calls/call-errors.ts'
 import type { CallRequest } from '../../calls/caller.ts'
-import type { CallPlace } from '../../calls/caller-events.ts'
+import type { CallAttempt } from '../../calls/caller-events.ts'
 import type { HubRequests } from './hub-requests.ts'
 
 /** Lets the hub call a node. If that hub is lost, the next hub asks the same node for the answer, before it uses another attempt. */
@@ -13,8 +13,8 @@ export async function callThroughHub(
   const options = { signal, isPatient: true, isResumable: true } as const
   for (let usedAttempts = 0; usedAttempts < attempts;) {
     const request = { task, input, attempts: attempts - usedAttempts, usedAttempts, timeoutMs }
-    let place = undefined as CallPlace | undefined
-    const onItem = (item: CallPlace): void => void (place = item)
+    let place = undefined as CallAttempt | undefined
+    const onItem = (item: CallAttempt): void => void (place = item)
     try {
       return await requests.ask('call', [request], { ...options, mayRepeat: () => false, onItem })
     } catch (error) {

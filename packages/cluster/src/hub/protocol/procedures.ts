@@ -8,7 +8,7 @@ import type { BackupOptions } from '../../operations/backup/back-up.ts'
 import type { BackupInfo } from '../../operations/backup/backup-records.ts'
 import type { RestoreInfo, RestoreOptions } from '../../operations/backup/restore.ts'
 import type { CallRequest } from '../../calls/caller.ts'
-import type { CallPlace } from '../../calls/caller-events.ts'
+import type { CallAttempt } from '../../calls/caller-events.ts'
 import type { SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreInfo } from '../../connect/store-info.ts'
 import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
@@ -70,10 +70,10 @@ export interface Procedures {
   /** Reads like `job.submit`. */
   'map.submit'(job: ChildJob): void
   'map.results'(jobId: string, segment: number): JobAnswer
-  /** With `usedAttempts`, it yields the `CallPlace` of each attempt. */
+  /** With `usedAttempts`, it yields the `CallAttempt` of each attempt. */
   call(request: Pick<CallRequest, 'task' | 'input' | 'attempts' | 'usedAttempts' | 'timeoutMs'>): unknown
   /** Answers like the `call` that has begun this attempt, and begins no other. */
-  'call.adopt'(task: string, place: CallPlace, timeoutMs: number): unknown
+  'call.adopt'(task: string, place: CallAttempt, timeoutMs: number): unknown
   'schedules.list'(options?: ListSchedulesOptions): readonly ScheduleInfo[]
   'schedules.set'(name: string, definition: ScheduleDefinition, localZone: string): void
   'schedules.change'(command: (typeof SCHEDULE_COMMANDS)[number], name: string): unknown

@@ -1,12 +1,12 @@
 import type { Candidates } from '../../base/members/candidates.ts'
 import type { Failures, Probe } from '../../storage/store/store-probe.ts'
-import type { StorePlace } from '../../storage/store/store-setting.ts'
+import type { StoreLocation } from '../../storage/store/store-setting.ts'
 import type { ValueClient } from '../../storage/values/value-client.ts'
 
 /** Lets the candidates behind the leader probe the store. A drained node would give the lead back at once. */
 export async function askCandidates(
   { candidates, client }: { readonly candidates: Candidates; readonly client: ValueClient },
-  place: StorePlace,
+  place: StoreLocation,
   probe: Probe,
   own: Failures,
 ): Promise<ReadonlyMap<string, Failures>> {

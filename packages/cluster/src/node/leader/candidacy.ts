@@ -2,7 +2,7 @@ import { Backoff, messageOf, sleep, type Network } from '@conclave/core'
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import { untilUnlinked } from '../../base/link/probe.ts'
-import type { Candidates, CandidatePlace } from '../../base/members/candidates.ts'
+import type { Candidates, ListedCandidate } from '../../base/members/candidates.ts'
 import type { MemberProcess } from '../../base/members/member-process.ts'
 import type { CandidateData } from '../../base/members/observe-leader.ts'
 import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
@@ -140,7 +140,10 @@ export class Candidacy {
   }
 
   /** Walks from the predecessor to the front of the line. Stays with a candidate for as long as it lives. */
-  async #firstIfAllSuspected(predecessor: CandidatePlace, watch: Watch): Promise<CandidatePlace | undefined> {
+  async #firstIfAllSuspected(
+    predecessor: ListedCandidate,
+    watch: Watch,
+  ): Promise<ListedCandidate | undefined> {
     if ((await this.#outlive(predecessor, watch)) !== 'suspected') return undefined
     const before = (await this.#options.candidates.read()).filter(({ czxid }) => czxid < predecessor.czxid)
     let first = predecessor
@@ -154,7 +157,7 @@ export class Candidacy {
 
   /** Resolves when there is no link to the candidate. */
   async #outlive(
-    { path, node }: CandidatePlace,
+    { path, node }: ListedCandidate,
     { signal, backoff, processes, silent, wereSilent }: Watch,
   ): Promise<'expelled' | 'suspected' | 'other'> {
     if (node === undefined || signal.aborted) return 'other'

@@ -4,7 +4,7 @@ import { CommandObjects } from '../../storage/store/command-objects.ts'
 import { MARKER, PAGES, valueObjectOf, VALUES } from '../../storage/store/object-names.ts'
 import { retire } from '../../storage/store/retired-places.ts'
 import { isStoreNotFound, storeUnusable } from '../../storage/store/store-errors.ts'
-import type { StorePlace } from '../../storage/store/store-setting.ts'
+import type { StoreLocation } from '../../storage/store/store-setting.ts'
 import { DeposedError } from '../../base/znodes/deposed-error.ts'
 import type { StoreSource } from '../../storage/values/store-source.ts'
 import { splitName } from '../../storage/values/value-files.ts'
@@ -46,12 +46,12 @@ export async function storeForRestore(
  */
 export class RestoredObjects implements AsyncDisposable {
   readonly #source: StoreSource
-  readonly #place: StorePlace
+  readonly #place: StoreLocation
   readonly #signal: AbortSignal | undefined
-  #replaced: StorePlace | undefined
+  #replaced: StoreLocation | undefined
   #isAdopted = false
 
-  private constructor(source: StoreSource, place: StorePlace, signal: AbortSignal | undefined) {
+  private constructor(source: StoreSource, place: StoreLocation, signal: AbortSignal | undefined) {
     this.#source = source
     this.#place = place
     this.#signal = signal
@@ -116,14 +116,14 @@ export class RestoredObjects implements AsyncDisposable {
     await this.#clear(this.#place, abortAfter(this.#source.zk.platform.clock, REQUEST_MS)).catch(() => {})
   }
 
-  async #clear(place: StorePlace, signal: AbortSignal | undefined): Promise<void> {
+  async #clear(place: StoreLocation, signal: AbortSignal | undefined): Promise<void> {
     const objects = this.#objectsAt(place, signal)
     const names = [...(await objects.list(PAGES)), ...(await objects.list(VALUES)), MARKER]
     for (let at = 0; at < names.length; at += DELETES_PER_REQUEST)
       await objects.delete(names.slice(at, at + DELETES_PER_REQUEST))
   }
 
-  #objectsAt(place: StorePlace, signal: AbortSignal | undefined): CommandObjects {
+  #objectsAt(place: StoreLocation, signal: AbortSignal | undefined): CommandObjects {
     return new CommandObjects(this.#source.store, { place, earlier: [] }, signal)
   }
 }

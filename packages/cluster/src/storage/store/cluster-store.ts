@@ -24,7 +24,7 @@ import {
   encodeSetting,
   placesOf,
   type PresentSetting,
-  type StorePlace,
+  type StoreLocation,
   type StoreSetting,
 } from './store-setting.ts'
 import { below, isS3, openBucket } from './store-url.ts'
@@ -125,7 +125,7 @@ export class ClusterStore {
   }
 
   /** Creates a new, empty place at this URL. Throws `UsageError`, and the errors of the store. */
-  async prepare(url: string, signal?: AbortSignal): Promise<StorePlace> {
+  async prepare(url: string, signal?: AbortSignal): Promise<StoreLocation> {
     const { layout, platform } = this.#options
     const name = layout.cluster.replace(/[^\w-]+/g, '_').slice(0, 40)
     const id =
@@ -146,20 +146,20 @@ export class ClusterStore {
     return place
   }
 
-  placeAt(url: string, id: string): StorePlace {
+  placeAt(url: string, id: string): StoreLocation {
     return url === this.defaultUrl ? { url, id, isDefault: true } : { url, id }
   }
 
-  urlOf(place: StorePlace): string {
+  urlOf(place: StoreLocation): string {
     return (place.isDefault === true ? this.defaultUrl : undefined) ?? place.url
   }
 
-  locationOf(place: StorePlace): string {
+  locationOf(place: StoreLocation): string {
     return below(this.urlOf(place), place.id)
   }
 
   /** Throws `UsageError` if this process can never use the place. */
-  at(place: StorePlace): CheckedStore {
+  at(place: StoreLocation): CheckedStore {
     const { platform, openS3 } = this.#options
     const location = this.locationOf(place)
     let store = this.#places.get(location)
@@ -183,7 +183,11 @@ export class ClusterStore {
   }
 
   /** Resolves to whether this host sees the place. Throws the other errors of the store. */
-  has(place: StorePlace, signal: AbortSignal | undefined, timeoutMs: number = REQUEST_MS): Promise<boolean> {
+  has(
+    place: StoreLocation,
+    signal: AbortSignal | undefined,
+    timeoutMs: number = REQUEST_MS,
+  ): Promise<boolean> {
     return this.request(timeoutMs, signal, async limit => {
       try {
         await this.at(place).check(limit)
@@ -196,7 +200,7 @@ export class ClusterStore {
   }
 
   /** Resolves to `Infinity` for a bucket, and if the system does not tell. */
-  async freeBytesAt(place: StorePlace, signal: AbortSignal): Promise<number> {
+  async freeBytesAt(place: StoreLocation, signal: AbortSignal): Promise<number> {
     const location = this.locationOf(place)
     if (isS3(location)) return Infinity
     return orAborted(

@@ -3,7 +3,7 @@ import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { readStoreHold } from './store-hold.ts'
 import { NOTICE_MS, readKeeping } from './store-keeping.ts'
-import type { StorePlace } from './store-setting.ts'
+import type { StoreLocation } from './store-setting.ts'
 import type { KeepingRules } from './unused-objects.ts'
 
 export const SIZES_IN_FLIGHT = 16
@@ -17,7 +17,7 @@ export const DELETED_EARLY =
 export async function readRules(
   term: Term,
   store: ClusterStore,
-  place: StorePlace,
+  place: StoreLocation,
   signal: AbortSignal,
 ): Promise<KeepingRules> {
   const [keeping, hold] = await untilAnswered(
@@ -39,7 +39,7 @@ export async function readRules(
 /** Resolves to 0 for a missing object. Rejects only when the signal aborts. */
 export async function measure(
   store: ClusterStore,
-  place: StorePlace,
+  place: StoreLocation,
   name: string,
   signal: AbortSignal | undefined,
 ): Promise<number> {

@@ -3,7 +3,7 @@
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { HISTORY } from './object-names.ts'
 import type { ObjectStore } from './object-store.ts'
-import type { StorePlace, StoreSetting } from './store-setting.ts'
+import type { StoreLocation, StoreSetting } from './store-setting.ts'
 
 const READER = `${HISTORY}/reader-`
 export const RENEW_READER_MS = 60_000
@@ -29,7 +29,7 @@ export function endReading(store: ClusterStore, setting: StoreSetting, signal: A
 /** `names` are the objects in the place's folder `HISTORY`. Throws the errors of the store. */
 export async function readersOf(
   store: ClusterStore,
-  place: StorePlace,
+  place: StoreLocation,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<Readers> {

@@ -14,7 +14,7 @@ import { PlaceHistory } from './place-history.ts'
 import { readersOf } from './place-readers.ts'
 import { isStoreNotFound } from './store-errors.ts'
 import { readStoreHold } from './store-hold.ts'
-import type { PresentSetting, RetiredPlace, StorePlace } from './store-setting.ts'
+import type { PresentSetting, RetiredLocation, StoreLocation } from './store-setting.ts'
 import { decodeUnused, dueAmong } from './unused-objects.ts'
 
 /** No history can claim a place after this claim. */
@@ -26,7 +26,7 @@ export async function retire(
   store: ClusterStore,
   setting: PresentSetting,
   signal: AbortSignal | undefined,
-): Promise<RetiredPlace | undefined> {
+): Promise<RetiredLocation | undefined> {
   const place = setting.place!
   const list = await store.request(REQUEST_MS, signal, limit => store.at(place).get(HELD, limit))
   const known = new Map(decodeUnused(list).map(each => [each.name, each.bytes]))
@@ -44,7 +44,7 @@ export async function retire(
 export async function clearIfDue(
   term: Term,
   store: ClusterStore,
-  retired: RetiredPlace,
+  retired: RetiredLocation,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { place, claims } = retired
@@ -88,7 +88,7 @@ export async function clearIfDue(
 /** Lists the pages and the large values. */
 export async function objectsAt(
   store: ClusterStore,
-  place: StorePlace,
+  place: StoreLocation,
   signal: AbortSignal | undefined,
 ): Promise<string[]> {
   const list = (folder: string): Promise<string[]> =>

@@ -3,7 +3,7 @@ import { NodeCache } from '@conclave/recipes'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { isStoreNotFound } from './store-errors.ts'
-import { decodeSetting, NO_STORE, placesOf, type StorePlace, type StoreSetting } from './store-setting.ts'
+import { decodeSetting, NO_STORE, placesOf, type StoreLocation, type StoreSetting } from './store-setting.ts'
 
 /** A new node waits this long for the first answer of the store. A store that hangs must not leave the cluster without a leader. */
 const FIRST_ANSWER_MS = 1_000
@@ -76,11 +76,11 @@ export class StoreGuard {
   }
 
   /** Resolves when this node has found all places. */
-  async #check(places: readonly StorePlace[], signal: AbortSignal): Promise<void> {
+  async #check(places: readonly StoreLocation[], signal: AbortSignal): Promise<void> {
     const { zk, store } = this.#options
     const { clock, random } = zk.platform
     const backoff = new Backoff(random, LOOK_AGAIN)
-    const find = (place: StorePlace): Promise<void> =>
+    const find = (place: StoreLocation): Promise<void> =>
       store.request(REQUEST_MS, signal, async limit => store.at(place).checkOnce(limit))
     let isSilent = true
     const timer = clock.setTimer(FIRST_ANSWER_MS, () => isSilent && !signal.aborted && this.#permit())

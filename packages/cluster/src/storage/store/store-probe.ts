@@ -4,7 +4,7 @@ import { within } from '../../base/znodes/within.ts'
 import { listAll } from './checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import type { ObjectStore } from './object-store.ts'
-import type { StorePlace } from './store-setting.ts'
+import type { StoreLocation } from './store-setting.ts'
 import { isS3 } from './store-url.ts'
 
 /** The folder for probes. No record names its objects. */
@@ -28,7 +28,7 @@ export type Failures = Readonly<Record<string, string>>
 /** Sends each kind of request once. The meter counts none of them. */
 export async function probeStore(
   store: ClusterStore,
-  place: StorePlace,
+  place: StoreLocation,
   { timeoutMs, objects }: Probe,
 ): Promise<Failures> {
   const failures: Record<string, string> = {}

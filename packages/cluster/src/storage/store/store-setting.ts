@@ -4,7 +4,7 @@ import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
 import { isClaims, type Claims } from './claims.ts'
 
 /** The objects of one cluster are in `<url>/<id>`. So clusters can share a URL. */
-export interface StorePlace {
+export interface StoreLocation {
   readonly url: string
   readonly id: string
   /** The place is in the data folder of the embedded server, and moves with that folder. */
@@ -12,8 +12,8 @@ export interface StorePlace {
 }
 
 /** A place that the cluster has given up: see `retired-places.ts`. */
-export interface RetiredPlace {
-  readonly place: StorePlace
+export interface RetiredLocation {
+  readonly place: StoreLocation
   readonly claims: Claims
   readonly sinceMs: number
   readonly bytes: number
@@ -23,15 +23,15 @@ export interface RetiredPlace {
 /** The content of `layout.store`. */
 export interface StoreSetting {
   /** Absent once the operator has turned the store off. */
-  readonly place?: StorePlace | undefined
+  readonly place?: StoreLocation | undefined
   /** The leader copies the objects of these places to `place`. It changes no object there, because another cluster may own them. */
-  readonly earlier: readonly StorePlace[]
+  readonly earlier: readonly StoreLocation[]
   /** Earlier folders that the host of `store set` lacks. If the leader lacks them too, somebody has moved them. */
-  readonly unseen?: readonly StorePlace[] | undefined
+  readonly unseen?: readonly StoreLocation[] | undefined
   /** The last earlier places, for the operator. */
-  readonly copiedFrom?: readonly StorePlace[] | undefined
+  readonly copiedFrom?: readonly StoreLocation[] | undefined
   /** The places that the cluster has given up. An update that omits this field leaves the list unchanged. */
-  readonly retired?: readonly RetiredPlace[] | undefined
+  readonly retired?: readonly RetiredLocation[] | undefined
   /** Set by `store off`. The cluster takes its objects back, and writes no new objects to the store. */
   readonly isClosing?: boolean | undefined
   /** Identifies the cluster that owns `place`. See `birthOf`. */
@@ -66,7 +66,7 @@ export function decodeSetting(data: Uint8Array | null, path: string): StoreSetti
 }
 
 /** The places that may have objects, in the order in which readers ask them. */
-export function placesOf({ place, earlier }: StoreSetting): readonly StorePlace[] {
+export function placesOf({ place, earlier }: StoreSetting): readonly StoreLocation[] {
   return place === undefined ? [] : [place, ...earlier]
 }
 
@@ -84,7 +84,7 @@ function isRetired(value: unknown): boolean {
   return isPlace(place) && isClaims(claims) && [sinceMs, bytes, heldUntilMs].every(isCount)
 }
 
-function isPlace(value: unknown): value is StorePlace {
+function isPlace(value: unknown): value is StoreLocation {
   if (!isRecord(value)) return false
   const { url, id } = value
   return typeof url === 'string' && typeof id === 'string' && /^[\w-]+$/.test(id)

@@ -1,7 +1,7 @@
 import { deferred, messageOf, orAborted, sleep, type Logger } from '@conclave/core'
 import type { ClusterStore } from './cluster-store.ts'
 import { probeStore, type Failures, type Probe } from './store-probe.ts'
-import type { StorePlace } from './store-setting.ts'
+import type { StoreLocation } from './store-setting.ts'
 
 const PROBE_MS = 3_000
 const MAX_PROBED_OBJECTS = 2
@@ -19,7 +19,7 @@ export interface StoreWatchOptions {
   readonly wantedUrl: string | undefined
   /** Lets the nodes that could take over run the probe, and resolves to their answers by their ids. None unless this node leads. */
   readonly askCandidates: (
-    place: StorePlace,
+    place: StoreLocation,
     probe: Probe,
     own: Failures,
   ) => Promise<ReadonlyMap<string, Failures>>
@@ -85,7 +85,7 @@ export class StoreWatch {
     }
   }
 
-  async #place(signal: AbortSignal): Promise<StorePlace | undefined> {
+  async #place(signal: AbortSignal): Promise<StoreLocation | undefined> {
     const { store, wantedUrl } = this.#options
     const setting = await store.read(signal)
     const awaitsStore = setting === undefined || setting.place?.isDefault === true

@@ -7,7 +7,7 @@ import type { StoredValues } from './stored-values.ts'
 import type { ValueClient } from './value-client.ts'
 import { splitName, type ValueFile, type ValueFiles } from './value-files.ts'
 import { watchNodes } from './value-nodes.ts'
-import type { ValuePlace } from './value-reference.ts'
+import type { ValueHolder } from './value-reference.ts'
 import type { ValueStore } from './value-store.ts'
 
 export interface CopyKeeperOptions extends ClusterSource {
@@ -16,7 +16,7 @@ export interface CopyKeeperOptions extends ClusterSource {
   readonly client: ValueClient
   readonly store: ValueStore | undefined
   readonly storedValues?: StoredValues | undefined
-  readonly self: () => ValuePlace
+  readonly self: () => ValueHolder
   /** Asks the leader which of these owners of values the queues no longer know. */
   readonly unusedOwners?: ((owners: readonly string[]) => Promise<readonly string[]>) | undefined
 }
@@ -39,7 +39,7 @@ export class CopyKeeper {
     (await this.#options.unusedOwners?.(owners)) ?? []
   readonly #onChange = (): void => this.#runner.step({ type: 'changed' })
   /** One node of each other host, by its membership. */
-  #others: ReadonlyMap<string, ValuePlace> = new Map()
+  #others: ReadonlyMap<string, ValueHolder> = new Map()
   #isClosed = false
 
   constructor(options: CopyKeeperOptions) {

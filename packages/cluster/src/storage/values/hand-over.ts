@@ -5,7 +5,7 @@ import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import type { ValueClient } from './value-client.ts'
 import { splitName, ValueStorageError, type ValueFiles } from './value-files.ts'
-import type { ValuePlace } from './value-reference.ts'
+import type { ValueHolder } from './value-reference.ts'
 
 /** How many hosts keep each value. */
 const COPIES = 2
@@ -15,13 +15,13 @@ const LISTING_MS = 5_000
 export interface HandOverOptions extends ClusterZnodes {
   readonly files: ValueFiles
   readonly client: ValueClient
-  readonly self: ValuePlace
+  readonly self: ValueHolder
   readonly signal: AbortSignal
 }
 
 /** A host that stays in the cluster. */
 interface Heir {
-  readonly place: ValuePlace
+  readonly place: ValueHolder
   readonly values: Set<string>
   /** Set when a copy has failed, because the host is gone, leaves, too, or has a full disk. */
   hasFailed: boolean
@@ -86,7 +86,7 @@ async function withJobs(
 /** Asks all hosts at once, and the nodes of each host until one of them stays. */
 async function findHeirs(
   client: ValueClient,
-  places: readonly ValuePlace[],
+  places: readonly ValueHolder[],
   names: readonly string[],
 ): Promise<readonly Heir[]> {
   const hosts = [...new Set(places.map(({ host }) => host))].sort()

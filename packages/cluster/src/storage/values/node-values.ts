@@ -16,7 +16,7 @@ import { StoreDownloads } from './store-downloads.ts'
 import { PUT_MS } from './stored-values.ts'
 import { ValueClient, type ValueSource } from './value-client.ts'
 import { storeKeyOf, ValueFiles } from './value-files.ts'
-import type { ValueKey, ValuePlace, ValueReference } from './value-reference.ts'
+import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
 import { serveValues, type ServedValues } from './value-server.ts'
 import type { ValueStore } from './value-store.ts'
 import { clusterFolderOf } from './values-folder.ts'
@@ -35,7 +35,7 @@ export interface NodeValuesOptions extends ValueSource {
   /** Random bytes, which are the same for all nodes of the cluster. Other users of the host cannot guess the folder. */
   readonly clusterId: Uint8Array
   readonly store?: ClusterStore | undefined
-  readonly self: () => ValuePlace
+  readonly self: () => ValueHolder
   readonly unusedOwners?: CopyKeeperOptions['unusedOwners']
 }
 

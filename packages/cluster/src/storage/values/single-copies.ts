@@ -8,7 +8,7 @@ import { ServerCopies } from './server-copies.ts'
 import { splitName } from './value-files.ts'
 import { listValues, ValueLink } from './value-link.ts'
 import { listNodes } from './value-nodes.ts'
-import type { ValuePlace } from './value-reference.ts'
+import type { ValueHolder } from './value-reference.ts'
 
 /** How many large values would be lost with the disk of a host. @internal */
 export interface SingleCopies {
@@ -34,7 +34,7 @@ export async function findSingleCopies(
   const source = { zk, layout: new ClusterLayout(cluster), platform: zk.platform, logger: silentLogger }
   const network = new ClusterNetwork(source)
   await using _ = { [Symbol.asyncDispose]: () => network.close() }
-  const list = async (place: ValuePlace): Promise<readonly string[] | undefined> => {
+  const list = async (place: ValueHolder): Promise<readonly string[] | undefined> => {
     try {
       await using link = new ValueLink(await network.open(), zk.platform.clock, place)
       await link.opened

@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { ConclaveError, formatEndpoint, shuffle, sleep, UsageError } from '@conclave/core'
 import { LinkError } from '../../base/link/link.ts'
 import type { Probe } from '../store/store-probe.ts'
-import type { StorePlace } from '../store/store-setting.ts'
+import type { StoreLocation } from '../store/store-setting.ts'
 import type { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import { Patience, REPLACEMENT_MS } from './patience.ts'
@@ -13,7 +13,7 @@ import { storeKeyOf } from './value-files.ts'
 import { ValueLink } from './value-link.ts'
 import type { ValueReply } from './value-messages.ts'
 import { listNodes, type ValueNode } from './value-nodes.ts'
-import type { ValueKey, ValuePlace, ValueReference } from './value-reference.ts'
+import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
 import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import type { ValueStore } from './value-store.ts'
 
@@ -159,7 +159,7 @@ export class ValueClient {
         continue
       }
       if (reference.places.length === 0) throw new ValueLostError(jobId, reference, [], problem)
-      const unanswered = (places: readonly ValuePlace[]): readonly string[] =>
+      const unanswered = (places: readonly ValueHolder[]): readonly string[] =>
         [...new Set(places.map(({ host }) => host))].filter(host => !hostsWithout.has(host))
       const members = this.#nodes!.map(({ place }) => place)
       wasEmpty ||= members.length === 0
@@ -229,7 +229,7 @@ export class ValueClient {
 
   /** Writes a value to a node. Returns `undefined` if the node has died, is leaving, or has a full disk. */
   write(
-    place: ValuePlace,
+    place: ValueHolder,
     jobId: string,
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     isStored?: boolean,
@@ -249,7 +249,7 @@ export class ValueClient {
   }
 
   /** Returns which of these values a node has, by name. Returns `undefined` if the node is leaving or cannot be reached. */
-  find(place: ValuePlace, names: readonly string[]): Promise<readonly string[] | undefined> {
+  find(place: ValueHolder, names: readonly string[]): Promise<readonly string[] | undefined> {
     return this.#visit(place, async link => {
       const found: string[] = []
       for (let at = 0; at < names.length; at += NAMES_PER_REQUEST) {
@@ -262,12 +262,12 @@ export class ValueClient {
   }
 
   /** Lets a node hand over its values. Returns `undefined` if the node cannot be reached. */
-  requestHandOver(place: ValuePlace): Promise<ValueReply | undefined> {
+  requestHandOver(place: ValueHolder): Promise<ValueReply | undefined> {
     return this.#visit(place, async link => (await link.request({ type: 'handOver' })).reply)
   }
 
   /** Asks a node whether it finds a place of a store. Returns `undefined` if the node cannot be reached. */
-  findStore(node: ValuePlace, place: StorePlace, probe: Probe): Promise<ValueReply | undefined> {
+  findStore(node: ValueHolder, place: StoreLocation, probe: Probe): Promise<ValueReply | undefined> {
     return this.#visit(node, async link => (await link.request({ type: 'findStore', place, probe })).reply)
   }
 
@@ -281,7 +281,7 @@ export class ValueClient {
    * First the nodes that stored the value, then other nodes on their hosts, and then all others. A node that stored it and has
    * left the cluster comes last: it answers only while it hands over, or has lost its session.
    */
-  async *#placesOf({ places }: ValueReference): AsyncGenerator<ValuePlace> {
+  async *#placesOf({ places }: ValueReference): AsyncGenerator<ValueHolder> {
     const known = (this.#nodes ?? (await this.nodes())).map(({ place }) => place)
     const first = places.filter(place => isAmong(place, known))
     yield* first
@@ -294,7 +294,7 @@ export class ValueClient {
   }
 
   /** Returns `undefined` if the link fails. */
-  async #visit<T>(place: ValuePlace, use: (link: ValueLink) => Promise<T>): Promise<T | undefined> {
+  async #visit<T>(place: ValueHolder, use: (link: ValueLink) => Promise<T>): Promise<T | undefined> {
     try {
       await using link = await this.#open(place)
       return await use(link)
@@ -305,12 +305,12 @@ export class ValueClient {
     }
   }
 
-  #noteFailure(place: ValuePlace, reason: string): void {
+  #noteFailure(place: ValueHolder, reason: string): void {
     if (this.#failures.size >= MAX_NAMED_NODES) this.#failures.delete(this.#failures.keys().next().value!)
     this.#failures.set(`${place.nodeId} at ${formatEndpoint(place)}`, reason)
   }
 
-  async #open(place: ValuePlace): Promise<ValueLink> {
+  async #open(place: ValueHolder): Promise<ValueLink> {
     const link = new ValueLink(await this.#network.open(), this.#zk.platform.clock, place)
     await link.opened
     return link
@@ -326,7 +326,7 @@ async function* after(offset: number, parts: ReturnType<Chunks>): AsyncGenerator
   }
 }
 
-function isAmong({ nodeId, host, port }: ValuePlace, places: readonly ValuePlace[]): boolean {
+function isAmong({ nodeId, host, port }: ValueHolder, places: readonly ValueHolder[]): boolean {
   return places.some(place => place.nodeId === nodeId && place.host === host && place.port === port)
 }
 

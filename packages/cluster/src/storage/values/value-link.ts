@@ -2,7 +2,7 @@ import { deferred, type Clock, type Deferred, type Network } from '@conclave/cor
 import { LinkError } from '../../base/link/link.ts'
 import { ServiceLink } from '../../base/link/service-link.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
-import type { ValuePlace } from './value-reference.ts'
+import type { ValueHolder } from './value-reference.ts'
 
 interface Answer {
   readonly reply: ValueReply
@@ -16,7 +16,7 @@ export class ValueLink implements AsyncDisposable {
   #waiting: Deferred<Answer> | undefined
   #failure: LinkError | undefined
 
-  constructor(network: Network, clock: Clock, { nodeId, host, port }: ValuePlace) {
+  constructor(network: Network, clock: Clock, { nodeId, host, port }: ValueHolder) {
     const endpoint = { host, port }
     const opening = deferred()
     this.opened = opening.promise

@@ -1,5 +1,5 @@
 import type { Failures, Probe } from '../store/store-probe.ts'
-import type { StorePlace } from '../store/store-setting.ts'
+import type { StoreLocation } from '../store/store-setting.ts'
 
 /** What a process asks the `values` service of a node. The bytes of `write` are a line in Base64. Each request has one reply. */
 export type ValueRequest =
@@ -13,7 +13,7 @@ export type ValueRequest =
   /** Asks a drained node to copy its values to other hosts. It fails on nodes that are too old for this. */
   | { readonly type: 'handOver' }
   /** Asks whether the node finds this place of a store. The reply is `ready` or `noStore`. It fails on nodes up to release 0.3.0. */
-  | { readonly type: 'findStore'; readonly place: StorePlace; readonly probe?: Probe }
+  | { readonly type: 'findStore'; readonly place: StoreLocation; readonly probe?: Probe }
 
 /** The bytes of `chunk` are a line in Base64. */
 export type ValueReply =

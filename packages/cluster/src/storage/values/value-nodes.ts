@@ -6,11 +6,11 @@ import { isWorkerPayload } from '../../base/members/worker-payload.ts'
 import { decodeSettings } from '../../base/znodes/fleet-records.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
-import type { ValuePlace } from './value-reference.ts'
+import type { ValueHolder } from './value-reference.ts'
 
 /** A node that can keep large values. */
 export interface ValueNode {
-  readonly place: ValuePlace
+  readonly place: ValueHolder
   /** The names by which people drain it: its id, and the name of its machine. */
   readonly names: readonly string[]
   /** The copies on a drained node can be read, but do not count. */
@@ -27,7 +27,7 @@ export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<r
   ])
   // Read the leader after the workers. A new leader leaves the workers, so the other order could miss it in both lists.
   const leader = await currentLeader(zk, layout)
-  const nodeOf = (place: ValuePlace, since: number | bigint, machines: readonly string[]): ValueNode => {
+  const nodeOf = (place: ValueHolder, since: number | bigint, machines: readonly string[]): ValueNode => {
     const names = [place.nodeId, ...machines]
     const isDrained = names.some(name => drained.includes(name))
     return { place, names, isDrained, membership: `${place.nodeId} ${since}` }

@@ -11,14 +11,14 @@ export interface ValueKey {
 }
 
 /** A node that had the value when it was stored. */
-export interface ValuePlace extends Endpoint {
+export interface ValueHolder extends Endpoint {
   readonly nodeId: string
 }
 
 /** Stands for a large value in a segment. */
 export interface ValueReference extends ValueKey {
   /** Empty if the value is in the cluster's store, or in a `ValueStore`. */
-  readonly places: readonly ValuePlace[]
+  readonly places: readonly ValueHolder[]
   /** Only for a value of a queue. See `QUEUED_PREFIX`. */
   readonly owner?: string | undefined
 }

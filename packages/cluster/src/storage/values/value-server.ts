@@ -1,7 +1,7 @@
 import { messageOf } from '@conclave/core'
 import type { ServiceHandler, ServiceSender } from '../../base/link/worker-link.ts'
 import type { Failures, Probe } from '../store/store-probe.ts'
-import type { StorePlace } from '../store/store-setting.ts'
+import type { StoreLocation } from '../store/store-setting.ts'
 import type { ValueFiles, ValueWriter } from './value-files.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
 
@@ -11,8 +11,8 @@ export interface ServedValues {
   /** Like `ValueFiles.read`. A string says why the cluster's store does not answer. */
   readonly read: (jobId: string, hash: string, offset: number) => Promise<Buffer | string | undefined>
   /** Rejects if this node cannot use the place. */
-  readonly findStore: (place: StorePlace) => Promise<void>
-  readonly probeStore: (place: StorePlace, probe: Probe) => Promise<Failures>
+  readonly findStore: (place: StoreLocation) => Promise<void>
+  readonly probeStore: (place: StoreLocation, probe: Probe) => Promise<Failures>
   /** Puts a written value into the `valueStore`. With such a store, nobody replaces or hands over the copies on disks. */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
   readonly onWritten: () => void

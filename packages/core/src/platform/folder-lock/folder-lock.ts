@@ -17,7 +17,7 @@ import {
   readOwner,
   socketPath,
   UNFINISHED,
-  type Claim,
+  type LockFileRecord,
   type FolderOwner,
 } from './owners.ts'
 import { ifRevealed, siteOf } from './site.ts'
@@ -42,7 +42,7 @@ export class FolderLock implements AsyncDisposable {
   readonly #platform: LockPlatform
   readonly #folder: string
   readonly #name: string
-  readonly #claim: Claim
+  readonly #claim: LockFileRecord
   /** The absolute path of the lock file. `undefined` on a simulated disk. */
   #realFile: string | undefined
   #kernelLock: KernelLock | undefined
@@ -165,7 +165,7 @@ export class FolderLock implements AsyncDisposable {
     try {
       const isReal = file.descriptor !== undefined
       const lock = kind === 'pipe' ? { hasPipe: true } : { kernelLock: kind }
-      const claim: Claim = { ...this.#claim, ...(isReal && lock) }
+      const claim: LockFileRecord = { ...this.#claim, ...(isReal && lock) }
       await file.write(Buffer.from(JSON.stringify({ format: LOCK_FORMAT, ...claim })), 0)
       return isReal
     } finally {

@@ -19,7 +19,7 @@ export const LOCK_FORMAT = 1
 export const DATA_LOCK = 'lock'
 
 /** The content of a lock file. */
-export interface Claim extends ProcessIdentity {
+export interface LockFileRecord extends ProcessIdentity {
   readonly id: string
   readonly startedAt: string
   /** Absent up to 0.4.0. */
@@ -30,7 +30,7 @@ export interface Claim extends ProcessIdentity {
 }
 
 /** A process that holds a folder's lock, has held it, or is about to. @internal */
-export interface FolderOwner extends Claim {
+export interface FolderOwner extends LockFileRecord {
   readonly file: string
   readonly verdict: Verdict
 }
@@ -83,7 +83,7 @@ export async function readOwner(disk: Disk, folder: string, file: string): Promi
   return verdict === 'gone' ? undefined : { ...claim, file, verdict }
 }
 
-async function judge(folder: string, file: string, claim: Claim): Promise<Verdict> {
+async function judge(folder: string, file: string, claim: LockFileRecord): Promise<Verdict> {
   const { site: theirs, id, startedAt } = claim
   const kind = claim.hasPipe === true ? 'pipe' : claim.kernelLock
   const ours = siteOf(folder)
@@ -96,13 +96,13 @@ async function judge(folder: string, file: string, claim: Claim): Promise<Verdic
 }
 
 /** Returns `undefined` if the file was just removed, or if a power failure has damaged it. A live owner's file is whole. */
-async function readClaim(disk: Disk, path: string): Promise<Claim | undefined> {
+async function readClaim(disk: Disk, path: string): Promise<LockFileRecord | undefined> {
   try {
     const file = await disk.open(path, 'read')
     try {
       const bytes = Buffer.alloc(await file.sizeBytes())
       const json: unknown = JSON.parse(bytes.toString('utf8', 0, await file.read(bytes, 0)))
-      const claim = acceptFormat(json, LOCK_FORMAT, `the lock file ${path}`) as Claim | null
+      const claim = acceptFormat(json, LOCK_FORMAT, `the lock file ${path}`) as LockFileRecord | null
       // A signal to the pid 0 or -1 would go to many processes.
       return claim !== null && Number.isInteger(claim.pid) && claim.pid > 0 ? claim : undefined
     } finally {
@@ -115,7 +115,7 @@ async function readClaim(disk: Disk, path: string): Promise<Claim | undefined> {
 }
 
 /** The holder started before all contenders, unless the clock was set back. Then a contender retries until it gives up. */
-export function isBefore(a: Claim, b: Claim): boolean {
+export function isBefore(a: LockFileRecord, b: LockFileRecord): boolean {
   return a.startedAt < b.startedAt || (a.startedAt === b.startedAt && a.id < b.id)
 }
 
