@@ -21,7 +21,7 @@ const MAX_BYTES = 4 * 1024 * 1024
 /** @internal */
 export const HISTORY_ROOT = '/config-history'
 
-/** `append` writes these fields first. */
+/** Matches the start of a stored version, up to the end of its number. `append` writes these two fields first. */
 const VERSION_START = /^(\{"format":\d+,"version":")0x[\da-f]+/
 
 /** Returns the znode of an old version under another number, or `undefined` for any other znode. @internal */

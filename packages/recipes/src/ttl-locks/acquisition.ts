@@ -86,7 +86,7 @@ export class Acquisition {
 
   async #step(wake: () => void): Promise<Grant | false | undefined> {
     this.#stopWatching?.()
-    // The second read follows the `sync` of the first.
+    // `#read` sends a `sync` first, so the read of the block is current, too.
     const [seen, sinceMs] = await Promise.all([this.#read(), ttlLocksBlockedSince(this.#call.zk)])
     const blockedMs = await this.#blockedMs(seen, sinceMs)
     const busy = seen.filter(each => this.#isBusy(each))

@@ -57,7 +57,7 @@ export interface Moment {
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
   readonly hubAccess?: string | undefined
-  /** These three are present if the file has the znodes of a hub's applications. See `leaveMark`. */
+  /** The result of `leaveMark`. It and the next two fields are present if the file has the znodes of a hub's applications. */
   readonly mark?: string | undefined
   readonly znodes?: number | undefined
   readonly hiddenZnodes?: readonly string[] | undefined
@@ -111,7 +111,7 @@ export interface BackupInfo {
   readonly damage: readonly Damage[]
   /** How many large values are not in the file, and must be in your `valueStore`. */
   readonly externalValues: number
-  /** How many znodes of applications the file has, as of configurations. Absent unless it is a hub's backup, from release 0.6.0 on. */
+  /** How many znodes of applications the file has, such as configurations. Absent unless it is a hub's backup, from release 0.6.0 on. */
   readonly znodes?: number | undefined
   /** The znodes whose data or password digests the backup was not allowed to read. A hub may read all znodes of its own servers. */
   readonly hiddenZnodes?: readonly string[] | undefined

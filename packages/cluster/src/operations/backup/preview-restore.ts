@@ -19,14 +19,14 @@ export async function previewRestore(
   file: string,
   options: Pick<RestoreOptions, 'replaceZnodes' | 'signal'>,
 ): Promise<RestorePreview> {
-  // Applications need not load the stored formats.
+  // These modules load on demand, because they import every stored format, which most applications never need.
   const { BackupReader } = await import('./backup-reader.ts')
   const { findClusterData } = await import('./restore.ts')
   const { compareTrees } = await import('./trees/restore-trees.ts')
   await using backup = await BackupReader.open(zk.platform.disk, file, options.signal)
   const layout = new ClusterLayout(cluster)
   const root = await zk.getData(layout.root).catch(ignoring('NO_NODE'))
-  // What an interrupted restore has left is nobody's data.
+  // The remains of an interrupted restore do not count as data, so the next restore needs no `force`.
   const isRestoring = root !== undefined && decodeLastRestore(root.data, layout.root).isRestoring
   return {
     clusterData: isRestoring ? [] : await findClusterData({ zk, layout }),

@@ -78,7 +78,7 @@ export async function restore(
   // A refusal must not even create the cluster. `ensureCluster` explains a root that may not be read.
   if ((await ask(() => zk.exists(layout.root)).catch(() => undefined)) === null)
     await storeForRestore(source, backup, signal)
-  // What an interrupted restore has left is nobody's data.
+  // The remains of an interrupted restore do not count as data, so this restore needs no `force`.
   const mayReplace = (await ask(() => ensureCluster(zk, layout))).isRestoring || options.force === true
   if (!mayReplace) await ask(() => refuseData(source))
   const url = await storeForRestore(source, backup, signal)
@@ -96,8 +96,8 @@ export async function restore(
   const floor = Math.max(savedFloor, numberAt(serverTimeMs))
   await ask(() => reserveNumbers(zk, layout, { count: 1, floor }))
   const areServersNew = !(await ask(() => areSavedServers(source, backup.moment)))
-  // A copy of a hub's disk from after the backup passes for the saved servers, although the lost hub has given out later tokens.
-  // On other saved servers, the tokens stay plain zxids, which programs with other clients can compute.
+  // A hub's backup always raises the tokens: a copy of its disk has the mark, too, but lacks the tokens that the hub gave out later.
+  // Other backups leave the saved servers alone, so that tokens stay plain zxids, which Curator and kazoo can compute.
   const mustRaise = areServersNew || backup.moment.mark !== undefined
   const lockTokens = mustRaise ? await ask(() => raiseLockTokens(zk, backup.moment, signal)) : undefined
   const ttlLocks = areServersNew
@@ -153,7 +153,7 @@ async function areSavedServers(
 ): Promise<boolean> {
   // The restore has just written the root.
   const { stat } = await zk.getData(layout.root)
-  // A spare hub can be older than the backup and ahead of it, and still be behind the lost hub.
+  // A spare hub can have old znodes and high zxids without being the saved hub. So the mark decides, if the backup has one.
   const areSame = await (mark === undefined ? hasZnodesFrom(zk, takenAtMs) : hasMark(zk, mark))
   return areSame && (await fencingTokenOf(zk, '/', stat.mzxid)) >= BigInt(lockToken)
 }

@@ -92,7 +92,7 @@ export class FleetControl {
     await this.#trail.record('node.undrain', name)
   }
 
-  /** Every leader gives up a worker that has left the registry. The id may be that of a pool, as in the history of a task. */
+  /** Removes a worker from the registry, so that the leader of any release gives it up. The id may name a pool, as a task's history does. */
   async declareDead(
     workerId: string,
     workers: readonly { readonly nodeId: string; readonly unreachable?: string | undefined }[],

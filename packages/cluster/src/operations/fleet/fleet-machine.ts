@@ -29,12 +29,13 @@ export type FleetEffect =
   /** These nodes are surplus, and must get no more tasks. */
   | { readonly type: 'retire'; readonly nodeIds: ReadonlySet<string> }
 
-/** An agent that keeps a node for this long has not followed the plan. An agent of 0.5.0 may derive another share. */
+/** A released node that still runs after this time gets tasks again. An agent of 0.5.0 may ignore the plan, and keep it. */
 export const RELEASE_MS = 30_000
 
 /**
- * Decides how many nodes each agent keeps alive. The leader has one. A dead agent leaves the list of agents, so the others start
- * its nodes. An agent stops its highest places first, so their nodes retire before the plan gives them up.
+ * Decides how many nodes each agent keeps alive. The leader runs this machine. A dead agent leaves the list of agents, so the others
+ * start its nodes. An agent stops its highest-numbered nodes first. So those nodes retire: they get no more tasks, and the plan
+ * lowers the agent's count when they are idle.
  */
 export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   /** No timer is needed, because `load` events arrive periodically. */
@@ -45,12 +46,12 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   /** The names that were drained or retiring when `#occupied` was sampled. Other nodes may have got work since then. */
   #examined: ReadonlySet<string> = new Set()
   #retiring: ReadonlySet<string> = new Set()
-  /** The retiring nodes that a plan has given up. Their agents may stop them at any moment, so they must not work again. */
+  /** The retiring nodes that the plan no longer counts. Their agents may stop them at any moment, so they must get no task. */
   #released = new Map<string, { readonly atMs: number }>()
   /** Set while there is a target. */
   #sizing: Sizing | undefined
   #size: number | undefined
-  /** Settings and agents are known before the first `load`. Until then, the plan of the last leader holds. */
+  /** Set by the first `load`, which follows the settings and the agents. Until then, the plan of the last leader holds. */
   #isReady = false
   #published: FleetPlan | undefined
 
@@ -120,12 +121,12 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
     return { agents, empty }
   }
 
-  /** Returns the share of an agent, plus the places up to its last node that may have a task. */
+  /** Returns how many nodes an agent keeps: its share, or more if a higher-numbered node may still have a task. */
   #placesOf(members: readonly PlannedCopy[], share: number, retiring: ReadonlySet<string>): number {
     let [least, most] = [share, Infinity]
     for (const { name, place, state } of members) {
       if (state === 'stopping') continue
-      // An agent that missed the lower number would keep a node that gets no tasks.
+      // The count stays too low for a released node. If it rose again, the agent might keep that node, which gets no tasks.
       if (this.#released.has(name)) most = Math.min(most, place)
       else if (!retiring.has(name) || !this.#isEmpty(name)) least = Math.max(least, place + 1)
     }
@@ -147,7 +148,7 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
   }
 }
 
-/** Nothing proves an agent's list of nodes. If two agents list one node, the surplus of one must not end the node of the other. */
+/** Returns the nodes that several agents list. These never retire, or one agent's false list could stop another agent's node. */
 function contestedNames(agents: readonly PlannedAgent[]): ReadonlySet<string> {
   const owners = new Map<string, string>()
   const contested = new Set<string>()

@@ -19,7 +19,7 @@ export interface FleetOptions extends ClusterSource {
   readonly fence: TransactionOp
   /** The leader's own node. */
   readonly nodeId: string
-  /** Otherwise the fleet keeps a node, which can lead. */
+  /** Whether the leader is a hub. Without a hub, the fleet keeps at least one node, so that the cluster has a leader. */
   readonly isHub: boolean
   readonly work: () => FleetWork
   readonly isLinked: (workerId: string) => boolean
@@ -174,7 +174,7 @@ export class Fleet {
     if (this.#target?.min === this.#target?.max) return 0
     const sinceMs = this.#sampledAtMs
     this.#sampledAtMs = this.#options.clock.nowMs()
-    // A short task begins and ends between two samples.
+    // A short task can begin and end between two samples, so any assignment since the last sample keeps one node.
     const hasWorked = work.workers.some(each => each.assignedAtMs > sinceMs && this.#members.has(each.nodeId))
     return Math.max(Number(hasWorked), neededNodes(work, this.#members))
   }

@@ -20,12 +20,13 @@ interface Group {
   usage: number
 }
 
-/** Keeps a rounding error from costing a node. */
+/** Subtracted before rounding up, so that a floating-point error adds no node. */
 const EPSILON = 1e-9
 
 /**
- * Returns how many nodes would give each task a slot that lacks only that. `fleet` has the ids of the agents' nodes. Other workers
- * take their part first. Tasks that no node of the fleet can run ask for one node, because an empty fleet cannot tell what it could run.
+ * Returns how many nodes the fleet needs, so that no task waits only for a slot. `fleet` has the ids of the agents' nodes. The slots
+ * of other workers are used first. Tasks that no node of the fleet can run count as one node, because only a running node shows
+ * which tasks the fleet has.
  */
 export function neededNodes(
   { workers, backlogs, usableSlots }: FleetWork,
@@ -51,7 +52,7 @@ export function neededNodes(
   }
   const usage = groups.reduce((most, group) => Math.max(most, group.usage), 0)
   const nodes = Math.ceil(usage * new Set(own.map(({ nodeId }) => nodeId)).size - EPSILON)
-  // Such a leader works only while no other worker can.
+  // A leader in reserve runs tasks only while no other worker can, so the fleet needs one more node.
   const hasIdleLeader = (nodes > 1 || isShared) && own.some(({ isReserve }) => isReserve)
   return Math.max(Number(hasWork), nodes) + Number(hasIdleLeader)
 }

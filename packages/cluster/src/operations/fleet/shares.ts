@@ -19,7 +19,7 @@ export interface FleetState {
   readonly hasCandidates: boolean
 }
 
-/** How many copies an agent should run that has `present` now. `undefined`: its own number. */
+/** Returns how many copies an agent should run, or `undefined` if its own setting applies. It runs `present` copies now. */
 export function shareOf(self: ListedAgent, present: number, state: FleetState): number | undefined {
   const {
     settings: { target, drained },

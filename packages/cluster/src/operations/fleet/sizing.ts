@@ -1,12 +1,12 @@
 import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
 
-/** A need counts once it has lasted this long. The first node starts at once. */
+/** The fleet grows when the need for more nodes has lasted this long. The first node starts at once. */
 export const GROW_AFTER_MS = 2_000
 /** The fleet shrinks to the highest need of this period. */
 export const SHRINK_AFTER_MS = 60_000
 /** The last node stays this long, because the next task would wait for a start. */
 export const EMPTY_AFTER_MS = 300_000
-/** A smaller gain is not worth a shrink. */
+/** The fleet shrinks only when it needs at most this share of its nodes. */
 const SHRINK_SHARE = 3 / 4
 /** If the fleet grows within `withinMs` of a shrink, the load comes in waves. For `forMs`, the period for a shrink is then longer. */
 export const WAVES = { withinMs: 300_000, forMs: 3_600_000, shrinkAfterMs: 600_000 } as const

@@ -8,13 +8,13 @@ export interface FleetAgent {
   readonly nodes: number
   /** The zxid of its registration. */
   readonly since?: bigint | undefined
-  /** Also those that are not up. */
+  /** All copies of the agent, including those that are not up. */
   readonly copies?: readonly unknown[] | undefined
 }
 
 /**
- * Spreads nodes over agents in proportion to their capacity. Each node goes where there is most room. Nothing proves what an agent
- * says about itself, so no agent gets a second node while another has none, and no agent loses its last node to a later agent.
+ * Spreads nodes over agents in proportion to their capacity. Each node goes where there is most room. An agent can
+ * overstate its capacity, so no agent gets a second node while another has none, and no agent loses its last node to a later agent.
  */
 export function spread(count: number, agents: readonly FleetAgent[]): Readonly<Record<string, number>> {
   const shares = agents

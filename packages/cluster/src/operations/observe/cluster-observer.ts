@@ -57,7 +57,7 @@ export class ClusterObserver {
   readonly #lifecycle = new Lifecycle('the observer of the cluster')
   /** By address. A worker that becomes the leader keeps its address. */
   readonly #links = new Map<string, ReportLink>()
-  /** By the node that has reported the view. */
+  /** The health of the hubs as each node reports it, by the id of that node. */
   readonly #hubs = new Map<string, HubsHealth>()
   #unfollowHub: (() => void) | undefined
   #network: Network | undefined

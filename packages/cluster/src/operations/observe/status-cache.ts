@@ -21,7 +21,7 @@ export class StatusCache {
       this.#caches.set(path, cache)
       for (const name of ['added', 'changed', 'removed'] as const)
         cache.on(name, znode => {
-          // A status has nothing of a schedule but its damage, and each run changes a schedule.
+          // Each run changes a schedule's znode, but a status shows only damaged schedules. So other changes emit no event.
           const isSchedule = path === schedules && znode.path !== path
           if (!isSchedule || this.#noteDamage(name, znode)) this.#events.emit(name, znode)
         })

@@ -36,7 +36,7 @@ export interface WorkerInfo extends WorkerPayload {
   readonly port: number
   /** Why the leader cannot connect to this worker. Absent if it can. */
   readonly unreachable?: string | undefined
-  /** Since when it is unreachable, and when its last task moves. Leaders before 0.6.0 do not report this. */
+  /** Since when the node is unreachable, and when its last task moves to another node. Leaders before 0.6.0 do not report this. */
   readonly absence?: WorkerAbsence | undefined
 }
 
@@ -48,7 +48,7 @@ export interface AgentInfo extends AgentRecord {
 /** A job's record, with its id. */
 export interface JobInfo extends JobRecord {
   readonly id: string
-  /** In a status: the absent worker for which the job's tasks wait longest, and when they move. */
+  /** The unreachable worker that holds tasks of the job longest, and when they move. Only a status has this field. */
   readonly absence?: WorkerAbsence | undefined
 }
 
@@ -70,7 +70,7 @@ export interface ClusterStatus {
   readonly drained: readonly { readonly name: string; readonly isEmpty: boolean }[]
   /** The oldest first. */
   readonly jobs: readonly JobInfo[]
-  /** The health of the hubs. Without the URL of a hub, only an observer learns it. Hubs of 0.5.0 do not report it. */
+  /** The health of the hubs. A client that connects directly to the servers gets it only through an observer. Hubs of 0.5.0 do not report it. */
   readonly hubs?: HubsHealth | undefined
   /** One sentence for each record of a newer version, and for a leader that is too old. Absent if there are none. */
   readonly versionProblems?: readonly string[] | undefined

@@ -1,5 +1,5 @@
-// A restore must know whether the servers have lived through its backup. An older copy of their disk has the same znodes, and its zxids
-// may have caught up. So each backup leaves a random mark on the servers.
+// A restore must know whether it runs on the servers that the backup was taken from. Znodes and zxids cannot tell: an older copy of
+// the disk has the same znodes, and its zxids may have caught up. So each backup leaves a random mark on the servers.
 
 import { randomBytes } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
@@ -7,7 +7,7 @@ import { codeOf } from '@conclave/core'
 import { CLUSTERS_PATH } from '../../../base/znodes/layout.ts'
 import { within } from '../../../base/znodes/within.ts'
 
-/** The servers keep this many marks, so that a nearly full hub still takes the write. Without its mark, a backup treats them as new, which is safe. */
+/** Keeps the write small enough for a nearly full hub. A restore of a backup whose mark is gone treats the servers as new, which is safe. */
 const MAX_MARKS = 200
 const TIMEOUT_MS = 5_000
 

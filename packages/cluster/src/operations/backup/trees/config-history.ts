@@ -8,7 +8,7 @@ import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import { listPaths } from '../../../base/znodes/requests.ts'
 import { digestOf, type TreeSource, type TreeZnode } from './tree-znode.ts'
 
-/** The value and the parent of the history must have their saved data. */
+/** Call this after the value's znode and the znode at `path` have their saved data again. */
 export async function restoreHistory(
   { zk, saved, dataOf, write, signal }: TreeSource,
   path: string,
@@ -34,7 +34,7 @@ export async function restoreHistory(
   const stats = await Promise.all(older.map(() => zk.setData(path, mark, { signal })))
   await inParallel([...older.entries()], ([at, version]) => append(version, stats[at]!.mzxid))
   const present = hasValue ? await zk.getData(value!.path, { signal }).catch(ignoring('NO_NODE')) : undefined
-  // An application has changed the value meanwhile, so its version is the newest.
+  // If an application has changed the value meanwhile, its version is already the newest, and the value needs no new zxid.
   if (present === undefined || digestOf(present.data) !== value!.digest) return
   // The mark names the author of the value only if one transaction has written both.
   const isMarked = saved.get(path)!.mzxid === value!.mzxid

@@ -12,10 +12,10 @@ const FOLDERS = ['head', 'log', 'sessions']
 const MEMBER = /^(.+\.consul)\/(?:head|log|sessions)\/[^/]+$/s
 const WRITES_IN_FLIGHT = 32
 const EPOCH_MS = Date.UTC(2025, 0, 1)
-/** No store writes this fast. The indexes stay below 2^53 for centuries. */
+/** Restored indexes start at the time multiplied by this rate, which no store reaches. They stay below 2^53 for centuries. */
 const INDEXES_PER_MS = 1_000
 
-/** These change nothing in an empty store. They raise the indexes of missing keys, and of the list of sessions. */
+/** The first records of a restored log. They change no key, but raise the indexes of missing keys, and of the list of sessions. */
 const OPENING = [
   { type: 'delete', key: '', isPrefix: true },
   { type: 'end', id: '', behavior: 'release', lockDelayMs: 0, keys: [] },

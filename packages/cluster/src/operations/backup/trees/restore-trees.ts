@@ -15,7 +15,7 @@ import { readTrees } from './read-trees.ts'
 import { behindCounters, planTrees, type TreeDifference, type TreePlan } from './tree-plan.ts'
 import { isWithin, ttlLocksIn, type Trees, type TreeSource, type TreeZnode } from './tree-znode.ts'
 
-/** No repetition would help, and the cluster must not stay stopped because of one tree. */
+/** After these errors, the restore goes on with the next tree. A retry would fail again, and the cluster would stay stopped. */
 const REFUSALS: readonly unknown[] = [
   'NO_AUTH',
   'INVALID_ACL',
@@ -35,7 +35,7 @@ export interface RestoredTrees {
   readonly occupiedPaths: readonly string[]
 }
 
-/** Only reads. */
+/** Plans the restore of each tree, and writes nothing. */
 export async function compareTrees(
   zk: ZooKeeper,
   { trees, moment }: BackupReader,
@@ -154,7 +154,7 @@ async function restoreTree(source: TreeSource, plan: TreePlan, nowMs: number): P
   const hasHistory = plan.znodes.some(({ path }) => path.startsWith(`${HISTORY_ROOT}/`))
   const znodes = hasHistory ? [saved.get(HISTORY_ROOT)!, ...plan.znodes] : plan.znodes
   const lowCounters = await ask(() => importZnodes(source, znodes, new Set([HISTORY_ROOT, ...plan.creates])))
-  // An interrupted import may have left interim access lists. Only a final list can refuse this write.
+  // An interrupted import may have left interim access lists. `NO_AUTH` means that the znode has its final list already.
   const guarded = plan.znodes.filter(
     ({ path, acl }) => plan.creates.has(path) && !isDeepStrictEqual(acl, OPEN_ACL),
   )

@@ -34,7 +34,7 @@ export interface PresentTrees {
 
 export interface PlanRules {
   readonly mayReplace: boolean
-  /** On the servers of the backup, somebody has deleted each missing znode. So its return would undo a change, too. */
+  /** Whether the backup was taken from these servers. A missing znode was then deleted on purpose, so only `mayReplace` restores it. */
   readonly areSameServers: boolean
 }
 
@@ -116,7 +116,7 @@ function planTree(
   const histories = differing.flatMap(znode =>
     znode.isVersion === true ? parentPath(znode.path) : [znode.path, HISTORY_ROOT + znode.path],
   )
-  // A store without records still needs its marker.
+  // A missing folder of a store also counts as a change of that store, because even an empty store needs a marker.
   const members = [...differing.map(znode => znode.path), ...missing.map(znode => `${znode.path}/marker`)]
   const stores = new Set(members.flatMap(member => consulStoreOf(member, saved) ?? []))
   return {

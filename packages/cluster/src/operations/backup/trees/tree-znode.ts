@@ -18,7 +18,7 @@ export interface TreeZnode {
   /** Decimal. */
   readonly mzxid: string
   readonly mtime: number
-  /** Of the data. Absent for a znode without data, and empty for empty data. */
+  /** The hash of the data. Absent for a znode without data, and empty for empty data. */
   readonly digest?: string | undefined
   /** Whether it is a version in the history of a configuration. Its digest leaves out the number, which a restore changes. */
   readonly isVersion?: true | undefined
@@ -32,12 +32,12 @@ export interface TreeSource {
   readonly zk: ZooKeeper
   readonly saved: Trees
   readonly dataOf: (path: string) => Promise<Buffer | null>
-  /** Deletes and overwrites go this way. It fails once another restore has begun. */
+  /** Use this for deletes and overwrites, because it fails once another restore has begun. */
   readonly write: (...ops: TransactionOp[]) => Promise<readonly MultiResult[]>
   readonly signal: AbortSignal | undefined
 }
 
-/** No file may write to the znodes of clusters, or to the secrets of the hub. */
+/** Refuses reserved paths, so that a forged backup cannot overwrite the znodes of clusters or the secrets of the hub. */
 export function isTreeZnode(value: unknown): value is TreeZnode {
   const { path, acl, counter, mzxid } = isRecord(value) ? value : {}
   const isPath = typeof path === 'string' && pathProblem(path) === undefined && !isReserved(path)
