@@ -9,8 +9,10 @@ const PAGES = [
   'README.md',
   'deploy/README.md',
   ...['README', 'errors', 'glossary', 'limits'].map(name => `docs/${name}.md`),
-  ...['docs/guides', 'docs/recipes', 'docs/reference/rules'].flatMap(folder =>
-    readdirSync(join(root, folder)).map(name => `${folder}/${name}`),
+  ...['docs/guides', 'docs/guides/without-a-hub', 'docs/recipes', 'docs/reference/rules'].flatMap(folder =>
+    readdirSync(join(root, folder))
+      .filter(name => name.endsWith('.md'))
+      .map(name => `${folder}/${name}`),
   ),
 ]
 

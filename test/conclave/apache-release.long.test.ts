@@ -49,7 +49,7 @@ function makeArchive(top = RELEASE_ARCHIVE.replace('.tar.gz', '')): Promise<stri
 
 test('release - servers use it unless the user names another, and a second run finds damage', async () => {
   const home = path(`home/conclave/${RELEASE_FOLDER}`)
-  expect(await run(blockOf('ensemble', 'ensemble install\n'))).toBe(`${home}\n`)
+  expect(await run(blockOf('without-a-hub/ensemble', 'ensemble install\n'))).toBe(`${home}\n`)
   expect(installedZooKeeper(envOf()).classPath).toBe(`${home}/lib/*`)
   const own = { ...envOf(), CONCLAVE_ZOOKEEPER_HOME: currentZooKeeper }
   expect(installedZooKeeper(own).classPath).toBe(`${currentZooKeeper}/lib/*`)
@@ -70,7 +70,7 @@ test('release - a wrong jar, a failure of Maven and a missing Maven leave nothin
 })
 
 test('release - an archive needs its checksum and the pinned version, from a file or a URL', async () => {
-  const install = blockOf('ensemble', 'install --from').trim()
+  const install = blockOf('without-a-hub/ensemble', 'install --from').trim()
   await makeArchive('apache-zookeeper-3.8.0-bin')
   await expect(run(install)).rejects.toThrow('for another release')
   const [sha512] = (await makeArchive()).split(' ')

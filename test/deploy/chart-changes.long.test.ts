@@ -10,7 +10,7 @@ const UPGRADE = `helm upgrade shop ${CHART} --reuse-values --set`
 const RULES = '../reference/rules/deployments'
 const SLOWLY = { everyMs: 500, timeoutMs: 120_000 }
 
-const guide = (text: string): string => blockOf('kubernetes-nodes', text).trim()
+const guide = (text: string): string => blockOf('without-a-hub/kubernetes-nodes', text).trim()
 const INSTALL = guide('storageClass=nfs')
 /** Making the keys takes most of an installation's time. */
 const QUICK_INSTALL = `${INSTALL} --set secrets.create=false`

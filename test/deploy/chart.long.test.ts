@@ -15,7 +15,7 @@ const CHART = 'deploy/helm/conclave'
 const KINDS = 'statefulsets,deployments,cronjobs,jobs,secrets,configmaps,pdb,networkpolicies,pvc'
 const SLOWLY = { everyMs: 1_000, timeoutMs: 120_000 }
 
-const guide = (text: string): string => blockOf('kubernetes-nodes', text).trim()
+const guide = (text: string): string => blockOf('without-a-hub/kubernetes-nodes', text).trim()
 const INSTALL = guide('storageClass=nfs')
 const decode = (text: string): string => Buffer.from(text, 'base64').toString()
 const certificateOf = secret => new X509Certificate(decode(secret.data['tls.crt']))

@@ -177,7 +177,10 @@ test('image - gets the sources, but none of the secrets that the guides make', a
   ]
   const sources = ['app.js', 'src/env.js', 'src/client/index.js']
   project.write(Object.fromEntries([...secrets, ...sources].map(name => [name, ''])))
-  await project.run([...CONCLAVE, ...blockOf('without-a-hub', 'ensemble init').trim().split(' ').slice(1)])
+  await project.run([
+    ...CONCLAVE,
+    ...blockOf('without-a-hub/README', 'ensemble init').trim().split(' ').slice(1),
+  ])
   cpSync(join(project.folder, 'ensemble'), join(project.folder, 'ops/servers'), { recursive: true })
   const context = contextOf(project)
   const names = [...secrets, 'ensemble', 'ops/servers/client/client.json', ...sources]

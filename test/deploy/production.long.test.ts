@@ -12,7 +12,7 @@ import { Sandboxes } from './support/sandboxes.ts'
 const SERVERS = ['zk1', 'zk2', 'zk3']
 const SLOWLY = { everyMs: 1_000, timeoutMs: 180_000 }
 
-const guide = (text: string): string => blockOf('without-a-hub', text)
+const guide = (text: string): string => blockOf('without-a-hub/README', text)
 
 test(
   "production - the guide's commands lead to a cluster with a backup",

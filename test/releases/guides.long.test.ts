@@ -17,9 +17,13 @@ const PLACES = ['README.md', 'docs/guides', 'docs/recipes', 'docs/reference/rule
 const SAMPLE = 'docs/guides/history.md'
 
 /** Their programs need more than a server, such as a database or certificates. */
-const LEFT_OUT = ['fencing', 'kubernetes-nodes', 'nodes', 'registry', 'secure-ensemble', 'security'].map(
-  name => `docs/guides/${name}.md`,
-)
+const LEFT_OUT = [
+  'fencing',
+  'nodes',
+  'registry',
+  'security',
+  ...['kubernetes-nodes', 'secure-ensemble'].flatMap(name => [name, `without-a-hub/${name}`]),
+].map(name => `docs/guides/${name}.md`)
 
 const STORIES: Readonly<Record<string, (document: string) => Promise<void>>> = {
   'README.md': document => followReadme(undefined, document),

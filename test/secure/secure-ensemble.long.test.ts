@@ -13,7 +13,8 @@ const NODE = `'${process.execPath}'`
 
 const ON_DEBIAN = 'export CONCLAVE_ZOOKEEPER_HOME=/usr/share/java\n'
 
-const guide = (heading: string, language?: string): string => blockOf('secure-ensemble.md', heading, language)
+const guide = (heading: string, language?: string): string =>
+  blockOf('without-a-hub/secure-ensemble.md', heading, language)
 const support = (name: string): string => fileURLToPath(new URL(`support/${name}`, import.meta.url))
 
 let machines: Machines
@@ -151,7 +152,7 @@ describe(
       const restarts = await onDesk(guide('Renew the certificates'))
       expect(serialIn('ensemble/zk1/server.pem')).not.toBe(oldSerial)
       await copyClientFolder('ensemble', SERVERS)
-      expect(await onDesk(blockOf('ensemble.md', 'Upgrade ZooKeeper'))).toBe(restarts)
+      expect(await onDesk(blockOf('without-a-hub/ensemble.md', 'Upgrade ZooKeeper'))).toBe(restarts)
       expect((await onDesk(restarts)).match(/3.9.6 runs as (leader|follower)/g)).toHaveLength(SERVERS.length)
       for (const host of SERVERS) {
         expect(await serialShownOn(`${host}:2281`, client)).toBe(serialIn(`ensemble/${host}/server.pem`))

@@ -24,7 +24,7 @@ hub:
   tolerations: []
 
 # In the place of hub.image: your image from deploy/Dockerfile. The chart then runs it as nodes on an ensemble, without hubs.
-# Only then do `nodes`, `zookeeper`, `gateway` and `restore` apply. See docs/guides/kubernetes-nodes.md.
+# Only then do `nodes`, `zookeeper`, `gateway` and `restore` apply. See docs/guides/without-a-hub/kubernetes-nodes.md.
 image: ''
 imagePullSecrets: []
 # Conclave's command, from the working folder of the image.

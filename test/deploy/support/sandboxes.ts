@@ -55,7 +55,7 @@ export class Sandboxes implements AsyncDisposable {
     symlinkSync('../conclave/bin/conclave.js', join(app, 'node_modules/.bin/conclave'))
     symlinkSync('/conclave/packages/conclave', join(app, 'node_modules/conclave'))
     copyFileSync(new URL('tasks.js', import.meta.url), join(app, 'tasks.js'))
-    writeFileSync(join(app, 'worker.js'), blockOf('kubernetes-nodes', '// worker.js'))
+    writeFileSync(join(app, 'worker.js'), blockOf('without-a-hub/kubernetes-nodes', '// worker.js'))
     writeFileSync(join(app, 'package.json'), '{ "type": "module" }')
   }
 

@@ -12,7 +12,7 @@
   {{- $client := get (include "conclave.installed" (list $ "client") | fromJson) "client.json" | b64dec }}
   {{- $before := regexFindAll (printf "%s-[0-9]+[.]" $name) $client -1 | len }}
   {{- if and .Values.secrets.create $before (ne $before (int $own.replicas)) (ne $before (int $own.formerReplicas)) }}
-    {{- fail (printf "zookeeper.replicas was %d in the last installation, whose volumes may remain. Keep that number, or follow 'Change the number of servers' in docs/guides/kubernetes-nodes.md" $before) }}
+    {{- fail (printf "zookeeper.replicas was %d in the last installation, whose volumes may remain. Keep that number, or follow 'Change the number of servers' in docs/guides/without-a-hub/kubernetes-nodes.md" $before) }}
   {{- end }}
 {{- end }}
 apiVersion: v1
