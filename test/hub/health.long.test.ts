@@ -1,3 +1,6 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { eventually } from '@conclave/testing'
 import { expect, onTestFailed, test } from 'vitest'
 import { addressOf } from '../../bench/support/hosts.ts'
@@ -6,7 +9,13 @@ import { fillDiskOf } from '../support/full-disk.ts'
 import { HubHosts, PATIENCE, WEB } from './support/hub-hosts.ts'
 
 const WRONG_CLOCK = new URL('./support/wrong-clock.mjs', import.meta.url).href
+const NFT = fileURLToPath(new URL('../../.cache/programs/nftables/run/nft', import.meta.url))
 const AT_RISK = 'may not survive the loss of one more machine'
+const SAFE = 'would survive the loss of one more machine'
+/** Sends bytes to a port of the own host, and prints the answer. */
+const SEND = `const socket = net.connect(process.argv[1], '127.0.0.1').on('error', () => {})
+socket.write(process.argv[2], 'hex')
+socket.pipe(process.stdout)`
 
 test(
   'three hubs - each fault shows with its cause, and applications go to a hub that serves',
@@ -82,5 +91,52 @@ test(
 
     for (const hub of [cut, third]) rule('del', hub, leading)
     await untilMetric(leading, 'conclave_hubs_survive_loss 1')
+  },
+)
+
+test(
+  'three hubs - a firewall that rejects port 7011 between the followers is a risk',
+  { tags: ['root', 'apache-zookeeper', 'nftables', 'thorough'], timeout: 600_000 },
+  async () => {
+    await using site = new HubHosts()
+    onTestFailed(() => void process.stderr.write(site.logs))
+    const run = async (host: number, ...command: string[]): Promise<string> => {
+      const started = site.hosts.start(host, command)
+      expect(await started.ended, started.stderr).toMatchObject({ code: 0 })
+      return started.stdout
+    }
+    const send = (host: number, port: number, bytes: Buffer): Promise<string> =>
+      run(host, process.execPath, '-e', SEND, String(port), bytes.toString('hex'))
+    for (const hub of HUBS) site.start(hub)
+    await site.untilKnown(0, SAFE)
+    const modes = await Promise.all(HUBS.map(hub => send(hub, 7014, Buffer.from('srvr'))))
+    const leading = modes.findIndex(mode => mode.includes('Mode: leader'))
+    const [a, b] = HUBS.filter(hub => hub !== leading) as [number, number]
+
+    // The first packet of an observer. Without a certificate, it gets at most an alert of TLS.
+    const hello = '00000010 0000000000000000 00000014 0000000000000009 00010000 0000000000000000 ffffffff'
+    expect(await send(a, 7011, Buffer.from(hello.replaceAll(' ', ''), 'hex'))).toMatch(/^$|^\x15/)
+
+    for (const [from, to, kind] of [
+      [a, b, 'tcp reset'],
+      [b, a, 'icmp port-unreachable'],
+    ] as const) {
+      const rule = `ip saddr ${addressOf(from)} tcp dport 7011 reject with ${kind};`
+      await run(to, NFT, `table ip guard { chain in { type filter hook input priority 0; ${rule} }; }`)
+    }
+    await site.untilSaid(a, `the server of the hub ${addressOf(b)}:7000 cannot be reached on port 7011`)
+    await site.untilSaid(b, `the server of the hub ${addressOf(a)}:7000 cannot be reached on port 7011`)
+    await site.untilKnown(leading, AT_RISK)
+    for (const hub of [a, b]) await run(hub, NFT, 'flush ruleset')
+    await site.untilKnown(leading, SAFE)
+
+    // The follower that wins the election has freed the port in time.
+    await site.hubs[leading]!.terminate()
+    await site.ask('connect', site.env['CONCLAVE_CONNECT']!)
+    expect(await site.ask('double', 1)).toBe(2)
+    for (const hub of [a, b])
+      expect(readFileSync(join(site.pathOf(hub), 'hub-server', 'conclave-server.log'), 'utf8')).not.toContain(
+        'BindException',
+      )
   },
 )

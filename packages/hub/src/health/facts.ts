@@ -28,7 +28,7 @@ export interface PeerFacts {
   readonly isMismatch?: boolean | undefined
   /** The ports of its server that this hub cannot reach. */
   readonly closedPorts?: readonly number[] | undefined
-  /** The port for followers, which only the servers' leader opens. Absent unless the servers of both hubs run. */
+  /** The port for followers, which a server opens while it leads or follows. Absent unless the servers of both hubs run. */
   readonly quorumPort?: { readonly port: number; readonly isOpen: boolean } | undefined
   /** Hubs of 0.5.0 send neither this field nor those below. */
   readonly report?: HealthReport | undefined

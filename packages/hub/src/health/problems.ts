@@ -103,7 +103,7 @@ function memory({ isMemoryFull }: Facts): Problem | undefined {
   }
 }
 
-/** A firewall that rejects looks like a follower, which does not listen. So only an election without a result shows that firewall. */
+/** A server without a quorum does not listen on this port. So a refusal points to a firewall only if the elections have no result. */
 function quorumPort({ hasQuorum, phase, peers: others }: Facts): Problem | undefined {
   const running = others.filter(peer => peer.failure === undefined && peer.quorumPort !== undefined)
   if (hasQuorum || running.length === 0 || running.some(peer => peer.quorumPort!.isOpen)) return undefined

@@ -142,6 +142,11 @@ reconfigEnabled=false
 quorumListenOnAllIPs=${!isLoopback(self.host.replace(/[[\]]/g, ''))}
 sslQuorumReloadCertFiles=true
 
+# With this, a follower listens on the leader's port too, so the other hubs can tell whether a firewall rejects that port.
+# The server closes the port before each election. There are no observers, so it keeps no writes for them.
+observerMasterPort=${self.quorumPort}
+observerMaster.sizeLimit=0
+
 # Each session connects again after an election, and TLS would cost Java about 40 ms for each. So this port on loopback takes a password.
 clientPortAddress=${clientHost}
 clientPort=${self.clientPort}

@@ -66,18 +66,18 @@ export class PeerWatch implements HubPeers {
     const dueAtMs = (this.#openAtMs.get(peer) ?? -Infinity) + KNOCK_EVERY_MS.open
     if (!lacksQuorum && nodeClock.nowMs() < dueAtMs) return ROUND_MS
     const [quorum, election] = [portOf(peer, 'quorum'), portOf(peer, 'election')]
-    const answers = await Promise.all([quorum, election].map(port => knock({ host: peer.host, port })))
-    // Only the leader listens on the port of the quorum, and a hub that does not serve may have no server.
+    const ports = [quorum, election]
+    const answers = await Promise.all(ports.map(port => knock({ host: peer.host, port })))
+    // The server of a serving hub listens on both ports, also as a follower (`hubZooCfg`). Any other hub may refuse without a firewall.
     const isServing = facts.report?.state === 'serving'
-    const closed = [
-      ...(answers[0] === 'silent' ? [quorum] : []),
-      ...(answers[1] === 'silent' || (answers[1] === 'refused' && isServing) ? [election] : []),
-    ]
+    const closed = ports.filter((_, i) => answers[i] === 'silent' || (answers[i] === 'refused' && isServing))
     const doBothRun = this.#hasServer() && answers[1] === 'open'
     // Linux limits the rate of ICMP errors, so a port that a firewall rejects is silent at times.
     const quorumPort = doBothRun ? { port: quorum, isOpen: answers[0] === 'open' } : undefined
     this.#ports.set(peer, { closedPorts: closed, quorumPort })
-    if (closed.length === 0 && answers[1] === 'open') this.#openAtMs.set(peer, nodeClock.nowMs())
+    // A hub of 0.5.0 sends no report, and refuses on the port of the quorum for as long as it follows.
+    const isOpen = answers[0] === 'open' || (answers[0] === 'refused' && facts.report === undefined)
+    if (isOpen && answers[1] === 'open') this.#openAtMs.set(peer, nodeClock.nowMs())
     else this.#openAtMs.delete(peer)
     return KNOCK_EVERY_MS.closed
   }
