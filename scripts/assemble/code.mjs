@@ -15,7 +15,7 @@ const STARTED = [
   'conclave/dist/library/lessons/lesson-tasks.js',
   'conclave/dist/library/modules/typescript-format.js',
   'conclave/dist/library/modules/typescript-loader.js',
-  'conclave/dist/library/s3/open-s3.js',
+  'conclave/dist/s3/open-s3.js',
   'conclave/dist/program/bin.js',
   'conclave/dist/program/crowd.js',
   'conclave/dist/program/guard.js',

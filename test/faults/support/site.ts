@@ -48,7 +48,9 @@ const CLONE = resolve(process.env['CONCLAVE_CLONE'] ?? fileURLToPath(new URL('..
 const LIBRARY = pathToFileURL(join(CLONE, 'packages/conclave/dist/bundle.js')).href
 const COMMAND = join(CLONE, 'packages/conclave/bin/conclave.js')
 export const HAS_HANDLERS = existsSync(join(CLONE, 'packages/cluster/src/node/handlers'))
-export const HAS_STORES = existsSync(join(CLONE, 'packages/conclave/src/library/s3'))
+export const HAS_STORES = ['s3', 'library/s3'].some(folder =>
+  existsSync(join(CLONE, 'packages/conclave/src', folder)),
+)
 
 const EFFECTS: Partial<Record<NodeJS.Signals, 'dead' | 'frozen' | 'thawed'>> = {
   SIGKILL: 'dead',

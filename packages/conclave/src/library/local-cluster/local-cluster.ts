@@ -7,7 +7,7 @@ import { checkOptions, UsageError, WorkingFolder, type Logger, type OptionNames 
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
 import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
-import { builtModule } from '../built-module.ts'
+import { builtModule } from '../../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { openS3 } from '../../../src/library/s3/open-s3.ts'
+import { openS3 } from '../../../src/s3/open-s3.ts'
 import { PeerFolder } from '../../../src/servers/peers/peer-folder.ts'
 import { StoreMark } from '../../../src/servers/peers/store-mark.ts'
 

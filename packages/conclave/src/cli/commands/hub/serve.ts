@@ -8,7 +8,7 @@ import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub
 import { readClientConfig, type ClientConfig } from '../../../library/client-config.ts'
 import { cron } from '../../../library/cron.ts'
 import { logsJson } from '../../../library/json-log.ts'
-import { openS3 } from '../../../library/s3/open-s3.ts'
+import { openS3 } from '../../../s3/open-s3.ts'
 import { variable } from '../../../library/settings.ts'
 import { defaultStoreOf } from '../../../servers/default-store.ts'
 import {

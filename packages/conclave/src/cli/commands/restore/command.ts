@@ -54,7 +54,7 @@ async function restore(place: string, options: RestoreValues, command: Command):
   const signal = interruptSignal()
   const { checkBackup, previewRestore } = await import('@conclave/cluster')
   const { fetchBackup } = await import('@conclave/hub')
-  const { openS3 } = await import('../../../library/s3/open-s3.ts')
+  const { openS3 } = await import('../../../s3/open-s3.ts')
   await using fetched = await fetchBackup(
     place,
     { openS3, staging: join(tmpdir(), `conclave-restore-${randomUUID()}`) },

@@ -1,7 +1,7 @@
 import { UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { configOf } from '../../../src/library/s3/s3-client.ts'
-import { parseS3Location } from '../../../src/library/s3/s3-location.ts'
+import { configOf } from '../../src/s3/s3-client.ts'
+import { parseS3Location } from '../../src/s3/s3-location.ts'
 
 test.for([
   ['s3://shop', { bucket: 'shop', prefix: '', endpoint: undefined, region: undefined, allowHttp: false }],

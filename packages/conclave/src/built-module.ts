@@ -5,5 +5,5 @@ import { shippedFile } from '@conclave/core'
  * sources, so this is the built module even if the caller runs from its sources.
  */
 export function builtModule(name: string): URL {
-  return shippedFile(`the module ${name}`, () => new URL(`../../dist/${name}.js`, import.meta.url))
+  return shippedFile(`the module ${name}`, () => new URL(`../dist/${name}.js`, import.meta.url))
 }

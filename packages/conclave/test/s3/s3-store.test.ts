@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { eventually, temporaryFolder } from '@conclave/testing'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { ISOLATED_SDK } from '../../../../../bench/support/s3-server.ts'
-import { S3Store } from '../../../src/library/s3/s3-store.ts'
+import { ISOLATED_SDK } from '../../../../bench/support/s3-server.ts'
+import { S3Store } from '../../src/s3/s3-store.ts'
 
 type Answer = (response: ServerResponse) => void
 
