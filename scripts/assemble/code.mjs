@@ -12,7 +12,7 @@ const STARTED = [
   'cluster/dist/bundle-task-thread.js',
   'cluster/dist/bundle-watchdog-thread.cjs',
   'conclave/dist/library/cron.js',
-  'conclave/dist/library/lessons/lesson-tasks.js',
+  'conclave/dist/lessons/lesson-tasks.js',
   'conclave/dist/library/modules/typescript-format.js',
   'conclave/dist/library/modules/typescript-loader.js',
   'conclave/dist/s3/open-s3.js',

@@ -152,7 +152,7 @@ export { readClientConfig } from './library/client-config.ts'
 export { connectCluster, joinCluster, startAgent, ZooKeeper } from './library/connect.ts'
 export { cron } from './library/cron.ts'
 export { startGateway } from './library/gateway.ts'
-export { lessons } from './library/lessons/lessons.ts'
+export { lessons } from './lessons/lessons.ts'
 export {
   type LocalCluster,
   type LocalClusterOptions,

@@ -89,6 +89,6 @@ export {
   type ZnodeHistory,
 } from '@conclave/gateway'
 export { startGateway } from '../library/gateway.ts'
-export { lessons } from '../library/lessons/lessons.ts'
+export { lessons } from '../lessons/lessons.ts'
 export { nodeControls } from '../library/node-controls.ts'
 export * from '../deprecated/gateway.ts'

@@ -140,7 +140,7 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   const { startGateway } = await import('../../../library/gateway.ts')
   const { historyOf } = await import('../../connecting/folder-history.ts')
   const { nodeControls } = await import('../../../library/node-controls.ts')
-  const { lessons } = await import('../../../library/lessons/lessons.ts')
+  const { lessons } = await import('../../../lessons/lessons.ts')
   const controls = nodeControls(local.agent)
   const canIsolate = !hasProgram && !isHubUrl(local.connect)
   await using experiments = lessons()

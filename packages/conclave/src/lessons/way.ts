@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { JobFailedError, type AgentNode, type Distribution } from '@conclave/cluster'
 import { deferred, orAborted } from '@conclave/core'
 import type { WayView } from '@conclave/gateway'
-import { builtModule } from '../../built-module.ts'
-import { connectCluster } from '../connect.ts'
-import { startLocalCluster, type LocalCluster } from '../local-cluster/local-cluster.ts'
+import { builtModule } from '../built-module.ts'
+import { connectCluster } from '../library/connect.ts'
+import { startLocalCluster, type LocalCluster } from '../library/local-cluster/local-cluster.ts'
 import type * as Tasks from './lesson-tasks.ts'
 
 /** A leader and two workers. */
@@ -62,7 +62,7 @@ export class Way {
       cluster,
       nodes: NODES,
       slots: 1,
-      tasks: builtModule('library/lessons/lesson-tasks'),
+      tasks: builtModule('lessons/lesson-tasks'),
       signal,
     })
     this.#local = local

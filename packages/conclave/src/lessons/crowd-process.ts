@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { ConclaveError, deferred } from '@conclave/core'
 import type { ElectionView } from '@conclave/gateway'
-import { builtModule } from '../../built-module.ts'
+import { builtModule } from '../built-module.ts'
 import type { CrowdSettings } from './crowd.ts'
 
 /** Runs the program `crowd.ts`. */

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { ConclaveError, deferred } from '@conclave/core'
 import type { DiscoveryView } from '@conclave/gateway'
-import { builtModule } from '../../../built-module.ts'
+import { builtModule } from '../../built-module.ts'
 import type { InstanceSettings } from './lesson-instance.ts'
 
 /** Runs the program `lesson-instance.ts`. */

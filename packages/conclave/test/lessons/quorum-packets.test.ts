@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PacketType, QuorumPackets } from '../../../src/library/lessons/ensemble/quorum-packets.ts'
+import { PacketType, QuorumPackets } from '../../src/lessons/ensemble/quorum-packets.ts'
 
 function int(value: number): Buffer {
   const bytes = Buffer.alloc(4)
