@@ -64,7 +64,7 @@ const PROGRAMS = new Map([
       {
         entryPoints: [
           'bin.js',
-          'library/local-cluster/node-main.js',
+          'api/local-cluster/node-main.js',
           'cli/guard/guard.js',
           'lessons/crowd.js',
           'lessons/discovery/lesson-instance.js',

@@ -8,10 +8,13 @@ const SOURCE = 'packages/conclave/src/'
 /** The folders of the package `conclave`, and the other folders that each may import. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   servers: [],
-  library: ['servers'],
-  deprecated: ['library'],
-  entries: ['deprecated', 'library', 'servers'],
-  cli: ['library', 'servers'],
+  'built-module.ts': [],
+  s3: ['built-module.ts'],
+  api: ['built-module.ts', 's3', 'servers'],
+  lessons: ['built-module.ts', 'api', 'servers'],
+  deprecated: ['api'],
+  entries: ['deprecated', 'api', 'lessons', 'servers'],
+  cli: ['built-module.ts', 's3', 'api', 'lessons', 'servers'],
 }
 
 const files = packages

@@ -73,7 +73,7 @@ test.each(packages)('packages - $folder can be imported without its optional pee
     for (const source of pkg.sources)
       if (importsOf(source).some(specifier => posix.join(source.path, '..', specifier) === path))
         needing.add(source.path)
-  expect([...needing].filter(path => !path.includes('/src/library/'))).toEqual(
+  expect([...needing].filter(path => !path.includes('/src/api/'))).toEqual(
     pkg.optionalPeers.map(() => expect.stringMatching(/\/opentelemetry\.ts$/) as string),
   )
 })

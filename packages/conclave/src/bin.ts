@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { main } from './cli/main.ts'
 import { report } from './cli/terminal/report.ts'
-import { prepareWindows } from './library/windows/windows-groups.ts'
+import { prepareWindows } from './api/windows/windows-groups.ts'
 
 // `LineWriter` reports these errors. Every command writes its data with it.
 process.stdout.on('error', () => {})

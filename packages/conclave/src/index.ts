@@ -148,17 +148,17 @@ export {
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
-export { readClientConfig } from './library/client-config.ts'
-export { connectCluster, joinCluster, startAgent, ZooKeeper } from './library/connect.ts'
-export { cron } from './library/cron.ts'
-export { startGateway } from './library/gateway.ts'
+export { readClientConfig } from './api/client-config.ts'
+export { connectCluster, joinCluster, startAgent, ZooKeeper } from './api/connect.ts'
+export { cron } from './api/cron.ts'
+export { startGateway } from './api/gateway.ts'
 export { lessons } from './lessons/lessons.ts'
 export {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from './library/local-cluster/local-cluster.ts'
-export { nodeControls } from './library/node-controls.ts'
+} from './api/local-cluster/local-cluster.ts'
+export { nodeControls } from './api/node-controls.ts'
 export { defaultDataFolder } from './servers/default-data-folder.ts'
 export { EmbeddedEngine } from './servers/embedded-engine.ts'
 export { EmbeddedServerError } from './servers/embedded-server-error.ts'

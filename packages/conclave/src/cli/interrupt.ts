@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { nodeClock, onStopSignal } from '@conclave/core'
-import { logsJson } from '../library/json-log.ts'
+import { logsJson } from '../api/json-log.ts'
 
 /** Most commands end within this time after Ctrl-C, in milliseconds. */
 const PATIENCE_MS = 300

@@ -3,7 +3,7 @@
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as core from '@conclave/core'
 import * as protocol from '@conclave/protocol'
-import { ZooKeeper } from '../library/connect.ts'
+import { ZooKeeper } from '../api/connect.ts'
 
 export * from './client.ts'
 export * from './cluster.ts'

@@ -96,6 +96,6 @@ export {
   type WriteOptions,
   ZooKeeperError,
 } from '@conclave/client'
-export { type ClientConfig, readClientConfig } from '../library/client-config.ts'
-export { ZooKeeper } from '../library/connect.ts'
+export { type ClientConfig, readClientConfig } from '../api/client-config.ts'
+export { ZooKeeper } from '../api/connect.ts'
 export * from '../deprecated/client.ts'

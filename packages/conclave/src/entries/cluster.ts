@@ -212,11 +212,11 @@ export {
   type WorkerInfo,
   type WorkOptions,
 } from '@conclave/cluster'
-export { connectCluster, joinCluster, startAgent } from '../library/connect.ts'
-export { cron, type CronOptions } from '../library/cron.ts'
+export { connectCluster, joinCluster, startAgent } from '../api/connect.ts'
+export { cron, type CronOptions } from '../api/cron.ts'
 export {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from '../library/local-cluster/local-cluster.ts'
+} from '../api/local-cluster/local-cluster.ts'
 export * from '../deprecated/cluster.ts'

@@ -88,7 +88,7 @@ export {
   type Znode,
   type ZnodeHistory,
 } from '@conclave/gateway'
-export { startGateway } from '../library/gateway.ts'
+export { startGateway } from '../api/gateway.ts'
 export { lessons } from '../lessons/lessons.ts'
-export { nodeControls } from '../library/node-controls.ts'
+export { nodeControls } from '../api/node-controls.ts'
 export * from '../deprecated/gateway.ts'

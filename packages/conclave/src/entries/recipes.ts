@@ -80,5 +80,5 @@ export {
   type WaitOptions,
   type WriteLease,
 } from '@conclave/recipes'
-export { cron, type CronOptions } from '../library/cron.ts'
+export { cron, type CronOptions } from '../api/cron.ts'
 export * from '../deprecated/recipes.ts'

@@ -57,9 +57,5 @@ export {
   VirtualClock,
   type ZooKeeperInstallation,
 } from '@conclave/testing'
-export {
-  testCluster,
-  type TestCluster,
-  type TestClusterOptions,
-} from '../library/test-cluster/test-cluster.ts'
+export { testCluster, type TestCluster, type TestClusterOptions } from '../api/test-cluster/test-cluster.ts'
 export * from '../deprecated/testing.ts'

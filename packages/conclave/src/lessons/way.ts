@@ -3,8 +3,8 @@ import { JobFailedError, type AgentNode, type Distribution } from '@conclave/clu
 import { deferred, orAborted } from '@conclave/core'
 import type { WayView } from '@conclave/gateway'
 import { builtModule } from '../built-module.ts'
-import { connectCluster } from '../library/connect.ts'
-import { startLocalCluster, type LocalCluster } from '../library/local-cluster/local-cluster.ts'
+import { connectCluster } from '../api/connect.ts'
+import { startLocalCluster, type LocalCluster } from '../api/local-cluster/local-cluster.ts'
 import type * as Tasks from './lesson-tasks.ts'
 
 /** A leader and two workers. */

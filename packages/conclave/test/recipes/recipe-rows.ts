@@ -21,7 +21,7 @@ import {
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
-import { cron } from '../../src/library/cron.ts'
+import { cron } from '../../src/api/cron.ts'
 import { lifecycleRows, rowsOf, started, type Row } from './row.ts'
 
 const client = rowsOf(zk => zk)

@@ -1,6 +1,6 @@
 import type { Cluster } from '@conclave/cluster'
 import { messageOf } from '@conclave/core'
-import { splitReference } from '../../library/modules/load-export.ts'
+import { splitReference } from '../../api/modules/load-export.ts'
 import { loadTaskModule } from '../input/load-module.ts'
 import { moduleFileOf, taskNameOf } from '../input/task-modules.ts'
 import { listNodes } from '../terminal/describe-code.ts'

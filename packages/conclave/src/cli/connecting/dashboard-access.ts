@@ -1,5 +1,5 @@
 import type { Gateway, Tokens } from '@conclave/gateway'
-import { logsJson } from '../../library/json-log.ts'
+import { logsJson } from '../../api/json-log.ts'
 import { say, sayAt, warn } from '../terminal/output.ts'
 
 /** The write token can come from here, so that it is the same after a restart. */

@@ -1,6 +1,6 @@
 import { codeOf, formatEndpoint } from '@conclave/core'
-import type { ClientConfig } from '../../library/client-config.ts'
-import { resolveTarget } from '../../library/connect.ts'
+import type { ClientConfig } from '../../api/client-config.ts'
+import { resolveTarget } from '../../api/connect.ts'
 import { serversOf } from './servers-of.ts'
 import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
 import { explainWait } from './explain-wait.ts'

@@ -1,7 +1,7 @@
 import { nodeClock } from '@conclave/core'
 import type { ConnectTarget } from '@conclave/client'
 import type { Moment, PastTree, TreeHistory } from '@conclave/gateway'
-import { resolveTarget } from '../../library/connect.ts'
+import { resolveTarget } from '../../api/connect.ts'
 import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
 
 const MINUTE_MS = 60_000

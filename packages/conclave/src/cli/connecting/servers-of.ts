@@ -6,7 +6,7 @@ import {
   type ConnectTarget,
 } from '@conclave/client'
 import { nodePlatform, type Endpoint } from '@conclave/core'
-import type { ClientConfig } from '../../library/client-config.ts'
+import type { ClientConfig } from '../../api/client-config.ts'
 import type { Asked } from '../../servers/embedded/ask.ts'
 
 const SRV_SCHEME = 'dns-srv://'

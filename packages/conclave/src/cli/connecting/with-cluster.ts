@@ -22,7 +22,7 @@ export async function withCluster(
   work: (cluster: Cluster, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const signal = interruptSignal()
-  const { resolveTarget } = await import('../../library/connect.ts')
+  const { resolveTarget } = await import('../../api/connect.ts')
   const { checkClusterExists, checkServerRuns, hasEmbeddedData } = await import('./existing-cluster.ts')
   const { checkClusterAccess } = await import('@conclave/cluster')
   const target = resolveTarget(connectionOf(values).connect)
@@ -39,7 +39,7 @@ export async function connectForCommand(
   command: Command,
   signal: AbortSignal,
 ): Promise<Cluster> {
-  const { connectCluster } = await import('../../library/connect.ts')
+  const { connectCluster } = await import('../../api/connect.ts')
   const { explainConnecting } = await import('./explain-connecting.ts')
   const connection = connectionOf(values)
   const connecting = connectCluster({

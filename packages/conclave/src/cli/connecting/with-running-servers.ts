@@ -13,7 +13,7 @@ export async function withRunningServers(
   command: Command,
   use: (zk: ZooKeeper) => Promise<void>,
 ): Promise<void> {
-  const { resolveTarget, ZooKeeper } = await import('../../library/connect.ts')
+  const { resolveTarget, ZooKeeper } = await import('../../api/connect.ts')
   const { checkServerRuns } = await import('./existing-cluster.ts')
   const { explainConnecting } = await import('./explain-connecting.ts')
   const connection = connectionOf(values)

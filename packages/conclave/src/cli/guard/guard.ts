@@ -3,7 +3,7 @@
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { MachineRunner, nodeClock, processGroups } from '@conclave/core'
-import { prepareWindows } from '../../library/windows/windows-groups.ts'
+import { prepareWindows } from '../../api/windows/windows-groups.ts'
 import { GuardMachine, type GuardEffect, type GuardEvent } from './guard-machine.ts'
 import { systemMs, type GuardSettings, type GuardMessage, type LeaseMessage } from './messages.ts'
 import { startProblemOf, startProgram } from './start-program.ts'

@@ -30,7 +30,7 @@ export async function withSession(
   if (process.platform !== 'linux') delete process.env[AGENT_LINK_VARIABLE]
   const signals = new SignalRelay()
   const signal = signals.stopping
-  const { ZooKeeper } = await import('../../library/connect.ts')
+  const { ZooKeeper } = await import('../../api/connect.ts')
   const { explainConnecting } = await import('../connecting/explain-connecting.ts')
   const connection = connectionOf(values)
   const { connect, ...options } = connection

@@ -1,6 +1,6 @@
 import { AccessControl, UsageError, type Logger, type TlsFiles, type Tokens } from '@conclave/core'
 import type { Command } from 'commander'
-import { warningLogger } from '../../library/local-cluster/node-log.ts'
+import { warningLogger } from '../../api/local-cluster/node-log.ts'
 import { verboseLogger } from './options.ts'
 
 export interface AccessValues {

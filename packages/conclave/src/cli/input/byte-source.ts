@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
-import { unreadable } from '../../library/text-file.ts'
+import { unreadable } from '../../api/text-file.ts'
 
 /** The bytes that a command reads, and their name in messages. */
 export interface ByteSource {

@@ -1,13 +1,13 @@
 import { Option, type Command } from 'commander'
 import { definedOf, expandHome } from '@conclave/core'
-import { readClientConfig, type ClientConfig } from '../../library/client-config.ts'
+import { readClientConfig, type ClientConfig } from '../../api/client-config.ts'
 import {
   checkedConnect,
   CLIENT_CONFIG_VARIABLE,
   CONNECT_VARIABLE,
   SESSION_TIMEOUT_VARIABLE,
   variable,
-} from '../../library/settings.ts'
+} from '../../api/settings.ts'
 import { positiveDuration } from './quantities.ts'
 
 // The options of every command that connects to servers.

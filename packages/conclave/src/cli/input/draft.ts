@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { ConclaveError, forShell, messageOf } from '@conclave/core'
-import { readTextFile } from '../../library/text-file.ts'
+import { readTextFile } from '../../api/text-file.ts'
 
 /** File systems take 255 bytes. */
 const MAX_NAME_CHARS = 60

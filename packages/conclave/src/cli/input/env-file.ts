@@ -1,5 +1,5 @@
 import { Option } from 'commander'
-import { readTextFile } from '../../library/text-file.ts'
+import { readTextFile } from '../../api/text-file.ts'
 import { parseVariables } from './env-syntax.ts'
 
 /**

@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { LoadedCode } from '@conclave/cluster'
 import { messageOf, UsageError } from '@conclave/core'
-import { jsonLogger, logsJson } from '../../library/json-log.ts'
-import { threadImportsFor } from '../../library/modules/thread-imports.ts'
-import { oneLine } from '../../library/one-line.ts'
+import { jsonLogger, logsJson } from '../../api/json-log.ts'
+import { threadImportsFor } from '../../api/modules/thread-imports.ts'
+import { oneLine } from '../../api/one-line.ts'
 
 /** Loads a task module in a separate thread, as the nodes do. Throws `UsageError`, and the signal's reason after an abort. */
 export async function loadTaskModule(

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import type { NodeExports } from '../../library/local-cluster/node-exports.ts'
+import type { NodeExports } from '../../api/local-cluster/node-exports.ts'
 import { envFileOption } from './env-file.ts'
 import { addHealthOptions, type HealthValues } from './health-options.ts'
-import type { PortRange } from '../../library/port-range.ts'
+import type { PortRange } from '../../api/port-range.ts'
 import {
   advertisedHostOption,
   checkIntervalOption,

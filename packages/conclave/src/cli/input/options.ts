@@ -2,12 +2,12 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { agentVariable, consoleLogger, expandHome, UsageError, type Logger } from '@conclave/core'
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { jsonLogger, logsJson } from '../../library/json-log.ts'
-import { LOG_ENVIRONMENT_VARIABLE } from '../../library/local-cluster/node-log.ts'
-import type { PortRange } from '../../library/port-range.ts'
+import { jsonLogger, logsJson } from '../../api/json-log.ts'
+import { LOG_ENVIRONMENT_VARIABLE } from '../../api/local-cluster/node-log.ts'
+import type { PortRange } from '../../api/port-range.ts'
 import { checkName } from './znode-path.ts'
 import { duration, list, megabytes, positiveDuration, wholeNumber } from './quantities.ts'
-import { splitReference } from '../../library/modules/load-export.ts'
+import { splitReference } from '../../api/modules/load-export.ts'
 
 /** The options that several commands share. */
 

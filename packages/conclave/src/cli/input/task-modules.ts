@@ -3,7 +3,7 @@ import { basename } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { UsageError } from '@conclave/core'
 import { loadTaskModule } from './load-module.ts'
-import { splitReference } from '../../library/modules/load-export.ts'
+import { splitReference } from '../../api/modules/load-export.ts'
 
 const MODULE_ENDING = /\.[cm]?[jt]sx?$/
 

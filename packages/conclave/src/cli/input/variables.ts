@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { variable } from '../../library/settings.ts'
+import { variable } from '../../api/settings.ts'
 
 /** Removes the quotes around the variables of all options, also for the programs that a command starts. */
 export function unquoteVariables(commands: readonly Command[]): void {

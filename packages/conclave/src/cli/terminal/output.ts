@@ -8,7 +8,7 @@ import {
   type LogFields,
   type LogLevel,
 } from '@conclave/core'
-import { logsJson } from '../../library/json-log.ts'
+import { logsJson } from '../../api/json-log.ts'
 
 /** Prints a message as one line on standard error. Standard output is for data. */
 export function say(line: string): void {

@@ -1,5 +1,5 @@
 import { forTerminal } from '@conclave/core'
-import { logsJson } from '../../library/json-log.ts'
+import { logsJson } from '../../api/json-log.ts'
 import { say } from './output.ts'
 
 /** Shows the progress of a job. */

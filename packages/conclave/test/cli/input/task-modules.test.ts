@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { UsageError } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { parseTaskModule, parseTaskReference, taskNameOf } from '../../../src/cli/input/task-modules.ts'
-import { threadImportsFor } from '../../../src/library/modules/thread-imports.ts'
+import { threadImportsFor } from '../../../src/api/modules/thread-imports.ts'
 
 const here = fileURLToPath(import.meta.url)
 

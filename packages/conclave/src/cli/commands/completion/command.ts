@@ -73,7 +73,7 @@ async function namesOnServers(
   environment: ConnectionValues,
 ): Promise<readonly string[]> {
   if (kind === 'files') return []
-  const { connectCluster, resolveTarget, ZooKeeper } = await import('../../../library/connect.ts')
+  const { connectCluster, resolveTarget, ZooKeeper } = await import('../../../api/connect.ts')
   const { checkServerRuns } = await import('../../connecting/existing-cluster.ts')
   const { clusterNames } = await import('@conclave/cluster')
   try {

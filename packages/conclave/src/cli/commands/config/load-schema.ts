@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@conclave/recipes'
-import { loadExport } from '../../../library/modules/load-export.ts'
+import { loadExport } from '../../../api/modules/load-export.ts'
 
 /** Loads the schema `./settings.js#limits`. Throws `UsageError` if there is none. */
 export function loadSchema(reference: string): Promise<StandardSchemaV1> {

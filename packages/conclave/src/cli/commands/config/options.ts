@@ -55,7 +55,7 @@ export async function withConfigServers(
   command: Command,
   use: (zk: ZooKeeper) => Promise<void>,
 ): Promise<void> {
-  const { ZooKeeper } = await import('../../../library/connect.ts')
+  const { ZooKeeper } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const { signal = interruptSignal(), waitForServer } = values
   const connection = connectionOf(values)

@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { codeOf, UsageError } from '@conclave/core'
-import type { ClientConfig } from '../../../library/client-config.ts'
-import { readPemFile } from '../../../library/text-file.ts'
+import type { ClientConfig } from '../../../api/client-config.ts'
+import { readPemFile } from '../../../api/text-file.ts'
 
 /** The certificates whose expiry the gateway reports: that of its client, and the files of `--certificates`. */
 export function watchedCertificates(

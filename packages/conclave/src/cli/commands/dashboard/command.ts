@@ -66,9 +66,9 @@ async function dashboard(options: DashboardOptions, command: Command): Promise<v
   const { host, port, readOnly } = options
   const { read, write: given } = tokensOfEnvironment()
   const access = accessOf(options, { read, write: given })
-  const { connectCluster } = await import('../../../library/connect.ts')
+  const { connectCluster } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
-  const { startGateway } = await import('../../../library/gateway.ts')
+  const { startGateway } = await import('../../../api/gateway.ts')
   const { historyOf } = await import('../../connecting/folder-history.ts')
   const logger = verboseLogger(command)
   const connection = connectionOf(options)

@@ -8,7 +8,7 @@ import {
   type WorkerInfo,
 } from '@conclave/cluster'
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
-import { connectCluster, storeOptionsOf } from '../../../library/connect.ts'
+import { connectCluster, storeOptionsOf } from '../../../api/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import { declareDeadLine, describeAbsence } from '../../terminal/output.ts'
 import type { Examination } from './examination.ts'

@@ -1,6 +1,6 @@
 import { nodeClock, UsageError } from '@conclave/core'
 import { Option, type Command } from 'commander'
-import { readPemFile } from '../../../library/text-file.ts'
+import { readPemFile } from '../../../api/text-file.ts'
 import type { Issuing } from '../../../servers/ensemble/tls/credentials.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { Command } from 'commander'
-import { readPemFile } from '../../../library/text-file.ts'
+import { readPemFile } from '../../../api/text-file.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { addCertificateOptions, issuingOf, type CertificateValues } from './certificate-options.ts'

@@ -1,5 +1,5 @@
 import { similarName } from '@conclave/core'
-import type { ClientConfig } from '../../../library/client-config.ts'
+import type { ClientConfig } from '../../../api/client-config.ts'
 import { SECRET_VARIABLE } from '../../../servers/peers/peer-list.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 

@@ -3,10 +3,10 @@ import { orAborted } from '@conclave/core'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
-import { loadNodeExports } from '../../../library/local-cluster/node-exports.ts'
-import { taskOutput } from '../../../library/json-log.ts'
-import { warningLogger } from '../../../library/local-cluster/node-log.ts'
-import { healthOf } from '../../../library/parse-check.ts'
+import { loadNodeExports } from '../../../api/local-cluster/node-exports.ts'
+import { taskOutput } from '../../../api/json-log.ts'
+import { warningLogger } from '../../../api/local-cluster/node-log.ts'
+import { healthOf } from '../../../api/parse-check.ts'
 import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
 import { verboseLogger } from '../../input/options.ts'
 import { hex, say } from '../../terminal/output.ts'
@@ -14,7 +14,7 @@ import { checkTaskModules, parseTaskModules } from '../../input/task-modules.ts'
 import { checkName } from '../../input/znode-path.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 import { withholdOperatorVariables } from '../../input/operator-variables.ts'
-import { onFreePort } from '../../../library/port-range.ts'
+import { onFreePort } from '../../../api/port-range.ts'
 
 interface JoinOptions extends ConnectionValues, NodeValues {
   readonly id?: string
@@ -60,7 +60,7 @@ async function join(options: JoinOptions, command: Command): Promise<void> {
   const connection = connectionOf(options)
   const tasks = parseTaskModules(options.tasks)
   await checkTaskModules(tasks, signal)
-  const { joinCluster } = await import('../../../library/connect.ts')
+  const { joinCluster } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const settings = {
     ...connection,

@@ -46,7 +46,7 @@ Examples:
 
 async function showLocks(path: string, options: LocksValues, command: Command): Promise<void> {
   const { lockGraph, ttlLocksBlockedSince } = await import('@conclave/recipes')
-  const { resolveTarget } = await import('../../../library/connect.ts')
+  const { resolveTarget } = await import('../../../api/connect.ts')
   const { hasEmbeddedData } = await import('../../connecting/existing-cluster.ts')
   // Locks with a time to live also outlive an embedded server.
   const withServers = hasEmbeddedData(resolveTarget(connectionOf(options).connect))

@@ -10,7 +10,7 @@ export async function withLockServers(
   command: Command,
   use: (zk: ZooKeeper) => Promise<void>,
 ): Promise<void> {
-  const { ZooKeeper } = await import('../../../library/connect.ts')
+  const { ZooKeeper } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const connection = connectionOf(values)
   const { connect, ...others } = connection

@@ -1,12 +1,12 @@
 import { writeFileSync } from 'node:fs'
 import { codeOf, UsageError } from '@conclave/core'
-import { readClientConfigFile } from '../../../library/client-config.ts'
+import { readClientConfigFile } from '../../../api/client-config.ts'
 import { newAuth } from '../../../servers/password.ts'
 import { connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 
 /** Writes a private file for `--client-config`: the present connection, with a random password. It works from any folder. */
 export async function writeConfigWithPassword(path: string, values: ConnectionValues): Promise<void> {
-  const { resolveTarget } = await import('../../../library/connect.ts')
+  const { resolveTarget } = await import('../../../api/connect.ts')
   const { EmbeddedEngine } = await import('../../../servers/embedded-engine.ts')
   const { connect, sessionTimeoutMs } = connectionOf(values)
   const target = resolveTarget(connect)

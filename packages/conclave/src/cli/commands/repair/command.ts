@@ -32,7 +32,7 @@ Example:
 async function repair(options: RepairValues, command: Command): Promise<void> {
   const { cluster: name, dryRun = false, json = false } = options
   const { findDamage, isUnreadable, repairCluster } = await import('@conclave/cluster')
-  const { resolveTarget, storeOptionsOf } = await import('../../../library/connect.ts')
+  const { resolveTarget, storeOptionsOf } = await import('../../../api/connect.ts')
   await withCluster(options, command, async ({ zk }, signal) => {
     const damage = await (dryRun ? findDamage : repairCluster)(zk, name, signal, {
       ...storeOptionsOf(resolveTarget(options.connect)),

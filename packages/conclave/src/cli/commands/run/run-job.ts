@@ -16,14 +16,14 @@ import {
   uuid,
   type Logger,
 } from '@conclave/core'
-import { connectCluster } from '../../../library/connect.ts'
+import { connectCluster } from '../../../api/connect.ts'
 import { warnOfOtherCode } from '../../connecting/compare-code.ts'
 import { checkClusterExists, checkHasNodes } from '../../connecting/existing-cluster.ts'
 import { Exit, ExitCode } from '../../exit.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { startLocalCluster } from '../../../library/local-cluster/local-cluster.ts'
-import { showNodeWarnings } from '../../../library/local-cluster/node-log.ts'
+import { startLocalCluster } from '../../../api/local-cluster/local-cluster.ts'
+import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { count, describeUnreachable, say } from '../../terminal/output.ts'
 import { lockOwnCluster, ownClusterName, removeAbandonedClusters, removeOwnCluster } from './own-clusters.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'

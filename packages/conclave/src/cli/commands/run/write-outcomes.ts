@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, Job, TaskError, TaskOutcome } from '@conclave/cluster'
 import { forOneLine } from '@conclave/core'
-import type { ClientConfig } from '../../../library/client-config.ts'
+import type { ClientConfig } from '../../../api/client-config.ts'
 import { REPORT_MS } from '../../connecting/live-nodes.ts'
 import { aborted } from '../../interrupt.ts'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'

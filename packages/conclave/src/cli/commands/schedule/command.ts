@@ -53,7 +53,7 @@ async function schedule(
   { timeZone, maxMissed, attempts, ...options }: ScheduleValues,
   command: Command,
 ): Promise<void> {
-  const { cron } = await import('../../../library/cron.ts')
+  const { cron } = await import('../../../api/cron.ts')
   const times = cron(expression, { timeZone })
   const { Schedule, readSchedule } = await import('@conclave/recipes')
   const { runProgram } = await import('../../guard/run-program.ts')

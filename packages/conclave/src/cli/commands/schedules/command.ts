@@ -148,7 +148,7 @@ async function set(
   const input = parseInput(options.input)
   const job = jobOptionsOf(options)
   // Refuse a wrong expression before connecting.
-  const { cron } = await import('../../../library/cron.ts')
+  const { cron } = await import('../../../api/cron.ts')
   cron(times, { timeZone })
   await withSchedules(options, command, async schedules => {
     await schedules.set(name, {

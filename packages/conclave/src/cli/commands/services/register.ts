@@ -9,7 +9,7 @@ import { withSession } from '../../guard/with-session.ts'
 import { say } from '../../terminal/output.ts'
 import { checkName } from '../../input/znode-path.ts'
 import { checkOption, repeatable } from '../../input/options.ts'
-import { parseCheck } from '../../../library/parse-check.ts'
+import { parseCheck } from '../../../api/parse-check.ts'
 import { addRegistryOptions, formatOption, type RegistryValues } from './registry.ts'
 import { positiveDuration, wholeNumber } from '../../input/quantities.ts'
 

@@ -113,7 +113,7 @@ async function serve(values: ServeOptions, command: Command): Promise<void> {
   const options = { ...optionsOf(values), ...auditLogger(command) }
   const { checkRegistryOptions, serveRegistry } = await import('@conclave/registry')
   if (hasRegistry(values)) checkRegistryOptions(options)
-  const { ZooKeeper } = await import('../../../library/connect.ts')
+  const { ZooKeeper } = await import('../../../api/connect.ts')
   const { AuthFailedError, hubOf } = await import('@conclave/client')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const connection = connectionOf(values)

@@ -5,7 +5,7 @@ import { Command, Option } from 'commander'
 import { auditLogger } from '../../input/access-options.ts'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
-import { showNodeWarnings } from '../../../library/local-cluster/node-log.ts'
+import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
 import { nodesOption, verboseLogger } from '../../input/options.ts'
 import { duration, hex, say, sayAt, warn } from '../../terminal/output.ts'
@@ -91,12 +91,12 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     isLive: () => signal.aborted || probes.isLive(),
     isReady: () => !signal.aborted && probes.isReady(),
   })
-  const { locateModule, startLocalAgent } = await import('../../../library/local-cluster/local-cluster.ts')
+  const { locateModule, startLocalAgent } = await import('../../../api/local-cluster/local-cluster.ts')
   const folder = new WorkingFolder()
   const tasks = modules.map(url => locateModule(url, folder))
   const running = await loadTaskFiles(tasks, signal)
   const sources = hasProgram && options.watch === true ? await sourcesOf(program, folder.path) : undefined
-  const { connectCluster } = await import('../../../library/connect.ts')
+  const { connectCluster } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   showNodeWarnings('warn')
   const starting = startLocalAgent({
@@ -137,9 +137,9 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   // A URL without its secret would not work.
   const target = isHubUrl(local.connect) ? '"$CONCLAVE_CONNECT"' : forShell(withoutSecret(local.connect))
   say(`  conclave status --connect ${target}${config} --cluster ${forShell(options.cluster)}`)
-  const { startGateway } = await import('../../../library/gateway.ts')
+  const { startGateway } = await import('../../../api/gateway.ts')
   const { historyOf } = await import('../../connecting/folder-history.ts')
-  const { nodeControls } = await import('../../../library/node-controls.ts')
+  const { nodeControls } = await import('../../../api/node-controls.ts')
   const { lessons } = await import('../../../lessons/lessons.ts')
   const controls = nodeControls(local.agent)
   const canIsolate = !hasProgram && !isHubUrl(local.connect)

@@ -112,7 +112,7 @@ async function runOne(
 }
 
 async function connect(command: Command, servers?: string): Promise<ZooKeeper> {
-  const { ZooKeeper } = await import('../../../library/connect.ts')
+  const { ZooKeeper } = await import('../../../api/connect.ts')
   const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
   const options = optionsOf(command)
   const connection = connectionOf(options)

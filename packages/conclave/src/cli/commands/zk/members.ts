@@ -4,7 +4,7 @@ import { InvalidArgumentError } from 'commander'
 import { askServer } from '../../../servers/embedded/ask.ts'
 import { operation, type Operation } from './operation.ts'
 import { describeData, describeStat } from './text.ts'
-import { readTextFile } from '../../../library/text-file.ts'
+import { readTextFile } from '../../../api/text-file.ts'
 
 /** How long to wait for the answer to `srvr`. */
 const ANSWER_TIMEOUT_MS = 2_000

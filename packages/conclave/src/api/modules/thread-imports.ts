@@ -18,5 +18,5 @@ export function existingTaskModule(module: URL): URL {
  */
 export function threadImportsFor(modules: readonly URL[]): string[] {
   const hasTypeScript = modules.some(module => /\.[cm]?tsx?$/.test(module.pathname))
-  return hasTypeScript ? [builtModule('library/modules/typescript-loader').href] : []
+  return hasTypeScript ? [builtModule('api/modules/typescript-loader').href] : []
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { findProgram, launchOf, problemOfLaunch } from '../../../src/library/windows/command-line.ts'
+import { findProgram, launchOf, problemOfLaunch } from '../../../src/api/windows/command-line.ts'
 
 const FILES = [
   'C:\\node\\node.exe',

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { existingTaskModule } from '../../../src/library/modules/thread-imports.ts'
+import { existingTaskModule } from '../../../src/api/modules/thread-imports.ts'
 
 test('task modules - ./tasks.js finds ./tasks.ts, but only if there is no ./tasks.js', async () => {
   await using folder = temporaryFolder()

@@ -15,7 +15,7 @@ import { prepareWindows } from './windows/windows-groups.ts'
 prepareWindows()
 
 const SCHEME = 'embedded:'
-const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtModule('library/cron') })
+const cron: cluster.CronParser = Object.assign(parseCron, { module: () => builtModule('api/cron') })
 
 /**
  * Resolves a connect string. `embedded:DIR` is the embedded server on that folder, relative to the working directory.

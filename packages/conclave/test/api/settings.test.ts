@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { checkedConnect } from '../../src/library/settings.ts'
+import { checkedConnect } from '../../src/api/settings.ts'
 
 test('settings - a folder keeps the space in its name if it exists', async () => {
   await using folder = temporaryFolder()

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { cron, type CronOptions } from '../../src/library/cron.ts'
+import { cron, type CronOptions } from '../../src/api/cron.ts'
 
 function times(expression: string, options: CronOptions, from: string, count: number): readonly string[] {
   const { next } = cron(expression, options)

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { WindowsGroups } from '../../../src/library/windows/windows-groups.ts'
+import { WindowsGroups } from '../../../src/api/windows/windows-groups.ts'
 
 const node = (code: string) => options => spawn(process.execPath, ['-e', code], options)
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { warningLogger } from '../../../src/library/local-cluster/node-log.ts'
+import { warningLogger } from '../../../src/api/local-cluster/node-log.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 

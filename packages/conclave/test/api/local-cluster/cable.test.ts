@@ -1,6 +1,6 @@
 import { deferred, nodePlatform } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { Cable } from '../../../src/library/local-cluster/cable.ts'
+import { Cable } from '../../../src/api/local-cluster/cable.ts'
 
 test('cable - nothing passes while it is cut, and everything arrives after that', async () => {
   const cable = new Cable()

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { UsageError } from '@conclave/core'
 import { TemporaryFolder } from '@conclave/testing'
 import { afterAll, expect, test } from 'vitest'
-import { readClientConfig } from '../../src/library/client-config.ts'
+import { readClientConfig } from '../../src/api/client-config.ts'
 
 const folder = new TemporaryFolder()
 const path = join(folder.path, 'client.json')
