@@ -4,8 +4,8 @@
 // - `packages/server/dist/program/bin.cjs` is the server. It is CommonJS, which Node.js starts 15 ms faster. The thread of
 //   the log has its own file.
 // - `packages/conclave/dist/program` contains the command line and the programs that it starts. They import the other packages.
-// - `dist/bundle.js` of each package is what `import` loads. Its source map leads to the sources. `conclave` also
-//   has `dist/bundle-<topic>.js` for each of its entry points. They share chunks, so that each class exists once.
+// - `dist/bundle.js` of each package is what `import` loads. Its source map leads to the sources. Further entry
+//   points have `dist/bundle-<topic>.js`. They share chunks, so that each class exists once.
 // - `packages/gateway/dist/page` is the dashboard.
 
 import {
@@ -20,14 +20,14 @@ import {
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import { WORKSPACES } from './workspaces.mjs'
+import { manifestOf, WORKSPACES } from './workspaces.mjs'
 
 const packages = fileURLToPath(new URL('../packages', import.meta.url))
 const server = join(packages, 'server', 'dist')
 const conclave = join(packages, 'conclave', 'dist')
 
 /** The bundles of these packages have chunks. `cluster` loads the code of a node on demand, and `server` its pages. */
-const SPLIT_LIBRARIES = ['conclave', 'cluster', 'server']
+const SPLIT_LIBRARIES = ['conclave', 'cluster', 'launcher', 'server']
 
 const shared = { write: false, bundle: true, platform: 'node', target: 'node20.19', logLevel: 'warning' }
 
@@ -149,11 +149,19 @@ function threadBuilds() {
 function furtherEntries(name) {
   if (name === 'cluster')
     return { 'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'node-thread.js') }
-  if (name !== 'conclave') return {}
-  const topics = readdirSync(join(conclave, '..', 'src', 'entries')).map(file => basename(file, '.ts'))
-  return Object.fromEntries(
-    topics.map(topic => [`bundle-${topic}`, join(conclave, 'entries', `${topic}.js`)]),
-  )
+  const [topics, folder] =
+    name === 'conclave'
+      ? [
+          readdirSync(join(conclave, '..', 'src', 'entries')).map(file => basename(file, '.ts')),
+          join(conclave, 'entries'),
+        ]
+      : [
+          Object.values(manifestOf(name).exports).flatMap(
+            entry => /bundle-(\w+)/.exec(entry.default)?.[1] ?? [],
+          ),
+          join(packages, name, 'dist'),
+        ]
+  return Object.fromEntries(topics.map(topic => [`bundle-${topic}`, join(folder, `${topic}.js`)]))
 }
 
 /**

@@ -122,7 +122,7 @@ async function ensureZooKeeper() {
   const found = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome })
   if (found !== undefined || run('apt-get', ['--version']).status !== 0) return
   console.error('Unpacking Apache ZooKeeper and Java for the tests (apt-get download) ...')
-  const { status, output } = run(join(root, 'packages', 'conclave', 'scripts', 'unpack-zookeeper.sh'), [
+  const { status, output } = run(join(root, 'packages', 'launcher', 'scripts', 'unpack-zookeeper.sh'), [
     unpackedZooKeeper,
   ])
   if (status !== 0) return console.error(output)

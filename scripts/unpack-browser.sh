@@ -1,7 +1,7 @@
 #!/bin/sh
 # Unpacks Debian's Chromium without a window, and the libraries that this machine lacks, into the folder $1. `bin/chromium`
 # starts it.
-. "$(dirname "$0")/../packages/conclave/scripts/private-apt.sh"
+. "$(dirname "$0")/../packages/launcher/scripts/private-apt.sh"
 
 packages=$(apt -o Dir::State::status=/var/lib/dpkg/status install --simulate --no-install-recommends \
   chromium-headless-shell | sed -nE 's/^Inst ([^ ]+) .*/\1/p')

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Unpacks the Debian packages $2... into the folder $1, with the dependencies that this machine lacks.
-. "$(dirname "$0")/../packages/conclave/scripts/private-apt.sh"
+. "$(dirname "$0")/../packages/launcher/scripts/private-apt.sh"
 target=$1
 shift
 

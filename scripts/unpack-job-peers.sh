@@ -1,7 +1,7 @@
 #!/bin/sh
 # Unpacks Debian's Redis and Dask (Python) into the folder $1, for `npm run bench -- cluster`: `bin/redis-server`, and the Python
 # modules in `python`.
-. "$(dirname "$0")/../packages/conclave/scripts/private-apt.sh"
+. "$(dirname "$0")/../packages/launcher/scripts/private-apt.sh"
 
 python=$(for name in click cloudpickle colorama dask distributed fsspec heapdict jinja2 locket markupsafe msgpack packaging partd \
   psutil sortedcontainers tblib toolz tornado urllib3 yaml zict; do echo "python3-$name"; done)

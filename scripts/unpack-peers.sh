@@ -1,7 +1,7 @@
 #!/bin/sh
 # Unpacks Debian's Apache Curator (Java), a Java compiler, and kazoo (Python) into the folder $1: `lib` contains the jars,
 # and `python` the Python modules. The other jars come with Apache ZooKeeper.
-. "$(dirname "$0")/../packages/conclave/scripts/private-apt.sh"
+. "$(dirname "$0")/../packages/launcher/scripts/private-apt.sh"
 
 unpack libcurator-client-java libcurator-framework-java libcurator-recipes-java libcurator-discovery-java \
   libguava-java libeclipse-jdt-core-java python3-kazoo python3-six

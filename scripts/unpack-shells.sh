@@ -1,6 +1,6 @@
 #!/bin/sh
 # Unpacks Debian's zsh and fish into the folder $1, for the tests of the tab key. `bin/zsh` and `bin/fish` start them.
-. "$(dirname "$0")/../packages/conclave/scripts/private-apt.sh"
+. "$(dirname "$0")/../packages/launcher/scripts/private-apt.sh"
 
 libraries=$(apt -o Dir::State::status=/var/lib/dpkg/status install --simulate --no-install-recommends zsh fish |
   sed -nE 's/^Inst (lib(cap|pcre|tinfo|ncurses|gdbm)[^ ]*) .*/\1/p')

@@ -14,6 +14,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   registry: ['core', 'protocol', 'client', 'recipes', 'discovery'],
   cluster: ['core', 'protocol', 'client', 'recipes', 'discovery'],
   gateway: ['core', 'client', 'recipes', 'discovery', 'cluster'],
+  launcher: ['core', 'protocol', 'client', 'server'],
   hub: ['core', 'protocol', 'client', 'server', 'recipes', 'cluster', 'gateway'],
   testing: ['core', 'protocol', 'client', 'server'],
   conclave: [
@@ -26,6 +27,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'registry',
     'cluster',
     'gateway',
+    'launcher',
     'hub',
     'testing',
   ],
@@ -33,6 +35,13 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
 
 /** These packages have no dependencies on other people's code. */
 const WITHOUT_DEPENDENCIES = ['core', 'protocol', 'client', 'server', 'recipes', 'discovery', 'cluster']
+
+/** Each of these entry points keeps code out of the starts that do not need it. */
+const FURTHER_ENTRIES = [
+  '@conclave/client/opentelemetry',
+  '@conclave/launcher/apache',
+  '@conclave/launcher/certificates',
+]
 
 test('packages - the list of this test is complete', () => {
   expect(packages.map(({ folder }) => folder).sort()).toEqual(Object.keys(ARROWS).sort())
@@ -91,7 +100,7 @@ test.each(packages)('packages - $folder imports others by name, never a file of 
       return name !== undefined && names.includes(name) && specifier !== name
     }),
   )
-  expect(deep.filter(specifier => specifier !== '@conclave/client/opentelemetry')).toEqual([])
+  expect(deep.filter(specifier => !FURTHER_ENTRIES.includes(specifier))).toEqual([])
 })
 
 test.each(packages)(

@@ -8,11 +8,8 @@ import { join } from 'node:path'
 import { ApacheZooKeeper, TemporaryFolder } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
-import {
-  RELEASE_ARCHIVE,
-  RELEASE_FOLDER,
-} from '../../packages/conclave/dist/servers/ensemble/apache/pinned.js'
-import { installedZooKeeper } from '../../packages/conclave/dist/servers/ensemble/installed-zookeeper.js'
+import { RELEASE_ARCHIVE, RELEASE_FOLDER } from '../../packages/launcher/dist/ensemble/apache/pinned.js'
+import { installedZooKeeper } from '../../packages/launcher/dist/ensemble/installed-zookeeper.js'
 import { currentZooKeeper } from '../../scripts/zookeeper.mjs'
 import { readText } from '../architecture/repository.ts'
 import { CONCLAVE } from '../cluster/support/hosts.ts'

@@ -159,7 +159,5 @@ export {
   startLocalCluster,
 } from './api/local-cluster/local-cluster.ts'
 export { nodeControls } from './api/node-controls.ts'
-export { defaultDataFolder } from './servers/default-data-folder.ts'
-export { EmbeddedEngine } from './servers/embedded-engine.ts'
-export { EmbeddedServerError } from './servers/embedded-server-error.ts'
+export { defaultDataFolder, EmbeddedEngine, EmbeddedServerError } from '@conclave/launcher'
 export * from './deprecated/index.ts'

@@ -35,7 +35,5 @@ export {
   type ZooCfg,
   type ZooKeeperInstallation,
 } from '@conclave/server'
-export { defaultDataFolder } from '../servers/default-data-folder.ts'
-export { EmbeddedEngine } from '../servers/embedded-engine.ts'
-export { EmbeddedServerError } from '../servers/embedded-server-error.ts'
+export { defaultDataFolder, EmbeddedEngine, EmbeddedServerError } from '@conclave/launcher'
 export * from '../deprecated/server.ts'

@@ -1,5 +1,5 @@
 import type { DistributionView, Lesson } from '@conclave/gateway'
-import { EmbeddedEngine } from '../servers/embedded-engine.ts'
+import { EmbeddedEngine } from '@conclave/launcher'
 import { Latest } from './latest.ts'
 import type { LessonFolders } from './lesson-folders.ts'
 import { Way } from './way.ts'

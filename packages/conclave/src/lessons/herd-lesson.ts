@@ -1,5 +1,5 @@
 import type { HerdOptions, HerdView, Lesson } from '@conclave/gateway'
-import { EmbeddedEngine } from '../servers/embedded-engine.ts'
+import { EmbeddedEngine } from '@conclave/launcher'
 import { CrowdProcess } from './crowd-process.ts'
 import { Latest } from './latest.ts'
 import type { LessonFolders } from './lesson-folders.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { ConnectTarget, ZooKeeper } from '@conclave/client'
 import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
-import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
+import { EmbeddedEngine } from '@conclave/launcher'
 
 /**
  * Throws a `NO_SERVER` error for an embedded server that does not run. Read-only commands must not start the server.

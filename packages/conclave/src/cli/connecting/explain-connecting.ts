@@ -1,10 +1,9 @@
 import { codeOf, formatEndpoint } from '@conclave/core'
+import { askServer, EmbeddedEngine, type Asked } from '@conclave/launcher'
 import type { ClientConfig } from '../../api/client-config.ts'
 import { resolveTarget } from '../../api/connect.ts'
 import { serversOf } from './servers-of.ts'
-import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
 import { explainWait } from './explain-wait.ts'
-import { askServer, type Asked } from '../../servers/embedded/ask.ts'
 
 /** A server that does not answer within this time, in milliseconds, is reported as unresponsive. */
 const ANSWER_TIMEOUT_MS = 500

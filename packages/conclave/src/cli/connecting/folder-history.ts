@@ -1,8 +1,8 @@
 import { nodeClock } from '@conclave/core'
 import type { ConnectTarget } from '@conclave/client'
 import type { Moment, PastTree, TreeHistory } from '@conclave/gateway'
+import { EmbeddedEngine } from '@conclave/launcher'
 import { resolveTarget } from '../../api/connect.ts'
-import { EmbeddedEngine } from '../../servers/embedded-engine.ts'
 
 const MINUTE_MS = 60_000
 

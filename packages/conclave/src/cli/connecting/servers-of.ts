@@ -6,8 +6,8 @@ import {
   type ConnectTarget,
 } from '@conclave/client'
 import { nodePlatform, type Endpoint } from '@conclave/core'
+import type { Asked } from '@conclave/launcher'
 import type { ClientConfig } from '../../api/client-config.ts'
-import type { Asked } from '../../servers/embedded/ask.ts'
 
 const SRV_SCHEME = 'dns-srv://'
 

@@ -55,7 +55,7 @@ class Scene implements LessonScene<EnsembleView> {
 
   async play(folders: LessonFolders, signal: AbortSignal): Promise<void> {
     // This module loads the server's package, which other lessons do not need.
-    const { installedZooKeeper } = await import('../../servers/ensemble/installed-zookeeper.ts')
+    const { installedZooKeeper } = await import('@conclave/launcher/apache')
     const installation = installedZooKeeper()
     await using folder = await folders.create()
     await using ensemble = await TappedEnsemble.design(folder.path, installation)

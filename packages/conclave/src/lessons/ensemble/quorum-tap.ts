@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { nodeClock, sleep } from '@conclave/core'
-import type { EnsembleServer } from '../../servers/ensemble/zoo-cfg.ts'
+import type { EnsembleServer } from '@conclave/launcher'
 import { QuorumPackets, type QuorumPacket } from './quorum-packets.ts'
 
 /** A follower may connect before its leader listens. It would try again for as long, but it sees only the tap. */

@@ -1,13 +1,17 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { ConclaveError } from '@conclave/core'
+import {
+  DEFAULT_SIZE,
+  findProcess,
+  folderOfServer,
+  LocalEnsemble,
+  prepareVoters,
+  startProcess,
+  type EnsembleServer,
+  type ServerState,
+} from '@conclave/launcher'
 import type { ZooKeeperInstallation } from '@conclave/server'
-import { folderOfServer } from '../../servers/ensemble/folder.ts'
-import { DEFAULT_SIZE, LocalEnsemble } from '../../servers/ensemble/local-ensemble.ts'
-import type { ServerState } from '../../servers/ensemble/local-servers.ts'
-import { findProcess, startProcess } from '../../servers/ensemble/server-process.ts'
-import { prepareVoters } from '../../servers/ensemble/voters.ts'
-import type { EnsembleServer } from '../../servers/ensemble/zoo-cfg.ts'
 import { QuorumTap, type PacketListener } from './quorum-tap.ts'
 
 /** Below the ports that systems give to outgoing connections, so that a killed server finds its ports free again. */

@@ -3,7 +3,7 @@
 
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { dataFilesIn } from '../ensemble/data-files.ts'
+import { dataFilesIn } from '@conclave/launcher'
 
 const MIB = 1024 * 1024
 /** The other two hubs have the data too. */

@@ -3,8 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { acceptFormat, codeOf, messageOf, nodeDisk, parseJson, UsageError } from '@conclave/core'
-import { PEER_FOLDER } from '../embedded/folder.ts'
-import { dataFilesIn, hasWrites, removeEmptyFiles } from '../ensemble/data-files.ts'
+import { dataFilesIn, hasWrites, PEER_FOLDER, removeEmptyFiles } from '@conclave/launcher'
 import type { PeerState } from './founding.ts'
 import { purgeLogs } from './log-purge.ts'
 

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net'
 import { hostname, networkInterfaces } from 'node:os'
 import { formatEndpoint, isLoopback, nodeNetwork, parseList, UsageError, type Endpoint } from '@conclave/core'
-import type { EnsembleServer } from '../ensemble/zoo-cfg.ts'
+import type { EnsembleServer } from '@conclave/launcher'
 
 /** Hubs with peers share this secret. */
 export const SECRET_VARIABLE = 'CONCLAVE_HUB_SECRET'

@@ -1,6 +1,6 @@
 import { createECDH, createHash, createPrivateKey, hkdfSync, type KeyObject } from 'node:crypto'
 import { UsageError, weaknessOf } from '@conclave/core'
-import { createAuthority, crossSign, DAY_MS, issue, toPem } from '../ensemble/tls/certificates.ts'
+import { createAuthority, crossSign, DAY_MS, issue, toPem } from '@conclave/launcher/certificates'
 import { SECRET_VARIABLE } from './peer-list.ts'
 
 /** A certificate lets everybody who sees it guess the secret offline. */

@@ -4,12 +4,16 @@ import { join } from 'node:path'
 import { askServer, type SaslCredentials } from '@conclave/client'
 import { nodeClock, nodePlatform, sleep, tlsNetwork, type TlsOptions } from '@conclave/core'
 import { superDigestOf } from '@conclave/hub'
+import {
+  findProcess,
+  hubZooCfg,
+  killProcess,
+  launch,
+  reportsFailedWrite,
+  serverFile,
+} from '@conclave/launcher'
+import { DAY_MS } from '@conclave/launcher/certificates'
 import type { ZooKeeperInstallation } from '@conclave/server'
-import { serverFile } from '../embedded/folder.ts'
-import { reportsFailedWrite } from '../ensemble/failed-writes.ts'
-import { findProcess, killProcess, launch } from '../ensemble/server-process.ts'
-import { DAY_MS } from '../ensemble/tls/certificates.ts'
-import { hubZooCfg } from '../ensemble/zoo-cfg.ts'
 import { renewElectionLinks, RenewalTimer } from './election-links.ts'
 import { logBytesPerSnapshot } from './log-purge.ts'
 import { HOSTS_FILE, lookUpPeers, writeAddresses } from './peer-addresses.ts'

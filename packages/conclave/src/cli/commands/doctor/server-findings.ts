@@ -1,4 +1,4 @@
-import { ZOOKEEPER_VERSION } from '../../../servers/ensemble/apache/pinned.ts'
+import { ZOOKEEPER_VERSION } from '@conclave/launcher'
 import { formatNumber, seconds, type Finding } from './finding.ts'
 
 /** What a server has answered. */

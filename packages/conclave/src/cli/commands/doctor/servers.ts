@@ -1,5 +1,5 @@
 import { formatEndpoint, messageOf, nodeClock } from '@conclave/core'
-import { askServer, type Asked } from '../../../servers/embedded/ask.ts'
+import { askServer, type Asked } from '@conclave/launcher'
 import type { ObservedServer } from './server-findings.ts'
 import type { Watchers } from './znode-findings.ts'
 

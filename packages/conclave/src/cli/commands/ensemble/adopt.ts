@@ -2,19 +2,24 @@ import { existsSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { UsageError } from '@conclave/core'
 import { Command, Option } from 'commander'
-import { serverFile } from '../../../servers/embedded/folder.ts'
-import { adopt, OLD_DATA, type CreateEnsemble } from '../../../servers/ensemble/adopt.ts'
-import { folderOfServer } from '../../../servers/ensemble/folder.ts'
-import { DEFAULT_SIZE, LocalEnsemble } from '../../../servers/ensemble/local-ensemble.ts'
-import { hasLeader } from '../../../servers/ensemble/local-servers.ts'
-import type { EnsembleServer } from '../../../servers/ensemble/zoo-cfg.ts'
+import {
+  adopt,
+  DEFAULT_SIZE,
+  folderOfServer,
+  hasLeader,
+  LocalEnsemble,
+  OLD_DATA,
+  productionServers,
+  serverFile,
+  type CreateEnsemble,
+  type EnsembleServer,
+} from '@conclave/launcher'
 import { interruptSignal } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { foldersFor, tellInstallation, writeFolders } from './init.ts'
 import { sizeOption, tellServing } from './local.ts'
 import { wholeNumber } from '../../input/quantities.ts'
-import { productionServers } from '../../../servers/ensemble/production-servers.ts'
 
 interface AdoptOptions {
   readonly size?: number
@@ -61,7 +66,7 @@ async function adoptFolder(name: string, { hosts, out, ...local }: AdoptOptions)
   }
   if (hosts === undefined || out === undefined) {
     // Without ZooKeeper, change nothing.
-    const { provideZooKeeper } = await import('../../../servers/ensemble/installed-zookeeper.ts')
+    const { provideZooKeeper } = await import('@conclave/launcher/apache')
     await provideZooKeeper({ signal, tell: say })
     await adopt(folder, onThisMachine(folder, local, signal), { signal, tell: say })
   } else {

@@ -1,7 +1,7 @@
 import { nodeClock, UsageError } from '@conclave/core'
 import { Option, type Command } from 'commander'
+import type { Issuing } from '@conclave/launcher/certificates'
 import { readPemFile } from '../../../api/text-file.ts'
-import type { Issuing } from '../../../servers/ensemble/tls/credentials.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 
 const DEFAULT_DAYS = 730
@@ -38,7 +38,7 @@ export async function issuingOf({ caCert, caKey, days = DEFAULT_DAYS }: Certific
       '--ca-cert and --ca-key belong together: name the certificate and the key of the authority',
     )
   }
-  const { parseAuthority } = await import('../../../servers/ensemble/tls/authority.ts')
+  const { parseAuthority } = await import('@conclave/launcher/certificates')
   const cert = { path: caCert, text: readPemFile(caCert) }
   const key = { path: caKey, text: readPemFile(caKey) }
   const passphrase = process.env['CONCLAVE_CA_PASSPHRASE']

@@ -2,13 +2,18 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { join, resolve } from 'node:path'
 import { codeOf, forShell, UsageError } from '@conclave/core'
 import { Command } from 'commander'
-import { connectStringOf, type EnsembleServer } from '../../../servers/ensemble/zoo-cfg.ts'
-import { planHeap, type HeapPlan } from '../../../servers/ensemble/heap.ts'
-import type { FileOptions } from '../../../servers/ensemble/production-files.ts'
+import {
+  connectStringOf,
+  planHeap,
+  productionServers,
+  SECURE_CLIENT_PORT,
+  type EnsembleServer,
+  type HeapPlan,
+} from '@conclave/launcher'
+import type { FileOptions } from '@conclave/launcher/apache'
 import { size } from '../../input/quantities.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
-import { productionServers, SECURE_CLIENT_PORT } from '../../../servers/ensemble/production-servers.ts'
 import { addCertificateOptions, issuingOf, type CertificateValues } from './certificate-options.ts'
 
 interface InitOptions extends CertificateValues {
@@ -58,7 +63,7 @@ async function init(options: InitOptions): Promise<void> {
 async function initSecure(servers: readonly EnsembleServer[], options: InitOptions): Promise<void> {
   const { out, reconfig } = options
   const { CLIENT_CONFIG, firstCredentials, writeCredentials } =
-    await import('../../../servers/ensemble/tls/credentials.ts')
+    await import('@conclave/launcher/certificates')
   const folders = foldersFor(servers, out)
   const credentials = firstCredentials(resolve(out), servers, await issuingOf(options))
   writeCredentials(credentials)
@@ -82,7 +87,7 @@ export async function writeFolders(
   servers: readonly EnsembleServer[],
   options: FileOptions,
 ): Promise<void> {
-  const { productionFiles } = await import('../../../servers/ensemble/production-files.ts')
+  const { productionFiles } = await import('@conclave/launcher/apache')
   for (const [i, server] of servers.entries()) {
     write(folders[i]!, productionFiles(server, servers, options))
   }

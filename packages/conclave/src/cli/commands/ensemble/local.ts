@@ -2,10 +2,15 @@ import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { forShell, UsageError } from '@conclave/core'
 import { Argument, Command, Option } from 'commander'
-import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
-import { readServers, whileClaimed } from '../../../servers/ensemble/folder.ts'
-import { DEFAULT_SIZE, LocalEnsemble } from '../../../servers/ensemble/local-ensemble.ts'
-import { majorityOf, type ServerState } from '../../../servers/ensemble/local-servers.ts'
+import {
+  DEFAULT_SIZE,
+  defaultDataFolder,
+  LocalEnsemble,
+  majorityOf,
+  readServers,
+  whileClaimed,
+  type ServerState,
+} from '@conclave/launcher'
 import { Exit, ExitCode } from '../../exit.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
@@ -69,7 +74,7 @@ async function up(options: UpOptions): Promise<void> {
   const signal = interruptSignal()
   const folder = folderOf(options)
   // Without ZooKeeper, leave no folder behind.
-  const { provideZooKeeper } = await import('../../../servers/ensemble/installed-zookeeper.ts')
+  const { provideZooKeeper } = await import('@conclave/launcher/apache')
   await provideZooKeeper({ signal, tell: say })
   const ensemble = await whileClaimed(folder, signal, async () => {
     const found = await LocalEnsemble.openOrCreate(folder, options.size, options.port)

@@ -1,8 +1,7 @@
 import { join, resolve } from 'node:path'
 import { forShell, UsageError } from '@conclave/core'
 import { Command } from 'commander'
-import { userDataFolder } from '../../../servers/default-data-folder.ts'
-import { RELEASE_ARCHIVE, ZOOKEEPER_VERSION } from '../../../servers/ensemble/apache/pinned.ts'
+import { RELEASE_ARCHIVE, userDataFolder, ZOOKEEPER_VERSION } from '@conclave/launcher'
 import { interruptSignal } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
@@ -57,7 +56,7 @@ export function upgradeCommand(): Command {
 }
 
 async function upgrade(folder: string, options: ReleaseOptions): Promise<void> {
-  const { addRelease, hostsIn } = await import('../../../servers/ensemble/apache/upgrade.ts')
+  const { addRelease, hostsIn } = await import('@conclave/launcher/apache')
   const hosts = hostsIn(resolve(folder))
   const release = await provide(options)
   for (const host of hosts) addRelease(join(resolve(folder), host), release)
@@ -71,7 +70,7 @@ async function provide({ from, sha512, out = userDataFolder() }: ReleaseOptions)
     if (from === undefined) throw new UsageError('--sha512 needs --from, because it describes an archive')
     if (!/^[\da-f]{128}$/i.test(sha512)) throw new UsageError('--sha512 must have 128 hexadecimal digits')
   }
-  const { installRelease } = await import('../../../servers/ensemble/apache/install.ts')
+  const { installRelease } = await import('@conclave/launcher/apache')
   const archive = from === undefined ? undefined : { from, sha512 }
   return installRelease(out, archive, { signal: interruptSignal(), tell: say })
 }

@@ -16,8 +16,8 @@ export function renewCommand(): Command {
 }
 
 async function renew(folder: string, options: CertificateValues): Promise<void> {
-  const { CLIENT_FOLDER, writeCredentials } = await import('../../../servers/ensemble/tls/credentials.ts')
-  const { planRenewal } = await import('../../../servers/ensemble/tls/renewal.ts')
+  const { CLIENT_FOLDER, writeCredentials } = await import('@conclave/launcher/certificates')
+  const { planRenewal } = await import('@conclave/launcher/certificates')
   const renewal = planRenewal(resolve(folder), await issuingOf(options), readPemFile)
   writeCredentials(renewal)
   const { step, hosts, lastDay } = renewal

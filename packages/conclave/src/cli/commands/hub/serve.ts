@@ -5,19 +5,19 @@ import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
 import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
 import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
+import {
+  checkServerFolder,
+  closeServerFolder,
+  defaultStoreOf,
+  lockData,
+  PEER_FOLDER,
+  unusableFolder,
+} from '@conclave/launcher'
 import { readClientConfig, type ClientConfig } from '../../../api/client-config.ts'
 import { cron } from '../../../api/cron.ts'
 import { logsJson } from '../../../api/json-log.ts'
 import { openS3 } from '../../../s3/open-s3.ts'
 import { variable } from '../../../api/settings.ts'
-import { defaultStoreOf } from '../../../servers/default-store.ts'
-import {
-  checkServerFolder,
-  closeServerFolder,
-  PEER_FOLDER,
-  unusableFolder,
-} from '../../../servers/embedded/folder.ts'
-import { lockData } from '../../../servers/embedded/lock.ts'
 import { accessOf, auditLogger } from '../../input/access-options.ts'
 import { variablesOf } from '../../input/variables.ts'
 import { aborted } from '../../interrupt.ts'

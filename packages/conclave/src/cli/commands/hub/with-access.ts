@@ -4,8 +4,8 @@ import { isHubUrl, parseHubUrl, ZooKeeper } from '@conclave/client'
 import { Command, Option } from 'commander'
 import { actingAs, currentActor, UsageError, type Endpoint } from '@conclave/core'
 import type { AccessRecord } from '@conclave/hub'
+import { defaultDataFolder } from '@conclave/launcher'
 import { readClientConfig, type ClientConfig } from '../../../api/client-config.ts'
-import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
 import { checkServers } from '../../input/connection-options.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import type { HubValues } from './options.ts'
@@ -90,7 +90,7 @@ async function serverOf(
   folder: string,
   hub: HubPackage,
 ): Promise<AsyncDisposable & { readonly endpoint: Endpoint }> {
-  const { findServer } = await import('../../../servers/embedded/find.ts')
+  const { findServer } = await import('@conclave/launcher')
   const relay = hub.relaySocketOf(folder)
   const endpoint = existsSync(relay.host) ? relay : (await findServer(folder))?.address
   if (endpoint !== undefined) return { endpoint, [Symbol.asyncDispose]: () => Promise.resolve() }

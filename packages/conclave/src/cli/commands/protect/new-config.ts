@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs'
 import { codeOf, UsageError } from '@conclave/core'
+import { newAuth } from '@conclave/launcher'
 import { readClientConfigFile } from '../../../api/client-config.ts'
-import { newAuth } from '../../../servers/password.ts'
 import { connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 
 /** Writes a private file for `--client-config`: the present connection, with a random password. It works from any folder. */
 export async function writeConfigWithPassword(path: string, values: ConnectionValues): Promise<void> {
   const { resolveTarget } = await import('../../../api/connect.ts')
-  const { EmbeddedEngine } = await import('../../../servers/embedded-engine.ts')
+  const { EmbeddedEngine } = await import('@conclave/launcher')
   const { connect, sessionTimeoutMs } = connectionOf(values)
   const target = resolveTarget(connect)
   const config = {

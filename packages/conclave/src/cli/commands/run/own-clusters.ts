@@ -4,9 +4,7 @@ import { join } from 'node:path'
 import type { ZooKeeper } from '@conclave/client'
 import { clusterNames, hasMembers, removeCluster } from '@conclave/cluster'
 import { FolderLock, nodePlatform, signalProcess } from '@conclave/core'
-import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
-import { defaultStoreOf } from '../../../servers/default-store.ts'
-import { makeServerFolder, unusableFolder } from '../../../servers/embedded/folder.ts'
+import { defaultDataFolder, defaultStoreOf, makeServerFolder, unusableFolder } from '@conclave/launcher'
 
 // The clusters that `conclave run` starts, one for each job, on the project's own embedded server.
 

@@ -1,7 +1,6 @@
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
-import { defaultDataFolder } from '../../../servers/default-data-folder.ts'
-import type { StartSettings } from '../../../servers/embedded/settings.ts'
+import { defaultDataFolder, type StartSettings } from '@conclave/launcher'
 import { wholeNumber } from '../../input/quantities.ts'
 
 /** The options of `conclave server`. Every subcommand accepts them, before or after its name. */

@@ -1,12 +1,19 @@
 import { definedOf, isUnixSocket, UsageError } from '@conclave/core'
 import { Command } from 'commander'
+import {
+  awaitClaim,
+  checkSettings,
+  checkStoppable,
+  describeServer,
+  findOwnServer,
+  savedSettings,
+  startServer,
+  stopServer,
+  type FoundServer,
+  type StartSettings,
+} from '@conclave/launcher'
 import { interruptSignal } from '../../interrupt.ts'
 import { say, warn } from '../../terminal/output.ts'
-import { awaitClaim } from '../../../servers/embedded/claim.ts'
-import { describeServer, findOwnServer, type FoundServer } from '../../../servers/embedded/find.ts'
-import { savedSettings, type StartSettings } from '../../../servers/embedded/settings.ts'
-import { checkSettings, startServer } from '../../../servers/embedded/start.ts'
-import { checkStoppable, stopServer } from '../../../servers/embedded/stop.ts'
 import { folderOf, logOption, settingsOf } from './options.ts'
 import { tellStarted } from './start.ts'
 

@@ -1,11 +1,9 @@
 import { consoleLogger, UsageError } from '@conclave/core'
 import { Command } from 'commander'
+import { checkOwnership, readServerAddress, saveSettings } from '@conclave/launcher'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { verboseLogger } from '../../input/options.ts'
 import { say, warn } from '../../terminal/output.ts'
-import { readServerAddress } from '../../../servers/embedded/address.ts'
-import { checkOwnership } from '../../../servers/embedded/ownership.ts'
-import { saveSettings } from '../../../servers/embedded/settings.ts'
 import { folderOf, settingsOf } from './options.ts'
 import { tellOpenness } from './start.ts'
 

@@ -1,11 +1,9 @@
 import { formatEndpoint } from '@conclave/core'
+import { checkNoServer, checkSettings, serverFile, startServer, type StartSettings } from '@conclave/launcher'
 import type { ServerAddress } from '@conclave/server'
 import { Command } from 'commander'
 import { interruptSignal } from '../../interrupt.ts'
 import { say, warn } from '../../terminal/output.ts'
-import { serverFile } from '../../../servers/embedded/folder.ts'
-import type { StartSettings } from '../../../servers/embedded/settings.ts'
-import { checkNoServer, checkSettings, startServer } from '../../../servers/embedded/start.ts'
 import { folderOf, logOption, settingsOf } from './options.ts'
 
 /** `conclave server start`: the server as a process in the background. */

@@ -1,9 +1,9 @@
 import { ConclaveError, formatEndpoint } from '@conclave/core'
 import { Command } from 'commander'
+import { serverStatus, type ServerStatus } from '@conclave/launcher'
 import { Exit, ExitCode } from '../../exit.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { duration, toJson } from '../../terminal/output.ts'
-import { serverStatus, type ServerStatus } from '../../../servers/embedded/status.ts'
 import { folderOf, settingsOf } from './options.ts'
 
 interface StatusOptions {

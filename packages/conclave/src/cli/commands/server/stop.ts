@@ -1,8 +1,7 @@
 import { Command } from 'commander'
-import { findOwnServer } from '../../../servers/embedded/find.ts'
+import { findOwnServer, stopServer } from '@conclave/launcher'
 import { interruptSignal } from '../../interrupt.ts'
 import { say } from '../../terminal/output.ts'
-import { stopServer } from '../../../servers/embedded/stop.ts'
 import { folderOf } from './options.ts'
 
 /** `conclave server stop`: ends the server of a folder, whoever started it. */

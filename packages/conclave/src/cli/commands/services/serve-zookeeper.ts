@@ -1,6 +1,6 @@
 import type { HubGrant, ZooKeeper } from '@conclave/client'
 import { isLoopback, UsageError, type Logger } from '@conclave/core'
-import type { PortTrust, ZooKeeperPort } from '../../../servers/zookeeper-port/zookeeper-port.ts'
+import type { PortTrust, ZooKeeperPort } from '@conclave/launcher'
 
 // The option `--zookeeper` of `conclave services serve`.
 
@@ -33,7 +33,7 @@ export async function serveZooKeeper(
 ): Promise<ZooKeeperPort | undefined> {
   if (port === undefined) return undefined
   const { hubOf } = await import('@conclave/client')
-  const { openZooKeeperPort } = await import('../../../servers/zookeeper-port/zookeeper-port.ts')
+  const { openZooKeeperPort } = await import('@conclave/launcher')
   checkGrant(hubOf(zk)!.grant!, readOnly === true)
   // ZooKeeper's protocol has no token, so other machines never get this port.
   const endpoint = { host: isLoopback(host) ? host : '127.0.0.1', port }

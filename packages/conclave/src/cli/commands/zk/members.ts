@@ -1,7 +1,7 @@
 import { hubOf } from '@conclave/client'
 import { formatEndpoint, parseList, UsageError } from '@conclave/core'
 import { InvalidArgumentError } from 'commander'
-import { askServer } from '../../../servers/embedded/ask.ts'
+import { askServer } from '@conclave/launcher'
 import { operation, type Operation } from './operation.ts'
 import { describeData, describeStat } from './text.ts'
 import { readTextFile } from '../../../api/text-file.ts'
