@@ -27,7 +27,7 @@ const server = join(packages, 'server', 'dist')
 const conclave = join(packages, 'conclave', 'dist')
 
 /** The bundles of these packages have chunks. `cluster` loads the code of a node on demand, and `server` its pages. */
-const SPLIT_LIBRARIES = ['conclave', 'cluster', 'launcher', 'server']
+const SPLIT_LIBRARIES = ['conclave', 'cluster', 'hub', 'launcher', 'server']
 
 const shared = { write: false, bundle: true, platform: 'node', target: 'node20.19', logLevel: 'warning' }
 

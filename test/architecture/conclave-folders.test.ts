@@ -7,14 +7,13 @@ const SOURCE = 'packages/conclave/src/'
 
 /** The folders of the package `conclave`, and the other folders that each may import. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  servers: [],
   'built-module.ts': [],
   s3: ['built-module.ts'],
-  api: ['built-module.ts', 's3', 'servers'],
-  lessons: ['built-module.ts', 'api', 'servers'],
+  api: ['built-module.ts', 's3'],
+  lessons: ['built-module.ts', 'api'],
   deprecated: ['api'],
-  entries: ['deprecated', 'api', 'lessons', 'servers'],
-  cli: ['built-module.ts', 's3', 'api', 'lessons', 'servers'],
+  entries: ['deprecated', 'api', 'lessons'],
+  cli: ['built-module.ts', 's3', 'api', 'lessons'],
 }
 
 const files = packages

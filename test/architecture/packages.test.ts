@@ -15,7 +15,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cluster: ['core', 'protocol', 'client', 'recipes', 'discovery'],
   gateway: ['core', 'client', 'recipes', 'discovery', 'cluster'],
   launcher: ['core', 'protocol', 'client', 'server'],
-  hub: ['core', 'protocol', 'client', 'server', 'recipes', 'cluster', 'gateway'],
+  hub: ['core', 'protocol', 'client', 'server', 'recipes', 'cluster', 'gateway', 'launcher'],
   testing: ['core', 'protocol', 'client', 'server'],
   conclave: [
     'core',
@@ -39,6 +39,7 @@ const WITHOUT_DEPENDENCIES = ['core', 'protocol', 'client', 'server', 'recipes',
 /** Each of these entry points keeps code out of the starts that do not need it. */
 const FURTHER_ENTRIES = [
   '@conclave/client/opentelemetry',
+  '@conclave/hub/peers',
   '@conclave/launcher/apache',
   '@conclave/launcher/certificates',
 ]

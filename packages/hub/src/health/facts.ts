@@ -8,7 +8,7 @@ export interface ToldProblem extends HubProblem {
   readonly about?: string | undefined
 }
 
-/** What a hub tells its peers about its health. @internal */
+/** What a hub tells its peers about its health. */
 export interface HealthReport {
   readonly state: HubHealth['state']
   /** A sum of `Harm`. Applications belong on the hubs with the least. */
@@ -18,7 +18,7 @@ export interface HealthReport {
   readonly lostLeader?: string | undefined
 }
 
-/** Another hub, as of the last question to it. @internal */
+/** Another hub, as of the last question to it. */
 export interface PeerFacts {
   readonly name: string
   readonly nodeId: string
@@ -38,7 +38,7 @@ export interface PeerFacts {
   readonly reaches?: 'self' | 'another' | 'nobody' | undefined
 }
 
-/** How a hub that runs a server learns of the other two. @internal */
+/** How a hub that runs a server learns of the other two. */
 export interface HubPeers {
   readonly self: string
   readonly others: readonly PeerFacts[]

@@ -8,7 +8,7 @@ import { JuteWriter, OpCode, SpecialXid } from '@conclave/protocol'
 
 const USER = 'super'
 
-/** The server's setting `superDigest` for this password. @internal */
+/** The server's setting `superDigest` for this password. */
 export function superDigestOf(password: string): string {
   return `${USER}:${createHash('sha1').update(`${USER}:${password}`).digest('base64')}`
 }

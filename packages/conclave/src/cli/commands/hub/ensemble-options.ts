@@ -4,15 +4,21 @@ import { hostname } from 'node:os'
 import { isHubUrl, parseConnectSetting } from '@conclave/client'
 import { adaptLogger, availableMemory, nodeDisk, UsageError, type TlsSource } from '@conclave/core'
 import type { HubOptions } from '@conclave/hub'
+import {
+  findSelf,
+  listenHostOf,
+  memoryWarning,
+  parsePeers,
+  parseSecrets,
+  PeerFolder,
+  planMemory,
+  recallAddresses,
+  SECRET_VARIABLE,
+  settleSingleData,
+  superviseServer,
+} from '@conclave/hub'
 import { installedZooKeeper } from '@conclave/launcher/apache'
 import { openS3 } from '../../../s3/open-s3.ts'
-import { memoryWarning, planMemory } from '../../../servers/peers/memory-plan.ts'
-import { recallAddresses } from '../../../servers/peers/peer-addresses.ts'
-import { PeerFolder } from '../../../servers/peers/peer-folder.ts'
-import { findSelf, listenHostOf, parsePeers, SECRET_VARIABLE } from '../../../servers/peers/peer-list.ts'
-import { parseSecrets } from '../../../servers/peers/peer-secret.ts'
-import { settleSingleData } from '../../../servers/peers/single-data.ts'
-import { superviseServer } from '../../../servers/peers/supervisor.ts'
 import type { HubValues } from './options.ts'
 
 type Placed = HubOptions & { readonly port: number }

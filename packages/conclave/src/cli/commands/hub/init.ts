@@ -1,7 +1,6 @@
 import { Command } from 'commander'
 import { DEFAULT_HUB_PORT, formatHubUrl } from '@conclave/client'
 import { hashOfToken, UsageError } from '@conclave/core'
-import { parsePeers } from '../../../servers/peers/peer-list.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { addVariables } from '../../input/add-variables.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
@@ -19,6 +18,7 @@ export function hubInitCommand(): Command {
 
 async function init({ addTo }: { readonly addTo?: string }, command: Command): Promise<void> {
   const { address, peers, port = DEFAULT_HUB_PORT } = command.optsWithGlobals<HubValues>()
+  const { parsePeers } = await import('@conclave/hub/peers')
   const hubs = peers ? parsePeers(peers, port) : []
   const endpoints = address === undefined ? hubs : [address]
   if (endpoints.length === 0)

@@ -12,7 +12,7 @@ export function hubRecoverCommand(): Command {
       '\nThese data may lack the last writes.\n\nExample:\n  $ conclave hub recover --data ./data',
     )
     .action(async (_values: object, command: Command) => {
-      const { PeerFolder } = await import('../../../servers/peers/peer-folder.ts')
+      const { PeerFolder } = await import('@conclave/hub/peers')
       const dataDir = dataFolderOf(command.optsWithGlobals<HubValues>())
       const folder = new PeerFolder(dataDir)
       if (folder.data !== 'shared')

@@ -1,6 +1,6 @@
 import { similarName } from '@conclave/core'
+import { SECRET_VARIABLE } from '@conclave/hub/peers'
 import type { ClientConfig } from '../../../api/client-config.ts'
-import { SECRET_VARIABLE } from '../../../servers/peers/peer-list.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 
 /** Kubernetes sets such variables for each service, and a service may be called `conclave-hub`. */

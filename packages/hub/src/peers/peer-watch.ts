@@ -1,5 +1,5 @@
 import { codeOf, nodeClock, nodeNetwork, sleep, type Endpoint } from '@conclave/core'
-import type { HealthReport, HubPeers, PeerFacts } from '@conclave/hub'
+import type { HealthReport, HubPeers, PeerFacts } from '../health/facts.ts'
 import { nodeIdOf, portOf, type Peer } from './peer-list.ts'
 import type { PeerTalk } from './peer-talk.ts'
 

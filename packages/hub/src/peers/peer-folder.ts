@@ -14,7 +14,7 @@ const FOLDER_FORMAT = 1
 const PROBE_BYTES = 1024 * 1024
 const FORMAT_FILE = 'format.json'
 
-/** The files of a hub's Apache ZooKeeper, in the hub's data folder. */
+/** The files of a hub's Apache ZooKeeper, in the hub's data folder. @internal */
 export class PeerFolder {
   readonly path: string
   readonly #dataDir: string

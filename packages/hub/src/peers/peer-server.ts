@@ -3,7 +3,6 @@ import { copyFileSync, readFileSync, statfsSync, statSync, truncateSync } from '
 import { join } from 'node:path'
 import { askServer, type SaslCredentials } from '@conclave/client'
 import { nodeClock, nodePlatform, sleep, tlsNetwork, type TlsOptions } from '@conclave/core'
-import { superDigestOf } from '@conclave/hub'
 import {
   findProcess,
   hubZooCfg,
@@ -14,6 +13,7 @@ import {
 } from '@conclave/launcher'
 import { DAY_MS } from '@conclave/launcher/certificates'
 import type { ZooKeeperInstallation } from '@conclave/server'
+import { superDigestOf } from '../server/superuser.ts'
 import { renewElectionLinks, RenewalTimer } from './election-links.ts'
 import { logBytesPerSnapshot } from './log-purge.ts'
 import { HOSTS_FILE, lookUpPeers, writeAddresses } from './peer-addresses.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RenewalTimer } from '../../../src/servers/peers/election-links.ts'
+import { RenewalTimer } from '../../src/peers/election-links.ts'
 
 test.each([
   ['a server with a quorum', '..........', '..........'],

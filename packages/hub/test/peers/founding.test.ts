@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { nextStep } from '../../../src/servers/peers/founding.ts'
+import { nextStep } from '../../src/peers/founding.ts'
 
 /** A `*` marks the seed, and a `+` a hub with a backup. */
 function stepsOf(text: string) {

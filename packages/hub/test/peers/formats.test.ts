@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { openS3 } from '../../../src/s3/open-s3.ts'
-import { PeerFolder } from '../../../src/servers/peers/peer-folder.ts'
-import { StoreMark } from '../../../src/servers/peers/store-mark.ts'
+import { openS3 } from '../../../conclave/src/s3/open-s3.ts'
+import { PeerFolder } from '../../src/peers/peer-folder.ts'
+import { StoreMark } from '../../src/peers/store-mark.ts'
 
 const { signal } = new AbortController()
 const NEWER = { code: 'NEWER_FORMAT', format: 2 }

@@ -1,5 +1,5 @@
 import { UsageError } from '@conclave/core'
-import type { HubLimits } from '@conclave/hub'
+import type { HubLimits } from '../ensemble/hub-ensemble.ts'
 
 const MIB = 1024 * 1024
 /** A machine that is sold with 2 GB shows about 1,800 MiB. */

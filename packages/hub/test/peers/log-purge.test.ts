@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { logBytesPerSnapshot, purgeLogs } from '../../../src/servers/peers/log-purge.ts'
+import { logBytesPerSnapshot, purgeLogs } from '../../src/peers/log-purge.ts'
 
 const MIB = 2 ** 20
 const LOGS = ['log.1', 'log.9', 'log.f', 'log.11', 'log.21']

@@ -3,7 +3,7 @@ import { hostname, networkInterfaces } from 'node:os'
 import { formatEndpoint, isLoopback, nodeNetwork, parseList, UsageError, type Endpoint } from '@conclave/core'
 import type { EnsembleServer } from '@conclave/launcher'
 
-/** Hubs with peers share this secret. */
+/** Hubs with peers share this secret. @internal */
 export const SECRET_VARIABLE = 'CONCLAVE_HUB_SECRET'
 
 /** The distances of a hub's further ports from the port of applications. Only `client` stays on loopback. */
@@ -17,7 +17,7 @@ export interface Peer extends Endpoint {
   readonly name: string
 }
 
-/** Throws `UsageError`. */
+/** Throws `UsageError`. @internal */
 export function parsePeers(text: string, defaultPort: number): readonly Peer[] {
   const endpoints = parseList(text).map(entry => {
     const [, address, host = address, port = defaultPort] = PEER.exec(entry.toLowerCase()) ?? []

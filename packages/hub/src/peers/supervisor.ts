@@ -12,7 +12,7 @@ import {
   type Listener,
   type Logger,
 } from '@conclave/core'
-import type { HubEnsemble, HubLimits, ServerSupervisor } from '@conclave/hub'
+import type { HubEnsemble, HubLimits, ServerSupervisor } from '../ensemble/hub-ensemble.ts'
 import { nextStep, type Seen, type Step } from './founding.ts'
 import { planMemory } from './memory-plan.ts'
 import { PeerFolder } from './peer-folder.ts'

@@ -12,7 +12,7 @@ import {
   type Network,
   type NewerFormatError,
 } from '@conclave/core'
-import type { HealthReport, PeerFacts } from '@conclave/hub'
+import type { HealthReport, PeerFacts } from '../health/facts.ts'
 import type { PeerState, Seen } from './founding.ts'
 import { listenHostOf, namesOf, portOf, SECRET_VARIABLE, type Peer } from './peer-list.ts'
 
