@@ -4,7 +4,8 @@ import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
 import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
-import { parsePresets, startHub, type Hub, type HubOptions } from '@conclave/hub'
+import { parsePresets, startHub, withPeers, type Hub, type HubOptions } from '@conclave/hub'
+import { SECRET_VARIABLE } from '@conclave/hub/peers'
 import {
   checkServerFolder,
   closeServerFolder,
@@ -27,6 +28,7 @@ import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './opt
 import { explainTakenPort } from './taken-port.ts'
 import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
+import { withServers } from './with-servers.ts'
 
 export async function serveHub(values: HubValues, command: Command, signal: AbortSignal): Promise<void> {
   // The folder's socket admits everybody who can open it, and backups contain the hub's key.
@@ -73,8 +75,9 @@ async function optionsOf(values: HubValues, command: Command): Promise<HubOption
   if (peers && connect) throw new UsageError('hubs with --peers run their own servers: leave out --connect')
   if (!peers && (self || memory)) throw new UsageError('--self and --memory need --peers')
   if (!peers || !existsSync(join(options.dataDir, PEER_FOLDER))) await checkServerFolder(options.dataDir)
-  if (peers) options = await (await import('./ensemble-options.ts')).withPeers(values, options)
-  if (connect) options = (await import('./ensemble-options.ts')).withServers(connect, tls, options)
+  const secret = process.env[SECRET_VARIABLE]
+  if (peers) options = await withPeers(options, { peers, secret, self, memoryBytes: memory, openS3 })
+  if (connect) options = withServers(connect, tls, options)
   const { port } = options
   const dashboard = {
     host: values.dashboardHost || '127.0.0.1',
