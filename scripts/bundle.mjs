@@ -176,7 +176,7 @@ function originalUrls(folder) {
       // Without `String`, webpack would take the original module for an asset, which the installed package lacks.
       const url = `new URL('${relative(folder, path).replaceAll(sep, '/')}', String(import.meta.url)).href`
       // A package is resolved from the bundle itself, because `assemble.mjs` makes its name relative to the bundle.
-      return { contents: code.replaceAll(/import\.meta\.url(?!\)\.resolve\()/g, url), loader: 'js' }
+      return { contents: code.replaceAll(/import\.meta\.url(?!\)(\.resolve)?\(['"]@)/g, url), loader: 'js' }
     })
   return { name: 'original-urls', setup }
 }

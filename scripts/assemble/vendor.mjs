@@ -10,6 +10,26 @@ import { replaceSpecifiers, specifierOf } from './specifiers.mjs'
 /** The dashboard contains this package. */
 const IN_THE_PAGE = 'node_modules/preact'
 
+/** A package that the code loads synchronously, and on demand. */
+const REQUIRED = /(?<=\bcreateRequire\d*\(import\.meta\.url\))\(['"](@[^'"]+)['"]\)/g
+/** These packages share one file of CommonJS, which has no chunks. */
+const REQUIRED_FILE = 'vendor/required.cjs'
+
+const SHARED = {
+  absWorkingDir: root,
+  write: false,
+  metafile: true,
+  bundle: true,
+  platform: 'node',
+  target: 'node20.19',
+  mainFields: ['module', 'main'],
+  // Functions keep their names, and lines stay short, so that stacks are readable.
+  minify: true,
+  keepNames: true,
+  lineLimit: 200,
+  logLevel: 'warning',
+}
+
 const manifestIn = folder => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
 
 /** Adds the folder `vendor` to `files`, and makes their code import from there. The root's dependencies stay imports. */
@@ -20,38 +40,43 @@ export async function addVendor(files) {
     !specifier.startsWith('.') &&
     !isBuiltin(specifier) &&
     !installed.some(name => `${specifier}/`.startsWith(`${name}/`))
-  const used = new Map()
+  const [used, required] = [new Map(), new Set()]
   for (const [path, code] of files) {
     const redirect = specifier => {
       if (!isBundled(specifier)) return specifier
       used.set(specifier, new Set([...(used.get(specifier) ?? []), ...importedNames(code, specifier)]))
       return specifierOf(`vendor/${stemOf(specifier)}.js`, path)
     }
-    files.set(path, replaceSpecifiers(code, redirect))
+    const redirectRequire = (_, specifier) => {
+      required.add(specifier)
+      return `('${specifierOf(REQUIRED_FILE, path)}')['${specifier}']`
+    }
+    files.set(path, replaceSpecifiers(code, redirect).replace(REQUIRED, redirectRequire))
   }
-  const { outputFiles, metafile } = await build({
-    entryPoints: [...used.keys()].map(specifier => ({ in: specifier, out: stemOf(specifier) })),
-    absWorkingDir: root,
-    outdir: 'vendor',
-    write: false,
-    metafile: true,
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20.19',
-    mainFields: ['module', 'main'],
-    // Functions keep their names, and lines stay short, so that stacks are readable.
-    minify: true,
-    keepNames: true,
-    lineLimit: 200,
-    logLevel: 'warning',
-    plugins: [onlyUsed(used), importedBuiltins],
-  })
-  for (const { path, text } of outputFiles) files.set(`vendor/${basename(path)}`, text)
-  const folders = Object.keys(metafile.inputs).flatMap(
-    path => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [],
-  )
+  const results = await Promise.all([
+    build({
+      ...SHARED,
+      entryPoints: [...used.keys()].map(specifier => ({ in: specifier, out: stemOf(specifier) })),
+      outdir: 'vendor',
+      splitting: true,
+      format: 'esm',
+      plugins: [onlyUsed(used), importedBuiltins],
+    }),
+    build({
+      ...SHARED,
+      stdin: {
+        contents: [...required].map(name => `export * as '${name}' from '${name}'`).join('\n'),
+        resolveDir: root,
+      },
+      outfile: REQUIRED_FILE,
+      format: 'cjs',
+    }),
+  ])
+  for (const { path, text } of results.flatMap(({ outputFiles }) => outputFiles))
+    files.set(`vendor/${basename(path)}`, text)
+  const folders = results
+    .flatMap(({ metafile }) => Object.keys(metafile.inputs))
+    .flatMap(path => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
   files.set('vendor/LICENSES.txt', licensesOf([...new Set([...folders, IN_THE_PAGE])].sort()))
 }
 

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { hashOfToken } from '@conclave/core'
 import { expect, test } from 'vitest'
 import {
@@ -75,4 +76,14 @@ test('admission - needs the name, a good secret and a common version', () => {
     each => admit(each, secrets).answer.refusal?.code,
   )
   expect(codes).toEqual(['HUB_VERSION', ...Array(5).fill('AUTH_FAILED')])
+})
+
+test('key - its certificate has the bytes of 0.5.0 up to the key, and a valid signature', () => {
+  const released =
+    '3081c3a003020102020101300a06082a8648ce3d04030230173115301306035504030c0c436f6e636c61766520687562' +
+    '3020170d3730303130313030303030305a180f39393939313233313233353935395a' +
+    '30173115301306035504030c0c436f6e636c61766520687562'
+  const certificate = new X509Certificate(newAccess().key.certificate)
+  expect(certificate.raw.toString('hex', 4, 4 + released.length / 2)).toBe(released)
+  expect(certificate.verify(certificate.publicKey)).toBe(true)
 })

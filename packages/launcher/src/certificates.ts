@@ -1,7 +1,7 @@
 // Writes and renews certificates. Users' programs never need this entry point.
 
 export { parseAuthority } from './ensemble/tls/authority.ts'
-export { createAuthority, crossSign, DAY_MS, issue, toPem } from './ensemble/tls/certificates.ts'
+export { createAuthority, crossSign, DAY_MS, issue, selfSigned, toPem } from './ensemble/tls/certificates.ts'
 export {
   CLIENT_CONFIG,
   CLIENT_FOLDER,

@@ -10,10 +10,8 @@ import {
   type KeyObject,
 } from 'node:crypto'
 import { isIP } from 'node:net'
-import { AsnConvert, OctetString } from '@peculiar/asn1-schema'
-import * as x509 from '@peculiar/asn1-x509'
-// Both libraries need this peer, and Yarn installs no peers.
-import 'asn1js'
+import type * as X509 from '@peculiar/asn1-x509'
+import { asn1 } from './asn1.ts'
 import type { Authority } from './authority.ts'
 
 /** @internal */
@@ -23,6 +21,8 @@ export const DAY_MS = 86_400_000
 const AUTHORITY_MS = 30 * 365 * DAY_MS
 /** A certificate is valid from this long ago, so that a host with a slow clock accepts it. */
 const CLOCK_SKEW_MS = DAY_MS
+/** RFC 5280 reserves this time for certificates that never expire. */
+const NO_END_MS = Date.UTC(9999, 11, 31, 23, 59, 59)
 
 const COMMON_NAME = '2.5.4.3'
 const MAX_COMMON_NAME_CHARS = 64
@@ -54,10 +54,18 @@ export function createAuthority(
   return { key, chain: [signed(fields, key, { nowMs, endMs: nowMs + AUTHORITY_MS })] }
 }
 
+/** The smallest certificate. It only carries the key, so it names no host, and never expires. @internal */
+export function selfSigned(name: string, key: KeyObject): X509Certificate {
+  const subject = nameOf(name)
+  const fields = { subject, issuer: subject, publicKey: createPublicKey(key), extensions: [] }
+  return encode({ ...fields, serial: Uint8Array.of(1), fromMs: 0, endMs: NO_END_MS }, key)
+}
+
 /** Returns the root as an authority below another root. Whoever trusts either root accepts its certificates. @internal */
 export function crossSign({ key, chain: [own] }: Authority, other: Authority, period: Period): Authority {
+  const x509 = asn1()
   const [subject, issuer] = [own, other.chain[0]].map(
-    ({ raw }) => AsnConvert.parse(raw, x509.Certificate).tbsCertificate.subject,
+    ({ raw }) => x509.AsnConvert.parse(raw, x509.Certificate).tbsCertificate.subject,
   )
   const fields = {
     subject: subject!,
@@ -68,7 +76,8 @@ export function crossSign({ key, chain: [own] }: Authority, other: Authority, pe
   return { key, chain: [signed(fields, other.key, period), ...other.chain] }
 }
 
-function authorityExtensions(depth: number): readonly x509.Extension[] {
+function authorityExtensions(depth: number): readonly X509.Extension[] {
+  const x509 = asn1()
   return [
     extension(
       x509.id_ce_basicConstraints,
@@ -81,8 +90,9 @@ function authorityExtensions(depth: number): readonly x509.Extension[] {
 
 /** Makes a key and its certificate. Returns them with the intermediate authorities as one PEM file. @internal */
 export function issue({ key, chain }: Authority, holder: Holder, period: Period): string {
+  const x509 = asn1()
   const { publicKey, privateKey } = newKeys()
-  const issuer = AsnConvert.parse(chain[0].raw, x509.Certificate).tbsCertificate
+  const issuer = x509.AsnConvert.parse(chain[0].raw, x509.Certificate).tbsCertificate
   const extensions = [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints(), true),
     extension(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.digitalSignature), true),
@@ -100,8 +110,9 @@ export function toPem(certificates: readonly X509Certificate[], key?: KeyObject)
 }
 
 /** A server also acts as a client: of other servers, and of itself in `install.sh`. */
-function purposeOf(holder: Holder): readonly x509.Extension[] {
-  const usage = (...ids: string[]): x509.Extension =>
+function purposeOf(holder: Holder): readonly X509.Extension[] {
+  const x509 = asn1()
+  const usage = (...ids: string[]): X509.Extension =>
     extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(ids))
   if ('client' in holder) return [usage(x509.id_kp_clientAuth)]
   const { host } = holder
@@ -113,63 +124,86 @@ function purposeOf(holder: Holder): readonly x509.Extension[] {
 }
 
 /** Tells apart authorities with the same name. */
-function referenceTo(issuer: x509.TBSCertificate): readonly x509.Extension[] {
+function referenceTo(issuer: X509.TBSCertificate): readonly X509.Extension[] {
+  const x509 = asn1()
   const id = issuer.extensions?.find(({ extnID }) => extnID === x509.id_ce_subjectKeyIdentifier)
   if (id === undefined) return []
-  const keyIdentifier = AsnConvert.parse(id.extnValue, x509.KeyIdentifier)
+  const keyIdentifier = x509.AsnConvert.parse(id.extnValue, x509.KeyIdentifier)
   return [extension(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }))]
 }
 
 interface Fields {
-  readonly subject: x509.Name
-  readonly issuer: x509.Name
+  readonly subject: X509.Name
+  readonly issuer: X509.Name
   readonly publicKey: KeyObject
-  readonly extensions: readonly x509.Extension[]
+  readonly extensions: readonly X509.Extension[]
 }
 
-function signed(
-  { subject, issuer, publicKey, extensions }: Fields,
+function signed({ extensions, ...fields }: Fields, key: KeyObject, period: Period): X509Certificate {
+  const x509 = asn1()
+  const keyInfo = fields.publicKey.export({ type: 'spki', format: 'der' })
+  const keyId = new x509.SubjectKeyIdentifier(createHash('sha256').update(keyInfo).digest().subarray(0, 20))
+  const content = {
+    ...fields,
+    // The first byte keeps the number positive, and its encoding minimal.
+    serial: Uint8Array.of(1, ...randomBytes(16)),
+    fromMs: period.nowMs - CLOCK_SKEW_MS,
+    endMs: period.endMs,
+    extensions: [...extensions, extension(x509.id_ce_subjectKeyIdentifier, keyId)],
+  }
+  return encode(content, key)
+}
+
+interface Content extends Fields {
+  readonly serial: Uint8Array<ArrayBuffer>
+  readonly fromMs: number
+  readonly endMs: number
+}
+
+function encode(
+  { subject, issuer, publicKey, extensions, serial, fromMs, endMs }: Content,
   key: KeyObject,
-  period: Period,
 ): X509Certificate {
+  const x509 = asn1()
   const algorithm = new x509.AlgorithmIdentifier(
     key.asymmetricKeyType === 'rsa' ? RSA_WITH_SHA256 : ECDSA_WITH_SHA256,
   )
   const keyInfo = publicKey.export({ type: 'spki', format: 'der' })
-  const keyId = new x509.SubjectKeyIdentifier(createHash('sha256').update(keyInfo).digest().subarray(0, 20))
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
-    // The first byte keeps the number positive, and its encoding minimal.
-    serialNumber: Uint8Array.of(1, ...randomBytes(16)).buffer,
+    serialNumber: serial.buffer,
     signature: algorithm,
     issuer,
     subject,
-    validity: new x509.Validity({
-      notBefore: new Date(period.nowMs - CLOCK_SKEW_MS),
-      notAfter: new Date(period.endMs),
-    }),
-    subjectPublicKeyInfo: AsnConvert.parse(keyInfo, x509.SubjectPublicKeyInfo),
-    extensions: new x509.Extensions([...extensions, extension(x509.id_ce_subjectKeyIdentifier, keyId)]),
+    validity: new x509.Validity({ notBefore: new Date(fromMs), notAfter: new Date(endMs) }),
+    subjectPublicKeyInfo: x509.AsnConvert.parse(keyInfo, x509.SubjectPublicKeyInfo),
+    ...(extensions.length > 0 && { extensions: new x509.Extensions([...extensions]) }),
   })
-  const signature = sign('sha256', new Uint8Array(AsnConvert.serialize(tbsCertificate)), key)
+  const signature = sign('sha256', new Uint8Array(x509.AsnConvert.serialize(tbsCertificate)), key)
   const certificate = new x509.Certificate({
     tbsCertificate,
     signatureAlgorithm: algorithm,
     signatureValue: new Uint8Array(signature).buffer,
   })
-  return new X509Certificate(new Uint8Array(AsnConvert.serialize(certificate)))
+  return new X509Certificate(new Uint8Array(x509.AsnConvert.serialize(certificate)))
 }
 
 function newKeys(): { readonly publicKey: KeyObject; readonly privateKey: KeyObject } {
   return generateKeyPairSync('ec', { namedCurve: 'P-256' })
 }
 
-function nameOf(commonName: string): x509.Name {
+function nameOf(commonName: string): X509.Name {
+  const x509 = asn1()
   const value = new x509.AttributeValue({ utf8String: commonName.slice(0, MAX_COMMON_NAME_CHARS) })
   const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value })
   return new x509.Name([new x509.RelativeDistinguishedName([attribute])])
 }
 
-function extension(extnID: string, value: unknown, critical = false): x509.Extension {
-  return new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) })
+function extension(extnID: string, value: unknown, critical = false): X509.Extension {
+  const x509 = asn1()
+  return new x509.Extension({
+    extnID,
+    critical,
+    extnValue: new x509.OctetString(x509.AsnConvert.serialize(value)),
+  })
 }
