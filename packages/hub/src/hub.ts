@@ -1,6 +1,7 @@
 // A hub is built from the parts of any cluster: the embedded server, a node that only leads, and the gateway. This package adds
 // the port of applications (`port/`), their secrets (`access/`), their guarded way to the server (`server/`), and `backups/`.
-// Several hubs share Apache ZooKeeper in the place of the embedded server (`ensemble/`). `health/` decides whether the hub serves.
+// Several hubs share Apache ZooKeeper in the place of the embedded server (`ensemble/`). Each of three hubs runs one of its
+// servers (`peers/`). `health/` decides whether the hub serves.
 
 import { hostname } from 'node:os'
 import { formatHubUrl, type HubGrant, type HubRefusal, type TunnelStream } from '@conclave/client'

@@ -2,7 +2,7 @@
 // votes into the void until TCP gives up, after a quarter of an hour.
 //
 // The server with the higher id owns the connection of a pair. When a caller on its election port names the lower id, it drops that
-// connection, and dials again (`QuorumCnxManager.handleConnection`). `scripts/run-server.sh` does the same for an ensemble.
+// connection, and dials again (`QuorumCnxManager.handleConnection`). The launcher's `run-server.sh` does the same for an ensemble.
 
 import { isIPv4 } from 'node:net'
 import { nodeClock, type Endpoint, type Network } from '@conclave/core'
