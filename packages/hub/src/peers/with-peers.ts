@@ -14,6 +14,7 @@ type Placed = HubOptions & { readonly port: number }
 
 /** The settings of one of three hubs, as its operator has written them. @internal */
 export interface PeerOptions {
+  /** The three hubs, as in `hub1,hub2,hub3`. */
   readonly peers: string
   /** One secret, or the new and the old secret of a change. */
   readonly secret: string | undefined
@@ -21,6 +22,7 @@ export interface PeerOptions {
   readonly self: string | undefined
   /** Default: all of the machine or the container. */
   readonly memoryBytes: number | undefined
+  /** Opens the store if it is a bucket. */
   readonly openS3: OpenS3
 }
 

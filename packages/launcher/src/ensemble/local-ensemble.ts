@@ -33,6 +33,7 @@ export const DEFAULT_SIZE = 3
 
 /** An ensemble of Apache ZooKeeper on this machine. Its servers outlive this process. @internal */
 export class LocalEnsemble {
+  /** All servers, including stopped servers. */
   readonly servers: readonly EnsembleServer[]
   readonly #folder: string
 
@@ -41,6 +42,7 @@ export class LocalEnsemble {
     this.servers = servers
   }
 
+  /** Throws unless the folder has an ensemble on this machine. */
   static open(folder: string): LocalEnsemble {
     const servers = readServers(folder)
     if (servers !== undefined) {
@@ -79,10 +81,12 @@ export class LocalEnsemble {
     )
   }
 
+  /** Names all servers. */
   get connectString(): string {
     return connectStringOf(this.servers)
   }
 
+  /** Finds a server by the id in its `myid`. */
   server(id: number): EnsembleServer {
     const found = this.servers.find(server => server.id === id)
     if (found !== undefined) return found

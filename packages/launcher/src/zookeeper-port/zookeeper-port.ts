@@ -68,6 +68,7 @@ export class ZooKeeperPort implements AsyncDisposable {
     this.#logger = limitLogger(options.logger, nodeClock)
   }
 
+  /** Where the port listens. */
   get endpoint(): Endpoint {
     return this.#listener!.endpoint
   }

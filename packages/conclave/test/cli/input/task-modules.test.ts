@@ -37,7 +37,7 @@ describe('task references', () => {
   test('loader - only where a module is TypeScript', () => {
     expect(threadImportsFor([new URL('file:///a.js'), new URL('file:///b.mjs')])).toEqual([])
     expect(threadImportsFor([new URL('file:///a.js'), parseTaskModule(here)])).toEqual([
-      expect.stringMatching(/\/dist\/library\/modules\/typescript-loader\.js$/),
+      expect.stringMatching(/\/dist\/api\/modules\/typescript-loader\.js$/),
     ])
   })
 })
