@@ -16,5 +16,5 @@ export function preloadsWithoutTsx(execArgv: readonly string[]): string[] | unde
 
 /** Whether this import of a thread is Conclave's loader of TypeScript, or tsx itself. */
 export function isTypeScriptLoader(module: string): boolean {
-  return module.endsWith('/library/modules/typescript-loader.js') || TSX.test(module)
+  return module.endsWith('/api/modules/typescript-loader.js') || TSX.test(module)
 }
