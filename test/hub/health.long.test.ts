@@ -115,7 +115,8 @@ test(
 
     // The first packet of an observer. Without a certificate, it gets at most an alert of TLS.
     const hello = '00000010 0000000000000000 00000014 0000000000000009 00010000 0000000000000000 ffffffff'
-    expect(await send(a, 7011, Buffer.from(hello.replaceAll(' ', ''), 'hex'))).toMatch(/^$|^\x15/)
+    const answer = await send(a, 7011, Buffer.from(hello.replaceAll(' ', ''), 'hex'))
+    expect(['', '\x15']).toContain(answer.slice(0, 1))
 
     for (const [from, to, kind] of [
       [a, b, 'tcp reset'],
