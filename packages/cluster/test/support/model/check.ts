@@ -3,10 +3,12 @@ import { HISTORIES } from './histories.ts'
 import { MODES, play, type Mode } from './play.ts'
 import { MANY_SLOTS } from './slots.ts'
 
-/** Each kind of history in each mode, on workers with one slot and with many. A hub changes nothing for these workers. */
+/** Each kind of history in each mode, on workers with one slot and with many. A hub changes nothing for these workers, and a batch needs many. */
 export const CASES = Object.keys(HISTORIES).flatMap(kind =>
   MODES.flatMap(mode =>
-    (mode === 'hub' ? [MANY_SLOTS] : [1, MANY_SLOTS]).map(slots => [kind, mode, slots] as const),
+    (mode === 'hub' || mode === 'batches' ? [MANY_SLOTS] : [1, MANY_SLOTS]).map(
+      slots => [kind, mode, slots] as const,
+    ),
   ),
 )
 

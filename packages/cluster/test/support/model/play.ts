@@ -23,6 +23,7 @@ import { System } from './system.ts'
  * - `no link`: the caller cannot reach the leader's port, so its calls pass through the inbox.
  * - `takeovers`: leaders die between actions, before their writes, and before the replies to their writes.
  * - `handlers`: the same takeovers, but the workers are those of `queue.work`.
+ * - `batches`: like `one leader`, but handlers get their tasks without steps in batches.
  * - `hub`: like `handlers`, but all calls pass through a hub, which restarts with each leader. Tunnels break, too.
  * - `shelves`, `shelves and no leader`: like the first two, but most tasks that do not run are in the store.
  */
@@ -32,6 +33,7 @@ export const MODES = [
   'no link',
   'takeovers',
   'handlers',
+  'batches',
   'hub',
   'shelves',
   'shelves and no leader',
@@ -58,7 +60,7 @@ const VERBS = {
 export async function play(history: readonly Action[], mode: Mode, slots = MANY_SLOTS): Promise<void> {
   using _fetching = fetchAhead()
   await using system = await System.start(
-    { slots, hasHandlers: mode === 'handlers' || mode === 'hub' },
+    { slots, hasHandlers: ['handlers', 'batches', 'hub'].includes(mode), takesBatches: mode === 'batches' },
     { hasShelves: mode.startsWith('shelves'), hasHub: mode === 'hub' },
   )
   const player = new Player(system, mode)
@@ -98,7 +100,7 @@ class Player {
 
   /** Whether the leader answers the caller itself. The inbox cannot know of duplicates, or of tasks that have ended. */
   get #isAnswered(): boolean {
-    return ['one leader', 'shelves', 'hub'].includes(this.#mode)
+    return ['one leader', 'batches', 'shelves', 'hub'].includes(this.#mode)
   }
 
   async play(action: Action, at: number): Promise<void> {
@@ -321,10 +323,13 @@ class Player {
     const task = running[target % running.length]
     if (task === undefined) return
     const attempt = this.#comparison.attempts.get(task)!
-    this.#comparison.attempts.delete(task)
+    const together = [...this.#comparison.attempts].filter(
+      ([, other]) => other === attempt || (other.batch !== undefined && other.batch === attempt.batch),
+    )
+    for (const [each] of together) this.#comparison.attempts.delete(each)
     attempt.release()
-    await attempt.ended
-    this.#model.work(task, attempt.stage)
+    for (const [, { ended }] of together) await ended
+    for (const [each, { stage }] of together) this.#model.work(each, stage)
   }
 
   async #timeOut(target: number): Promise<void> {

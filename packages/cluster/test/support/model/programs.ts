@@ -2,6 +2,7 @@ import { deferred, orAborted } from '@conclave/core'
 import { FINAL } from '../queues/flow-plan.ts'
 import type { TaskCode } from '../queues/scripted-flow.ts'
 import { nameOf, nextRoundOf, REPORT, REPORT_PROGRAM, type Call, type Input } from './actions.ts'
+import { HeldBatch } from './held-batch.ts'
 
 /** An attempt that has begun on a worker. */
 export interface HeldAttempt {
@@ -10,6 +11,8 @@ export interface HeldAttempt {
   readonly labels: ReadonlySet<string>
   readonly signal: AbortSignal
   readonly ended: Promise<void>
+  /** The attempts of a batch run together. */
+  readonly batch: HeldBatch | undefined
   /** Lets the attempt run. */
   release(): void
   /** See `FlowHost`. */
@@ -25,21 +28,33 @@ export class Programs {
   /** By the id of the task. See `Task.runs` in the model. */
   readonly runs = new Map<string, Record<string, number>>()
 
-  codeOf(labels: readonly string[]): TaskCode {
+  /** With `takesBatches`, the worker runs its tasks without steps in batches. */
+  codeOf(labels: readonly string[], takesBatches: boolean): TaskCode {
+    const shared = takesBatches ? new HeldBatch() : undefined
     return async (input, { step, spawn, sleep, waitFor, restart, taskId, signal, ended, timeOut }) => {
       const { label = REPORT, program = REPORT_PROGRAM } = JSON.parse(input) as Partial<Input>
       const gate = deferred<void>()
+      const next = nextRoundOf(program)
+      const batch = program.stages.length === 0 && next === undefined ? shared : undefined
       const attempt: HeldAttempt = {
         taskId,
         input: JSON.parse(input),
         labels: new Set(labels),
         signal,
         ended,
-        release: gate.resolve,
+        batch,
+        release: batch === undefined ? gate.resolve : () => batch.release(),
         timeOut,
         stage: undefined,
       }
+      const values: unknown[] = []
+      const end = (): unknown => {
+        if (this.#count(taskId, 'end') > program.failures)
+          return next === undefined ? [label, ...values] : restart({ label, program: next } satisfies Input)
+        return program.isFatal ? raise('UnrecoverableError', FINAL) : raise('Error')
+      }
       this.begun.push(attempt)
+      if (batch !== undefined) return batch.join(end, signal)
       await orAborted(gate.promise, signal)
 
       const begin = (name: string, call: Call): Promise<unknown> => {
@@ -57,7 +72,6 @@ export class Programs {
         return spawn(name, task.name, child, { ...task.options, queue })
       }
 
-      const values: unknown[] = []
       for (const [at, { join, calls, isCaught }] of program.stages.entries()) {
         attempt.stage = at
         const promises: Promise<unknown>[] = []
@@ -75,10 +89,7 @@ export class Programs {
           values.push((error as Error).name)
         }
       }
-      const next = nextRoundOf(program)
-      if (this.#count(taskId, 'end') > program.failures)
-        return next === undefined ? [label, ...values] : restart({ label, program: next } satisfies Input)
-      return program.isFatal ? raise('UnrecoverableError', FINAL) : raise('Error')
+      return end()
     }
   }
 

@@ -9,6 +9,7 @@ export interface Workers {
   readonly slots: number
   /** The workers are applications, which have these slots for each queue. */
   readonly hasHandlers: boolean
+  readonly takesBatches: boolean
 }
 
 /** What the slots must know of a task of the model. */

@@ -84,7 +84,7 @@ export class System implements AsyncDisposable {
       only: 'works',
       labels,
       handles,
-      code: this.programs.codeOf(labels),
+      code: this.programs.codeOf(labels, this.workers.takesBatches),
     })
   }
 
