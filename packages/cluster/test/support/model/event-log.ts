@@ -1,6 +1,6 @@
 import type { QueueEvent } from '../../../src/queues/model/insights.ts'
 import { agree, valueOf } from './comparison.ts'
-import type { Task } from './model.ts'
+import type { Task } from './records.ts'
 import type { System } from './system.ts'
 
 /** Follows the events of both queues, as an application's page of jobs does. The leader must not change. */

@@ -13,7 +13,8 @@ import {
 } from './actions.ts'
 import { agree, Comparison, type Handle } from './comparison.ts'
 import { EventLog } from './event-log.ts'
-import { hasEnded, isLive, Model, successorOf, type Task } from './model.ts'
+import { Model } from './model.ts'
+import { hasEnded, isLive, successorOf, type Task } from './records.ts'
 import { fetchAhead, MANY_SLOTS } from './slots.ts'
 import { System } from './system.ts'
 
