@@ -10,7 +10,7 @@ type Source = string | (() => number)
 const QUEUES = 'cluster/queues/model/limits'
 const SETTINGS = 'cluster/queues/model/queue-settings'
 const INBOX = 'cluster/queues/client/inbox-room'
-const HISTORY = 'cluster/queues/ledger/history'
+const HISTORY = 'cluster/queues/ledger/tasks/history'
 const JOURNAL = 'cluster/base/tasks/journal-entry'
 const LOG = 'cluster/base/tasks/attempt-log'
 const EVENTS = 'cluster/run/recent-logs'

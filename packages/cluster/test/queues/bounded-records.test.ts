@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { addNote, MAX_HISTORY_BYTES, type History } from '../../src/queues/ledger/history.ts'
-import { RangeCover } from '../../src/queues/ledger/id-ranges.ts'
+import { addNote, MAX_HISTORY_BYTES, type History } from '../../src/queues/ledger/tasks/history.ts'
+import { RangeCover } from '../../src/queues/ledger/structures/id-ranges.ts'
 import { bareMachine, failure } from '../support/queues/bare-machine.ts'
 
 test('history - drops whole notes from its middle if nothing else can shrink', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MAX_UNREAD_EVENTS } from '../../src/queues/ledger/unread-events.ts'
+import { MAX_UNREAD_EVENTS } from '../../src/queues/ledger/tasks/unread-events.ts'
 import { FlowScene } from '../support/queues/flow-scene.ts'
 
 const ROUND_MS = 5_000

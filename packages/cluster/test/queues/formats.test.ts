@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { OutcomePacker, readOutcomes, type Outcome } from '../../src/queues/ledger/outcome.ts'
+import { OutcomePacker, readOutcomes, type Outcome } from '../../src/queues/ledger/outcomes/outcome.ts'
 import { decodeRecords, encodeRecord, type LogRecord } from '../../src/queues/ledger/records.ts'
 
 test('a commit leaves out only the records that follow from the line before', () => {

@@ -1,6 +1,6 @@
 import { actingAs, currentActor } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { addNote, MAX_HISTORY_BYTES, MAX_NOTES_PER_TYPE } from '../../src/queues/ledger/history.ts'
+import { addNote, MAX_HISTORY_BYTES, MAX_NOTES_PER_TYPE } from '../../src/queues/ledger/tasks/history.ts'
 import type { HistoryEntry } from '../../src/queues/model/history.ts'
 import type { Note } from '../../src/queues/model/notes.ts'
 import { withDurableEvents } from '../../src/queues/client/durable-events.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Catalogue, WHOLE_QUEUE, type StoredCatalogue } from '../../src/queues/ledger/catalogue.ts'
+import { Catalogue, WHOLE_QUEUE, type StoredCatalogue } from '../../src/queues/ledger/catalogue/catalogue.ts'
 
 test('holds - a fold keeps the latest time of each key, unless it has passed', () => {
   const before = new Catalogue()

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_START_ENTRIES, RecentStarts } from '../../src/queues/ledger/recent-starts.ts'
+import { MAX_START_ENTRIES, RecentStarts } from '../../src/queues/ledger/catalogue/recent-starts.ts'
 import { DEFAULT_SETTINGS } from '../../src/queues/model/queue-settings.ts'
 import { OFTEN, startScene } from '../support/queues/scene.ts'
 

@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { describe, expect, test } from 'vitest'
-import { RESULT_GRACE_MS } from '../../src/queues/ledger/outcome.ts'
+import { RESULT_GRACE_MS } from '../../src/queues/ledger/outcomes/outcome.ts'
 import { ALL_STATES, PLACES, startRemovalScene } from '../support/queues/removal-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
 

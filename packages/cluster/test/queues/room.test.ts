@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { journalRoomOf, roomOf, Tier, type Sizes } from '../../src/queues/state/room.ts'
-import { QueueEntry } from '../../src/queues/ledger/catalogue.ts'
+import { QueueEntry } from '../../src/queues/ledger/catalogue/catalogue.ts'
 import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { CAPACITY } from '../../src/queues/model/limits.ts'
 

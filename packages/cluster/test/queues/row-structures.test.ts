@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { NONE } from '../../src/queues/ledger/columns.ts'
-import { RowIndex } from '../../src/queues/ledger/row-index.ts'
+import { NONE } from '../../src/queues/ledger/structures/columns.ts'
+import { RowIndex } from '../../src/queues/ledger/structures/row-index.ts'
 import { RowTimers } from '../../src/queues/ready/row-timers.ts'
 import { BLOCK_IDS } from '../../src/base/tasks/task-id.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'

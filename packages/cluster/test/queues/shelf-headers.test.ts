@@ -1,15 +1,15 @@
 import { seededRandom } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { QueueEntry, type KindEntry } from '../../src/queues/ledger/catalogue.ts'
-import { NONE, type Row } from '../../src/queues/ledger/columns.ts'
+import { QueueEntry, type KindEntry } from '../../src/queues/ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../src/queues/ledger/structures/columns.ts'
 import {
   keyFingerprint,
   nameFingerprint,
   orderFingerprint,
   rangeFingerprint,
   type Fingerprint,
-} from '../../src/queues/ledger/fingerprints.ts'
-import { ShelfIndex } from '../../src/queues/ledger/shelf-index.ts'
+} from '../../src/queues/ledger/catalogue/fingerprints.ts'
+import { ShelfIndex } from '../../src/queues/ledger/shelves/shelf-index.ts'
 import {
   encodeShelfHeader,
   Shelf,
@@ -17,7 +17,7 @@ import {
   KeyReader,
   type KeyEntry,
   type ShelfSummary,
-} from '../../src/queues/ledger/shelf.ts'
+} from '../../src/queues/ledger/tasks/shelf.ts'
 import type { TaskId, Ticket } from '../../src/base/tasks/task-id.ts'
 import { between } from '../support/seeds.ts'
 

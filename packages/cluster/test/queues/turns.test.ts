@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { Catalogue } from '../../src/queues/ledger/catalogue.ts'
-import { NONE } from '../../src/queues/ledger/columns.ts'
+import { Catalogue } from '../../src/queues/ledger/catalogue/catalogue.ts'
+import { NONE } from '../../src/queues/ledger/structures/columns.ts'
 import type { QueueSettings } from '../../src/queues/model/queue-settings.ts'
 import { Turns } from '../../src/queues/ready/turns.ts'
 import { between, choose, forEachSeed } from '../support/seeds.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { newJournal } from '../../src/queues/ledger/journal.ts'
-import { addUnread, hasRoomForUnread } from '../../src/queues/ledger/unread-events.ts'
+import { newJournal } from '../../src/queues/ledger/tasks/journal.ts'
+import { addUnread, hasRoomForUnread } from '../../src/queues/ledger/tasks/unread-events.ts'
 import { ReplayMachine } from '../../src/run/steps/replay-machine.ts'
 import { jobCall, stepCall } from '../../src/run/steps/step-calls.ts'
 import { ENTRY_BYTES, MAX_JOURNAL_BYTES } from '../../src/base/tasks/journal-entry.ts'

@@ -1,7 +1,7 @@
-import { Amendments } from '../../queues/ledger/amendments.ts'
-import type { Row } from '../../queues/ledger/columns.ts'
+import { Amendments } from '../../queues/ledger/outcomes/amendments.ts'
+import type { Row } from '../../queues/ledger/structures/columns.ts'
 import type { Ledger } from '../../queues/ledger/ledger.ts'
-import type { Outcome } from '../../queues/ledger/outcome.ts'
+import type { Outcome } from '../../queues/ledger/outcomes/outcome.ts'
 import { decodeReference, isReference, type ValueReference } from '../../storage/values/value-reference.ts'
 
 /** The clock of the queues can be ahead of that of the servers. */

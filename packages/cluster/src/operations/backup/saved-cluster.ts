@@ -6,7 +6,7 @@ import { loadLedger, problemOf } from '../../queues/leader/records/ledger-loader
 import { lossesOfObjects, namedObjects } from '../../queues/leader/repair/named-objects.ts'
 import { RecordReader, type Znodes } from '../../queues/leader/records/record-reader.ts'
 import type { Ledger } from '../../queues/ledger/ledger.ts'
-import { readOutcomes } from '../../queues/ledger/outcome.ts'
+import { readOutcomes } from '../../queues/ledger/outcomes/outcome.ts'
 import { decodeFrame, parseInboxName } from '../../queues/model/inbox-frame.ts'
 import { LOST } from '../../queues/model/lost.ts'
 import { checkJob } from '../repair/check-job.ts'

@@ -7,7 +7,7 @@ import { loadLedger, PAGES_AHEAD, problemOf } from '../../queues/leader/records/
 import { LOST } from '../../queues/model/lost.ts'
 import { checkInbox } from '../../queues/leader/records/missing-frames.ts'
 import { RecordReader } from '../../queues/leader/records/record-reader.ts'
-import { readOutcomes } from '../../queues/ledger/outcome.ts'
+import { readOutcomes } from '../../queues/ledger/outcomes/outcome.ts'
 import { decodeFrame, parseInboxName } from '../../queues/model/inbox-frame.ts'
 import { decodeDamage, MISSING, type Damage } from '../../base/znodes/damage.ts'
 import { identityDamage } from '../../base/znodes/cluster-id.ts'

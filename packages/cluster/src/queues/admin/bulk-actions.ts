@@ -2,8 +2,8 @@
 // The leader keeps nothing between two requests. So each request is short, and the next leader can go on.
 
 import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
-import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
-import type { Shelf } from '../ledger/shelf.ts'
+import { FIRST_ROW, NONE, type Row } from '../ledger/structures/columns.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
 import type {
   Applied,
   ApplyRequest,

@@ -1,6 +1,6 @@
 import { UsageError, type AuditEntry } from '@conclave/core'
 import type { TaskId } from '../../base/tasks/task-id.ts'
-import { NONE, type Row } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/structures/columns.ts'
 import { audit } from '../rules/tasks/actions.ts'
 import { expireTask, removeTask } from '../rules/tasks/dead-letters.ts'
 import { cancelTask } from '../rules/tasks/endings.ts'

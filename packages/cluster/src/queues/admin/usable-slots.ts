@@ -1,10 +1,10 @@
 // Counts the slots that a queue could use now. It only reads counters, keys and the summaries of shelves, and never visits tasks.
 
 import { RateLimiter } from '../../dispatch/rate-limiter.ts'
-import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue.ts'
-import { NONE } from '../ledger/columns.ts'
-import { orderFingerprint } from '../ledger/fingerprints.ts'
-import { KeyReader, type Shelf } from '../ledger/shelf.ts'
+import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue/catalogue.ts'
+import { NONE } from '../ledger/structures/columns.ts'
+import { orderFingerprint } from '../ledger/catalogue/fingerprints.ts'
+import { KeyReader, type Shelf } from '../ledger/tasks/shelf.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { ALL_ORDER_KEYS } from '../ready/turns.ts'
 import type { QueueState } from '../state/queue-state.ts'

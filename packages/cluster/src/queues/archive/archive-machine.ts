@@ -4,8 +4,8 @@
 // indexes. This machine decides what to do next, and `leader/outcomes/archivist.ts` does it.
 
 import type { Ledger } from '../ledger/ledger.ts'
-import type { Volume } from '../ledger/outcome-volumes.ts'
-import type { OutcomePage, PackedOutcomes } from '../ledger/outcome.ts'
+import type { Volume } from '../ledger/outcomes/outcome-volumes.ts'
+import type { OutcomePage, PackedOutcomes } from '../ledger/outcomes/outcome.ts'
 import type { LoosePage } from './bundle.ts'
 
 const KIB = 1024

@@ -1,7 +1,7 @@
 // A bundle is one object with verbatim pages of outcomes, so moving a page encodes nothing.
 
-import type { Amendments } from '../ledger/amendments.ts'
-import { coversAny } from '../ledger/id-ranges.ts'
+import type { Amendments } from '../ledger/outcomes/amendments.ts'
+import { coversAny } from '../ledger/structures/id-ranges.ts'
 import { packInGroups } from '../ledger/outcome-pages.ts'
 import {
   joinSummaries,
@@ -9,8 +9,8 @@ import {
   scanOutcomes,
   type ScannedPage,
   type Summary,
-} from '../ledger/outcome-summary.ts'
-import { awaitableUntilMs, readOutcomes, type Outcome, type OutcomePage } from '../ledger/outcome.ts'
+} from '../ledger/outcomes/outcome-summary.ts'
+import { awaitableUntilMs, readOutcomes, type Outcome, type OutcomePage } from '../ledger/outcomes/outcome.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 
 /** A page of outcomes outside of the ledger. Its number only tells its age. */

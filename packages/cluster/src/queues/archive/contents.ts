@@ -1,7 +1,7 @@
-import type { IdRanges } from '../ledger/id-ranges.ts'
-import { countOf, type Summary } from '../ledger/outcome-summary.ts'
-import type { Copies, Volume } from '../ledger/outcome-volumes.ts'
-import type { Outcome } from '../ledger/outcome.ts'
+import type { IdRanges } from '../ledger/structures/id-ranges.ts'
+import { countOf, type Summary } from '../ledger/outcomes/outcome-summary.ts'
+import type { Copies, Volume } from '../ledger/outcomes/outcome-volumes.ts'
+import type { Outcome } from '../ledger/outcomes/outcome.ts'
 import type { OutcomeStatus } from '../model/messages.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
 

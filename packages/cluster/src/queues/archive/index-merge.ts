@@ -1,4 +1,4 @@
-import { RangeCover, type IdRanges } from '../ledger/id-ranges.ts'
+import { RangeCover, type IdRanges } from '../ledger/structures/id-ranges.ts'
 import { IndexBlock } from './index-block.ts'
 
 /** Enough for children, some delayed tasks, and the rest. */

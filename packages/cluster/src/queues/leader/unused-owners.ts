@@ -5,7 +5,7 @@ import { ownerNameOf, taskIdOfOwner } from '../../storage/values/queued-owner.ts
 import { decodeReference } from '../../storage/values/value-reference.ts'
 import type { Inspection } from '../admin/inspection.ts'
 import type { Ledger } from '../ledger/ledger.ts'
-import { awaitableUntilMs, type Outcome } from '../ledger/outcome.ts'
+import { awaitableUntilMs, type Outcome } from '../ledger/outcomes/outcome.ts'
 import type { Located } from './outcomes/stored-outcomes.ts'
 import type { InboxReader } from './inbox-reader.ts'
 import type { OutcomeArchive } from './outcomes/outcome-archive.ts'

@@ -2,8 +2,8 @@ import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import { CorruptQueueError } from '../model/errors.ts'
 import { splitHeader } from '../model/stored-lines.ts'
 import type { Ledger } from './ledger.ts'
-import { BlockCache, PackedInputs } from './packed-inputs.ts'
-import { isGoneIn } from './page.ts'
+import { BlockCache, PackedInputs } from './structures/packed-inputs.ts'
+import { isGoneIn } from './structures/page.ts'
 import type { Columns } from './task-page.ts'
 
 /**

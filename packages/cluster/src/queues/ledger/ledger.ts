@@ -7,11 +7,11 @@ import { withBegun } from '../../base/znodes/segment.ts'
 import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
-import { Catalogue, type KindEntry, type QueueEntry } from './catalogue.ts'
-import { NONE, type Row } from './columns.ts'
-import type { Scrub } from './compaction.ts'
-import { Family } from './family.ts'
-import { addNote } from './history.ts'
+import { Catalogue, type KindEntry, type QueueEntry } from './catalogue/catalogue.ts'
+import { NONE, type Row } from './structures/columns.ts'
+import type { Scrub } from './structures/compaction.ts'
+import { Family } from './tasks/family.ts'
+import { addNote } from './tasks/history.ts'
 import {
   beginEntry,
   endEntry,
@@ -21,18 +21,18 @@ import {
   putEntry,
   receiveEvent,
   reopenEntries,
-} from './journal.ts'
-import { extrasOf, keepsInput } from './outcome-extras.ts'
-import { OutcomeVolumes } from './outcome-volumes.ts'
-import type { Outcome, OutcomePage } from './outcome.ts'
-import { isGoneIn, type Page } from './page.ts'
-import { RecentOutcomes } from './recent-outcomes.ts'
+} from './tasks/journal.ts'
+import { extrasOf, keepsInput } from './outcomes/outcome-extras.ts'
+import { OutcomeVolumes } from './outcomes/outcome-volumes.ts'
+import type { Outcome, OutcomePage } from './outcomes/outcome.ts'
+import { isGoneIn, type Page } from './structures/page.ts'
+import { RecentOutcomes } from './outcomes/recent-outcomes.ts'
 import type { LogRecord } from './records.ts'
-import { changePeriods, erase, retentionOf } from './retention.ts'
-import { Shelves } from './shelves.ts'
-import { changeTask, rewindJournal } from './task-changes.ts'
-import { visitTasks, type TaskColumns } from './task-columns.ts'
-import { isTask, TaskTable, type Details } from './task-table.ts'
+import { changePeriods, erase, retentionOf } from './outcomes/retention.ts'
+import { Shelves } from './shelves/shelves.ts'
+import { changeTask, rewindJournal } from './tasks/task-changes.ts'
+import { visitTasks, type TaskColumns } from './tasks/task-columns.ts'
+import { isTask, TaskTable, type Details } from './tasks/task-table.ts'
 
 /** A producer's last frame, and the answer to it. */
 export interface LastFrame {

@@ -1,5 +1,5 @@
 import { BATCH_BYTES, OUTCOME_SHARE, type Capacity } from '../model/limits.ts'
-import { RangeCover } from './id-ranges.ts'
+import { RangeCover } from './structures/id-ranges.ts'
 import type { Ledger } from './ledger.ts'
 import {
   awaitableUntilMs,
@@ -7,7 +7,7 @@ import {
   type Outcome,
   type OutcomePage,
   type PackedOutcomes,
-} from './outcome.ts'
+} from './outcomes/outcome.ts'
 
 const MAX_OUTCOME_PAGES = 1_000
 /** A queue gets pages of its own in a fold if its outcomes have this size. The other queues share pages. */

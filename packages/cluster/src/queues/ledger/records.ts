@@ -6,10 +6,10 @@ import { taskIdAt, type TaskId } from '../../base/tasks/task-id.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
-import type { EndedHolds } from './catalogue.ts'
-import type { ShelfSummary } from './shelf.ts'
-import type { Rewind, TaskChange } from './task-changes.ts'
-import type { Details } from './task-table.ts'
+import type { EndedHolds } from './catalogue/catalogue.ts'
+import type { ShelfSummary } from './tasks/shelf.ts'
+import type { Rewind, TaskChange } from './tasks/task-changes.ts'
+import type { Details } from './tasks/task-table.ts'
 
 /** One change of the ledger. In the log, it is one line: the record as JSON, a tab, and its text. */
 export type LogRecord =

@@ -1,12 +1,12 @@
 import { BATCH_BYTES, jsonBytes } from '../model/limits.ts'
 import { encodeBody, splitHeader } from '../model/stored-lines.ts'
-import type { KindEntry } from './catalogue.ts'
-import type { Row } from './columns.ts'
+import type { KindEntry } from './catalogue/catalogue.ts'
+import type { Row } from './structures/columns.ts'
 import type { Ledger } from './ledger.ts'
-import { ownCopyOf, PackedInputs, packInputs, type BlockShape } from './packed-inputs.ts'
-import { isGoneIn, Page } from './page.ts'
-import { columnsOf, visitTasks, type TaskColumns } from './task-columns.ts'
-import type { TaskTable } from './task-table.ts'
+import { ownCopyOf, PackedInputs, packInputs, type BlockShape } from './structures/packed-inputs.ts'
+import { isGoneIn, Page } from './structures/page.ts'
+import { columnsOf, visitTasks, type TaskColumns } from './tasks/task-columns.ts'
+import type { TaskTable } from './tasks/task-table.ts'
 
 const MAX_PAGE_ROWS = 4_096
 /** Events for many large flows make a huge fold. Compressing it all could outlast the leader's session. */

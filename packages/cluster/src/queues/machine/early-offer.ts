@@ -1,5 +1,5 @@
 import type { Ticket } from '../../base/tasks/task-id.ts'
-import type { Row } from '../ledger/columns.ts'
+import type { Row } from '../ledger/structures/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { EndingState } from '../state/queue-state.ts'
 

@@ -1,5 +1,5 @@
 import type { TaskId } from '../../base/tasks/task-id.ts'
-import { NONE } from '../ledger/columns.ts'
+import { NONE } from '../ledger/structures/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { WaitState } from '../state/queue-state.ts'
 

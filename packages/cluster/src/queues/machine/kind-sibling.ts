@@ -1,5 +1,5 @@
 import type { Rank, Runner, Sibling } from '../../dispatch/backlog.ts'
-import { NONE } from '../ledger/columns.ts'
+import { NONE } from '../ledger/structures/columns.ts'
 import type { KindQueue } from '../ready/turns.ts'
 import type { QueueState } from '../state/queue-state.ts'
 

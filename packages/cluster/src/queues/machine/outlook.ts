@@ -1,5 +1,5 @@
-import type { KindEntry } from '../ledger/catalogue.ts'
-import type { Row } from '../ledger/columns.ts'
+import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
+import type { Row } from '../ledger/structures/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { openJobs } from '../rules/journals/child-jobs.ts'

@@ -1,6 +1,6 @@
 import type { TaskId } from '../../base/tasks/task-id.ts'
-import { NONE, type Row } from '../ledger/columns.ts'
-import type { Shelf } from '../ledger/shelf.ts'
+import { NONE, type Row } from '../ledger/structures/columns.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
 import type { StalledWaits } from '../model/messages.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'

@@ -3,7 +3,7 @@
 // `CAUSES`, the leader must wait.
 
 import { formatTaskId } from '../../base/tasks/task-id.ts'
-import { FIRST_ROW, NONE, type Row } from '../ledger/columns.ts'
+import { FIRST_ROW, NONE, type Row } from '../ledger/structures/columns.ts'
 import { MAX_KINDS, MAX_RECORD_BYTES } from '../model/limits.ts'
 import { applyChanges } from '../admin/changing.ts'
 import { forgetUnusedKinds, internKind } from '../rules/tasks/kinds.ts'

@@ -1,4 +1,4 @@
-import { NONE, type Row } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/structures/columns.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from './indexed-heap.ts'
 import type { Positions } from './positions.ts'
 import { RowHeaps, type RowHeap } from './row-heaps.ts'

@@ -1,6 +1,6 @@
-import type { OrderKey, QueueEntry } from '../ledger/catalogue.ts'
-import { NONE, type Row } from '../ledger/columns.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import type { OrderKey, QueueEntry } from '../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../ledger/structures/columns.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import { RowLists } from './row-lists.ts'
 
 /** The live tasks of each order key, in order. Only the first may run. */

@@ -1,4 +1,4 @@
-import { grown, type Row } from '../ledger/columns.ts'
+import { grown, type Row } from '../ledger/structures/columns.ts'
 
 /**
  * Orders the ready tasks of one key and priority, whatever their kinds. A position is the place of a task. Tasks

@@ -1,4 +1,4 @@
-import { grown, NONE, type Row } from '../ledger/columns.ts'
+import { grown, NONE, type Row } from '../ledger/structures/columns.ts'
 import { heapPush, heapRemove, type HeapOrder } from './indexed-heap.ts'
 
 export interface RowHeap {

@@ -1,4 +1,4 @@
-import { grown, NONE, rowColumn, type Row, type RowColumn } from '../ledger/columns.ts'
+import { grown, NONE, rowColumn, type Row, type RowColumn } from '../ledger/structures/columns.ts'
 
 export interface RowList {
   head: Row

@@ -1,4 +1,4 @@
-import { grown, type Row } from '../ledger/columns.ts'
+import { grown, type Row } from '../ledger/structures/columns.ts'
 
 /**
  * At most one time for each row, in a binary min-heap. Unlike a `TimeQueue`, it can remove a time. Otherwise each event that

@@ -1,9 +1,9 @@
-import type { KindEntry } from '../ledger/catalogue.ts'
-import { grown, NONE, type Row } from '../ledger/columns.ts'
-import { keyFingerprint, orderFingerprint } from '../ledger/fingerprints.ts'
-import type { Shelf } from '../ledger/shelf.ts'
-import type { Shelves } from '../ledger/shelves.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
+import { grown, NONE, type Row } from '../ledger/structures/columns.ts'
+import { keyFingerprint, orderFingerprint } from '../ledger/catalogue/fingerprints.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
+import type { Shelves } from '../ledger/shelves/shelves.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import { ALL_ORDER_KEYS, NEW_ORDER_KEYS } from './turns.ts'
 
 /** About ten milliseconds of work. */

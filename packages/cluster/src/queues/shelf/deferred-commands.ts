@@ -1,6 +1,6 @@
 import type { TaskId } from '../../base/tasks/task-id.ts'
-import type { Fingerprint } from '../ledger/fingerprints.ts'
-import type { Shelf } from '../ledger/shelf.ts'
+import type { Fingerprint } from '../ledger/catalogue/fingerprints.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
 
 /** An add or a command that waits for a shelf. The ledger stores its content in `Details.errand`. */
 export interface DeferredCommand {

@@ -2,10 +2,10 @@
 // `surplus.ts` chooses the tasks beyond the front, except for `Pins`. `Demand` chooses the shelves that must
 // return to refill it. The other files count shelved tasks, and index their names and deferred commands.
 
-import type { KindEntry } from '../ledger/catalogue.ts'
-import { keyFingerprint } from '../ledger/fingerprints.ts'
-import type { Shelf, ShelfSummary } from '../ledger/shelf.ts'
-import type { Shelves } from '../ledger/shelves.ts'
+import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
+import { keyFingerprint } from '../ledger/catalogue/fingerprints.ts'
+import type { Shelf, ShelfSummary } from '../ledger/tasks/shelf.ts'
+import type { Shelves } from '../ledger/shelves/shelves.ts'
 import type { ReadyTasks } from '../ready/ready-tasks.ts'
 import type { ShelfLimits } from './shelf-limits.ts'
 

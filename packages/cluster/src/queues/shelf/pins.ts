@@ -1,7 +1,7 @@
 import type { TaskId } from '../../base/tasks/task-id.ts'
-import type { Row } from '../ledger/columns.ts'
-import { nameFingerprintsOf } from '../ledger/fingerprints.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import type { Row } from '../ledger/structures/columns.ts'
+import { nameFingerprintsOf } from '../ledger/catalogue/fingerprints.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import type { DeferredCommands } from './deferred-commands.ts'
 
 /** Longer than a request waits for the store. */

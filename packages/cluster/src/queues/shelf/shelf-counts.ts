@@ -1,8 +1,8 @@
 // Counts the tasks on shelves from their summaries. No function here needs the store.
 
-import type { KindEntry, QueueEntry } from '../ledger/catalogue.ts'
-import type { Shelf } from '../ledger/shelf.ts'
-import type { Shelves } from '../ledger/shelves.ts'
+import type { KindEntry, QueueEntry } from '../ledger/catalogue/catalogue.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
+import type { Shelves } from '../ledger/shelves/shelves.ts'
 import type { StoredTasks } from '../model/views.ts'
 
 export interface ShelvedCounts {

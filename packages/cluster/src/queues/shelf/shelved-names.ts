@@ -1,9 +1,9 @@
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
-import { ownIdUntilMsOf } from '../ledger/expiry.ts'
-import type { NameType } from '../ledger/fingerprints.ts'
-import type { PeriodChanges } from '../ledger/period-change.ts'
-import type { Shelf } from '../ledger/shelf.ts'
-import type { TaskFields } from '../ledger/task-table.ts'
+import { ownIdUntilMsOf } from '../ledger/outcomes/expiry.ts'
+import type { NameType } from '../ledger/catalogue/fingerprints.ts'
+import type { PeriodChanges } from '../ledger/structures/period-change.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
+import type { TaskFields } from '../ledger/tasks/task-table.ts'
 
 /** A task that has an own id or a dedup key. */
 export interface NameHolder {

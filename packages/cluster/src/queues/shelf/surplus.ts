@@ -1,10 +1,10 @@
 // Chooses the tasks that leave the ledger. What stays must satisfy `Demand`, or shelves would go back and forth.
 
-import type { KindEntry, OrderKey } from '../ledger/catalogue.ts'
-import { FIRST_ROW, type Row } from '../ledger/columns.ts'
-import type { ShelfState } from '../ledger/shelf.ts'
-import { canLeave } from '../ledger/shelved-tasks.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import type { KindEntry, OrderKey } from '../ledger/catalogue/catalogue.ts'
+import { FIRST_ROW, type Row } from '../ledger/structures/columns.ts'
+import type { ShelfState } from '../ledger/tasks/shelf.ts'
+import { canLeave } from '../ledger/shelves/shelved-tasks.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { Pins } from './pins.ts'
 import { MAX_SHELF_TASKS, type ShelfLimits } from './shelf-limits.ts'

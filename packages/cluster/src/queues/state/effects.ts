@@ -3,8 +3,8 @@ import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import type { Found } from '../../storage/store/term-objects.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { Fold } from '../ledger/fold.ts'
-import type { Loan } from '../ledger/loans.ts'
-import type { Shelf } from '../ledger/shelf.ts'
+import type { Loan } from '../ledger/tasks/loans.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
 import type { QueueLeaderMessage } from '../model/messages.ts'
 
 /** One znode of the log. */

@@ -1,6 +1,6 @@
-import { NONE, type Row } from '../ledger/columns.ts'
+import { NONE, type Row } from '../ledger/structures/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 
 type Rows = { readonly ledger: Pick<Ledger, 'findLive'>; readonly tasks: Pick<TaskTable, 'details'> }
 

@@ -1,4 +1,4 @@
-import { excessOf } from '../ledger/compaction.ts'
+import { excessOf } from '../ledger/structures/compaction.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { FOLD_SHARE, WASTE_SHARE, type Capacity } from '../model/limits.ts'
 import type { CommitLog } from './commit-log.ts'

@@ -1,6 +1,6 @@
-import type { QueueEntry } from '../ledger/catalogue.ts'
+import type { QueueEntry } from '../ledger/catalogue/catalogue.ts'
 import type { Ledger } from '../ledger/ledger.ts'
-import type { Shelf } from '../ledger/shelf.ts'
+import type { Shelf } from '../ledger/tasks/shelf.ts'
 import { RESERVE, SMALL_QUEUE_SHARE, type Capacity } from '../model/limits.ts'
 import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
 

@@ -1,5 +1,5 @@
-import { grown, type Row } from '../ledger/columns.ts'
-import type { TaskTable } from '../ledger/task-table.ts'
+import { grown, type Row } from '../ledger/structures/columns.ts'
+import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
 import type { CommitLog, PendingCommit } from './commit-log.ts'
 

@@ -1,5 +1,5 @@
 import { TaskHandle, type QueuedTask } from '../../../src/queues/client/queued-task.ts'
-import { NONE } from '../../../src/queues/ledger/columns.ts'
+import { NONE } from '../../../src/queues/ledger/structures/columns.ts'
 import { parseTaskId } from '../../../src/base/tasks/task-id.ts'
 import { QueueWorld } from '../queues/queue-world.ts'
 import type { SimulatedNode } from '../queues/simulated-node.ts'

@@ -10,7 +10,7 @@ import { OutcomeArchive } from '../../../src/queues/leader/outcomes/outcome-arch
 import type { Znode } from '../../../src/queues/leader/records/record-reader.ts'
 import { foldLedger, restoreManifest, type Manifest } from '../../../src/queues/ledger/fold.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
-import type { Outcome } from '../../../src/queues/ledger/outcome.ts'
+import type { Outcome } from '../../../src/queues/ledger/outcomes/outcome.ts'
 import { CAPACITY, type Capacity } from '../../../src/queues/model/limits.ts'
 import { MISSING, type Damage } from '../../../src/base/znodes/damage.ts'
 import { ClusterLayout } from '../../../src/base/znodes/layout.ts'

@@ -10,7 +10,7 @@ import { OutcomeArchive } from '../../../src/queues/leader/outcomes/outcome-arch
 import { LedgerWriter } from '../../../src/queues/leader/records/ledger-writer.ts'
 import { Ledger } from '../../../src/queues/ledger/ledger.ts'
 import { decodeRecords } from '../../../src/queues/ledger/records.ts'
-import { ShelfObject } from '../../../src/queues/ledger/shelf-object.ts'
+import { ShelfObject } from '../../../src/queues/ledger/shelves/shelf-object.ts'
 import { decodeLines } from '../../../src/queues/model/stored-lines.ts'
 import { MISSING } from '../../../src/base/znodes/damage.ts'
 import type { Term } from '../../../src/base/znodes/duty.ts'

@@ -1,5 +1,5 @@
 import type { ShelfLimits } from '../../../src/queues/shelf/shelf-limits.ts'
-import type { Shelf } from '../../../src/queues/ledger/shelf.ts'
+import type { Shelf } from '../../../src/queues/ledger/tasks/shelf.ts'
 import type { ListTasksOptions } from '../../../src/queues/client/queue.ts'
 import { startScene, type Context } from './control-scene.ts'
 

@@ -1,4 +1,4 @@
-import type { Shelf } from '../../ledger/shelf.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
 import type { Search } from '../../model/questions.ts'
 import { isNarrow } from '../../model/task-filter.ts'
 import type { Shelving } from '../../rules/cold/shelving.ts'

@@ -2,10 +2,10 @@
 // pages needs no index that adds and ends would have to keep. The size of a fold bounds the number of the
 // tasks that are in no page.
 
-import type { KindEntry } from '../../ledger/catalogue.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import type { Page } from '../../ledger/page.ts'
-import { isTask } from '../../ledger/task-table.ts'
+import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import type { Page } from '../../ledger/structures/page.ts'
+import { isTask } from '../../ledger/tasks/task-table.ts'
 import type { Search } from '../../model/questions.ts'
 import { LIVE_STATES, statesOf } from '../../model/task-filter.ts'
 import { heapPush, heapRemove, heapUpdate, type HeapOrder } from '../../ready/indexed-heap.ts'

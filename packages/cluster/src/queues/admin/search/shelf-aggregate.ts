@@ -1,5 +1,5 @@
 import { onNextTurn } from '@conclave/core'
-import type { Shelf } from '../../ledger/shelf.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
 import { inParallel, READS_IN_FLIGHT } from '../../../base/znodes/in-parallel.ts'
 import { aggregate, newGroup } from './aggregate.ts'
 import type { ShelfAccess } from './live-sources.ts'

@@ -2,7 +2,7 @@
 // may match the filter. `merge.ts` scans sources in order until a page of a list is full. `aggregate.ts`
 // visits all sources to count or group their tasks, and takes a summary instead of a scan where it can.
 
-import type { Shelf } from '../../ledger/shelf.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
 import type { FoundTask, Subject } from './task-views.ts'
 
 /** A position in a list: the id and the end of an outcome, or else the place of a task and 0. */

@@ -3,10 +3,10 @@ import type { Cursor, Group, Position, Source, Topic } from '../../admin/search/
 import { hasName, hasState, matcherOf, overlaps, type Query } from '../../admin/search/task-matching.ts'
 import type { SearchState } from '../../admin/search/task-views.ts'
 import type { BundleEntry } from '../../archive/contents.ts'
-import { firstAbove } from '../../ledger/id-ranges.ts'
-import { countOf, joinSummaries, scanOutcomes, type Summary } from '../../ledger/outcome-summary.ts'
-import type { Volume } from '../../ledger/outcome-volumes.ts'
-import type { Outcome, OutcomePage } from '../../ledger/outcome.ts'
+import { firstAbove } from '../../ledger/structures/id-ranges.ts'
+import { countOf, joinSummaries, scanOutcomes, type Summary } from '../../ledger/outcomes/outcome-summary.ts'
+import type { Volume } from '../../ledger/outcomes/outcome-volumes.ts'
+import type { Outcome, OutcomePage } from '../../ledger/outcomes/outcome.ts'
 import type { OutcomeArchive } from '../outcomes/outcome-archive.ts'
 
 /** Reading this many bundles costs no more than finding out which of them comes first. */

@@ -1,6 +1,6 @@
 import { formatTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
 import { MANY_REMOVALS } from '../../archive/archive-machine.ts'
-import { ownIdUntilMsOf } from '../../ledger/expiry.ts'
+import { ownIdUntilMsOf } from '../../ledger/outcomes/expiry.ts'
 import type { RemovedOutcomes, RemoveOutcomesRequest } from '../../model/control.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { ColdTasks } from '../cold/cold-tasks.ts'

@@ -1,7 +1,7 @@
 import { deferred } from '@conclave/core'
 import type { ShelfAccess } from '../../admin/search/live-sources.ts'
 import type { ShelvedView } from '../../admin/search/task-views.ts'
-import type { Shelf } from '../../ledger/shelf.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { TaskView } from '../../model/messages.ts'
 import { isEndedState } from '../../model/task-filter.ts'

@@ -1,6 +1,6 @@
 import { onNextTurn, sleep } from '@conclave/core'
 import { countInStates } from '../../admin/search/row-source.ts'
-import type { QueueEntry } from '../../ledger/catalogue.ts'
+import type { QueueEntry } from '../../ledger/catalogue/catalogue.ts'
 import type { RemovedOutcomes, Selected, Target } from '../../model/control.ts'
 import { StoreUnavailableError } from '../../model/errors.ts'
 import type { Search } from '../../model/questions.ts'

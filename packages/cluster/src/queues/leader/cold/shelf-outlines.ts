@@ -1,6 +1,6 @@
 import type { ShelvedView } from '../../admin/search/task-views.ts'
-import type { Shelf } from '../../ledger/shelf.ts'
-import { visitTasks, type TaskColumns } from '../../ledger/task-columns.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
+import { visitTasks, type TaskColumns } from '../../ledger/tasks/task-columns.ts'
 
 /**
  * Caches the first line of the shelves' objects, which has everything about their tasks except the inputs. With

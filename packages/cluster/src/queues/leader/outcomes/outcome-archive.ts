@@ -7,8 +7,19 @@ import type { Term } from '../../../base/znodes/duty.ts'
 import type { QueueLayout } from '../../../base/znodes/layout.ts'
 import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { Fold } from '../../ledger/fold.ts'
-import { between, coversAny, firstAbove, lowerBound, type IdRanges } from '../../ledger/id-ranges.ts'
-import { readOutcomes, type Outcome, type OutcomePage, type PackedOutcomes } from '../../ledger/outcome.ts'
+import {
+  between,
+  coversAny,
+  firstAbove,
+  lowerBound,
+  type IdRanges,
+} from '../../ledger/structures/id-ranges.ts'
+import {
+  readOutcomes,
+  type Outcome,
+  type OutcomePage,
+  type PackedOutcomes,
+} from '../../ledger/outcomes/outcome.ts'
 import { LOST } from '../../model/lost.ts'
 import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import type { Located, StoredOutcomes } from './stored-outcomes.ts'

@@ -5,8 +5,8 @@ import { CHANGED, type Damage } from '../../../base/znodes/damage.ts'
 import { decodeBundle, type LoosePage } from '../../archive/bundle.ts'
 import { decodeContents, type BlockEntry, type BundleEntry, type Contents } from '../../archive/contents.ts'
 import { IndexBlock } from '../../archive/index-block.ts'
-import { countOf } from '../../ledger/outcome-summary.ts'
-import type { Volume } from '../../ledger/outcome-volumes.ts'
+import { countOf } from '../../ledger/outcomes/outcome-summary.ts'
+import type { Volume } from '../../ledger/outcomes/outcome-volumes.ts'
 import { LOST } from '../../model/lost.ts'
 
 const CACHE_BYTES = 8 * 1024 * 1024

@@ -14,8 +14,8 @@ import {
 } from '../../archive/contents.ts'
 import { IndexBlock } from '../../archive/index-block.ts'
 import { mergeIndexes } from '../../archive/index-merge.ts'
-import type { IdRanges } from '../../ledger/id-ranges.ts'
-import type { Copies, Volume } from '../../ledger/outcome-volumes.ts'
+import type { IdRanges } from '../../ledger/structures/id-ranges.ts'
+import type { Copies, Volume } from '../../ledger/outcomes/outcome-volumes.ts'
 import type { VolumeReader } from './volume-reader.ts'
 
 /** How many blocks of an index are on their way to the store. */

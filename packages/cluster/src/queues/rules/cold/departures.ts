@@ -1,8 +1,12 @@
-import type { KindEntry } from '../../ledger/catalogue.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import { ShelfObject } from '../../ledger/shelf-object.ts'
-import type { Shelf, ShelfState } from '../../ledger/shelf.ts'
-import { describeShelved, type ShelfDescription, type ShelfPlace } from '../../ledger/shelved-tasks.ts'
+import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import { ShelfObject } from '../../ledger/shelves/shelf-object.ts'
+import type { Shelf, ShelfState } from '../../ledger/tasks/shelf.ts'
+import {
+  describeShelved,
+  type ShelfDescription,
+  type ShelfPlace,
+} from '../../ledger/shelves/shelved-tasks.ts'
 import type { TaskId, Ticket } from '../../../base/tasks/task-id.ts'
 import type { Demand } from '../../shelf/demand.ts'
 import { REWRITE_MS, type ShelfLimits } from '../../shelf/shelf-limits.ts'

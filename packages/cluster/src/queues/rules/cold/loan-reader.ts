@@ -3,9 +3,9 @@ import { CHANGED } from '../../../base/znodes/damage.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
 import { endTask } from '../tasks/endings.ts'
-import type { KindEntry } from '../../ledger/catalogue.ts'
-import type { Loan } from '../../ledger/loans.ts'
-import { ShelfObject } from '../../ledger/shelf-object.ts'
+import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
+import type { Loan } from '../../ledger/tasks/loans.ts'
+import { ShelfObject } from '../../ledger/shelves/shelf-object.ts'
 import { LOOK_AGAIN_MS, lostError, unlessDamaged } from '../../shelf/lost-objects.ts'
 
 /** Reads the objects that lend inputs to the tasks of an earlier leader. Until then, these tasks can end, but cannot start. */

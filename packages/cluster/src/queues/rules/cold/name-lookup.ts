@@ -3,11 +3,11 @@
 
 import { innerAddressOf, splitAddress, type TaskAddress } from '../../../base/tasks/own-id.ts'
 import { parseTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
-import type { QueueEntry } from '../../ledger/catalogue.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import { ownIdUntilMsOf } from '../../ledger/expiry.ts'
-import { nameFingerprint, type Names, type NameType } from '../../ledger/fingerprints.ts'
-import type { Shelf } from '../../ledger/shelf.ts'
+import type { QueueEntry } from '../../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import { ownIdUntilMsOf } from '../../ledger/outcomes/expiry.ts'
+import { nameFingerprint, type Names, type NameType } from '../../ledger/catalogue/fingerprints.ts'
+import type { Shelf } from '../../ledger/tasks/shelf.ts'
 import type { KnownNames, NameHolder } from '../../shelf/shelved-names.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 

@@ -1,6 +1,6 @@
 import type { TaskAddress } from '../../../base/tasks/own-id.ts'
 import type { TaskId } from '../../../base/tasks/task-id.ts'
-import { Shelf } from '../../ledger/shelf.ts'
+import { Shelf } from '../../ledger/tasks/shelf.ts'
 import { isCommand, type Frame } from '../../model/messages.ts'
 import type { KnownNames } from '../../shelf/shelved-names.ts'
 import type { ColdState } from '../../state/queue-state.ts'

@@ -1,8 +1,8 @@
 // Deferred commands run as soon as their shelves are back, before any task of these shelves starts. Each
 // command takes effect as of the time at which it was logged.
 
-import { NONE, type Row } from '../../ledger/columns.ts'
-import { Shelf } from '../../ledger/shelf.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import { Shelf } from '../../ledger/tasks/shelf.ts'
 import type { TaskCommand } from '../../model/messages.ts'
 import type { DeferredCommand } from '../../shelf/deferred-commands.ts'
 import type { ColdState } from '../../state/queue-state.ts'

@@ -1,6 +1,6 @@
 import type { StepRequests } from '../../../base/tasks/step-request.ts'
-import { FIRST_ROW, NONE, type Row } from '../../ledger/columns.ts'
-import { findEntry, RESUME } from '../../ledger/journal.ts'
+import { FIRST_ROW, NONE, type Row } from '../../ledger/structures/columns.ts'
+import { findEntry, RESUME } from '../../ledger/tasks/journal.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { WaitState } from '../../state/queue-state.ts'
 

@@ -2,8 +2,8 @@
 
 import type { JournalEntry } from '../../../base/tasks/journal-entry.ts'
 import type { Restart } from '../../../base/tasks/step-request.ts'
-import type { Row } from '../../ledger/columns.ts'
-import type { Journal } from '../../ledger/journal.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
+import type { Journal } from '../../ledger/tasks/journal.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { noteAction } from '../tasks/actions.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'

@@ -1,6 +1,6 @@
 import type { TaskError } from '../../../base/tasks/task-error.ts'
 import { formatTaskId } from '../../../base/tasks/task-id.ts'
-import { FIRST_ROW } from '../../ledger/columns.ts'
+import { FIRST_ROW } from '../../ledger/structures/columns.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { endJob } from '../journals/child-jobs.ts'

@@ -1,7 +1,7 @@
 import type { JournalEntry } from '../../../base/tasks/journal-entry.ts'
 import type { TaskEnd } from '../../../base/tasks/outcome.ts'
 import type { TaskId } from '../../../base/tasks/task-id.ts'
-import { FIRST_ROW, type Row } from '../../ledger/columns.ts'
+import { FIRST_ROW, type Row } from '../../ledger/structures/columns.ts'
 import type { LedgerState, WaitState } from '../../state/queue-state.ts'
 import { settleEntry, wake } from './journal-news.ts'
 

@@ -4,9 +4,9 @@ import {
   storedBytes,
   type JournalEntry,
 } from '../../../base/tasks/journal-entry.ts'
-import type { Row } from '../../ledger/columns.ts'
-import { newJournal, type Journal } from '../../ledger/journal.ts'
-import { hasRoomForUnread, MAX_UNREAD_EVENTS, recordedBytes } from '../../ledger/unread-events.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
+import { newJournal, type Journal } from '../../ledger/tasks/journal.ts'
+import { hasRoomForUnread, MAX_UNREAD_EVENTS, recordedBytes } from '../../ledger/tasks/unread-events.ts'
 import type { LedgerState, WaitState } from '../../state/queue-state.ts'
 import { wake } from './journal-news.ts'
 

@@ -12,8 +12,8 @@ import {
 } from '../../../base/tasks/journal-entry.ts'
 import type { TaskEnd } from '../../../base/tasks/outcome.ts'
 import type { TaskId } from '../../../base/tasks/task-id.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import { recordedBytes } from '../../ledger/unread-events.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import { recordedBytes } from '../../ledger/tasks/unread-events.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState, WaitState } from '../../state/queue-state.ts'
 

@@ -1,8 +1,8 @@
 import type { FailureCauses } from '../../../base/tasks/failure-causes.ts'
 import { isRepeatable, type JournalEntry } from '../../../base/tasks/journal-entry.ts'
 import type { TaskError } from '../../../base/tasks/task-error.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import { lastFailures, type Journal } from '../../ledger/journal.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import { lastFailures, type Journal } from '../../ledger/tasks/journal.ts'
 import type { LedgerState, LogState } from '../../state/queue-state.ts'
 
 // These functions decide which entries of its journal a task repeats after a failure.

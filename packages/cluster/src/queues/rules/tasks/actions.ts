@@ -1,6 +1,6 @@
 import type { AuditEntry } from '@conclave/core'
 import { clip } from '../../../base/tasks/attempt-log.ts'
-import type { Row } from '../../ledger/columns.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
 import type { ActionInfo } from '../../model/history.ts'
 import type { QueueChanges } from '../../model/queue-settings.ts'
 import type { LogState } from '../../state/queue-state.ts'

@@ -6,9 +6,9 @@
 import { hasDeadline, type RunOptions, type TaskPlacing } from '../../../base/tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../../base/tasks/task-id.ts'
 import { decodeReference } from '../../../storage/values/value-reference.ts'
-import type { KindEntry, QueueEntry } from '../../ledger/catalogue.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
-import type { Details } from '../../ledger/task-table.ts'
+import type { KindEntry, QueueEntry } from '../../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
+import type { Details } from '../../ledger/tasks/task-table.ts'
 import {
   isCommand,
   refusedAdds,

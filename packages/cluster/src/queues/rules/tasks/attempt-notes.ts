@@ -1,7 +1,7 @@
 import { clip, durableProgressOf } from '../../../base/tasks/attempt-log.ts'
 import { summaryOf, type TaskError } from '../../../base/tasks/task-error.ts'
 import type { AttemptLog } from '../../../base/tasks/task-event.ts'
-import type { Row } from '../../ledger/columns.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
 import type { AttemptInfo } from '../../model/history.ts'
 import { lastErrorOf, type AttemptNote, type StepNote } from '../../model/notes.ts'
 import { Phase } from '../../ready/ready-tasks.ts'

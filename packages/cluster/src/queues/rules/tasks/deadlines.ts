@@ -1,4 +1,4 @@
-import type { Row } from '../../ledger/columns.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
 import { EXPIRED } from '../../model/expired.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'

@@ -1,5 +1,5 @@
-import type { QueueEntry } from '../../ledger/catalogue.ts'
-import { NONE, type Row } from '../../ledger/columns.ts'
+import type { QueueEntry } from '../../ledger/catalogue/catalogue.ts'
+import { NONE, type Row } from '../../ledger/structures/columns.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { EndingState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'

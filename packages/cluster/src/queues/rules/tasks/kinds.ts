@@ -1,6 +1,6 @@
 import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../base/tasks/retry-rules.ts'
 import type { RunOptions, TaskKind } from '../../../base/tasks/step-request.ts'
-import type { Catalogue, KindEntry } from '../../ledger/catalogue.ts'
+import type { Catalogue, KindEntry } from '../../ledger/catalogue/catalogue.ts'
 import { kindIdOf } from '../../model/kind-id.ts'
 import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS, TOO_MANY_QUEUES, tooManyKinds } from '../../model/limits.ts'
 import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'

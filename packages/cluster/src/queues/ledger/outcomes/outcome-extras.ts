@@ -1,0 +1,35 @@
+import type { Row } from '../structures/columns.ts'
+import type { Outcome } from './outcome.ts'
+import type { TaskTable } from '../tasks/task-table.ts'
+
+/** Whether the outcome of a task keeps its input. See `Ledger.unloggedInputOf`. */
+export function keepsInput(tasks: TaskTable, row: Row): boolean {
+  return tasks.details[row]?.history !== undefined && tasks.kinds[row]!.queue.settings.keepDetails === true
+}
+
+/** Returns the fields that an outcome keeps besides its value. Most tasks have none. */
+export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
+  const details = tasks.details[row]
+  const orderKey = tasks.orderKeys[row]?.text
+  if (details === undefined && orderKey === undefined) return undefined
+  const { parentId, journal, history, key, debounceKey, ownId, restarts, options, maxLosses } = details ?? {}
+  const { retentionMs, deadLetterMs } = details ?? {}
+  const anyOption = options ?? maxLosses ?? retentionMs ?? deadLetterMs
+  if ((parentId ?? journal ?? history ?? key ?? orderKey ?? debounceKey ?? ownId ?? anyOption) === undefined)
+    return undefined
+  return {
+    parentId,
+    journal: journal?.entries,
+    key,
+    orderKey,
+    debounceKey,
+    ownId,
+    restarts,
+    options,
+    maxLosses,
+    retentionMs,
+    deadLetterMs,
+    history: history?.notes,
+    input: keepsInput(tasks, row) && tasks.loans.of(row) === undefined ? tasks.inputOf(row) : undefined,
+  }
+}
