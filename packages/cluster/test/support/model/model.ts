@@ -1,7 +1,6 @@
 import type { QueueChanges } from '../../../src/queues/model/queue-settings.ts'
 import type { RateLimit } from '../../../src/base/tasks/task-options.ts'
 import {
-  HOUR_MS,
   nameOf,
   nextRoundOf,
   REPORT,
@@ -28,12 +27,11 @@ import {
   causesOf,
   isRepeated,
   count,
+  DEFAULTS,
 } from './records.ts'
 
 // What the guides of queues, steps, changes and history promise, with no log, no leader and no speed. The guides leave open which
 // of several tasks begins next. So the model is told of each attempt, and judges whether it may begin, or must.
-
-const DEFAULTS = { isPaused: false, retentionMs: HOUR_MS, deadLetterMs: 14 * 24 * HOUR_MS }
 
 export class Model {
   nowMs = 0

@@ -1,8 +1,10 @@
 import type { QueueSettings } from '../../../src/queues/model/queue-settings.ts'
 import type { QueuedTaskState } from '../../../src/queues/model/views.ts'
-import { nameOf, type Call, type NewTask } from './actions.ts'
+import { HOUR_MS, nameOf, type Call, type NewTask } from './actions.ts'
 
 // The tasks and queues of the model, and what follows from one task alone.
+
+export const DEFAULTS = { isPaused: false, retentionMs: HOUR_MS, deadLetterMs: 14 * 24 * HOUR_MS }
 
 /** An error is known by its name. */
 export type End = { readonly value: unknown; readonly error?: never } | { readonly error: string }
