@@ -11,10 +11,11 @@ import { format, takeTurns } from '../cluster/turns.ts'
 import { startRedis } from '../cluster/job-peers.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
 import { startHubProcess } from '../support/hub-process.ts'
+import { measureGrowth } from './growth.ts'
 import { measureSchedules } from './schedules.ts'
 
 const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
-  parts: new Choice(['application', 'crowd', 'schedules']),
+  parts: new Choice(['application', 'crowd', 'schedules', 'growth']),
   rounds: 7,
   workers: 1_000,
   schedules: 10_000,
@@ -67,3 +68,4 @@ async function measureCrowd(): Promise<void> {
 if (parts.includes('application')) await compareApplications()
 if (parts.includes('crowd')) await measureCrowd()
 if (parts.includes('schedules')) await measureSchedules([10, 1_000, schedules])
+if (parts.includes('growth')) await measureGrowth()
