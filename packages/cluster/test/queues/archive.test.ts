@@ -271,7 +271,12 @@ test.for(['contents', 'block'])(
     rig.objects.data.delete(name)
     rig.takeOver()
     expect(await rig.lostIds()).toEqual([])
-    expect(rig.damage[0]).toEqual({ path: `store/${name}`, problem: MISSING, lost: LOST.nothing })
+    expect(rig.damage[0]).toEqual({
+      path: `store/${name}`,
+      problem: MISSING,
+      lost: LOST.nothing,
+      isHarmless: true,
+    })
     await rig.pass(0)
     await rig.pass(1_000)
     await expectOnlyNamedObjects(rig)
