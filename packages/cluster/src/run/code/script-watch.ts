@@ -17,12 +17,13 @@ export class ScriptWatch {
   private constructor(session: Session) {
     this.#session = session
     session.connect()
-    // The cache keeps the text of scripts that the garbage collector has taken.
-    session.post('Debugger.enable', { maxScriptsCacheSize: MAX_RECORD_BYTES })
-    session.post('Debugger.setSkipAllPauses', { skip: true })
+    // `enable` reports the scripts so far. A task module may import them too, as it does with Conclave's own.
     session.on('Debugger.scriptParsed', ({ params: { url, scriptId, isModule, length } }) => {
       if (/^(file|data):/.test(url)) this.scripts.push({ url, scriptId, isModule, length })
     })
+    // The cache keeps the text of scripts that the garbage collector has taken.
+    session.post('Debugger.enable', { maxScriptsCacheSize: MAX_RECORD_BYTES })
+    session.post('Debugger.setSkipAllPauses', { skip: true })
   }
 
   /** Resolves to `undefined` if this process has no inspector. */
