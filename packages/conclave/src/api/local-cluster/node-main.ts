@@ -1,5 +1,6 @@
 // The process of one node of a local cluster: an agent starts it with its options as JSON in the first argument.
 
+import { isHubUrl } from '@conclave/client'
 import {
   agentChannel,
   TaskModuleError,
@@ -97,7 +98,8 @@ async function run({
       workWhileLeading: false,
       ...(await orAborted(loadNodeExports({ partitions, valueStore }), ending.signal)),
       health: await healthOf(checks, checkIntervalMs),
-      platform: cable.through({ ...nodePlatform, network }),
+      // A hub's URL decides the way, so no cable fits in between.
+      platform: isHubUrl(options.connect) ? undefined : cable.through({ ...nodePlatform, network }),
       tasks: tasks.map(url => new URL(url)),
       ...nodeLogger(),
       taskOutput: taskOutput(),
