@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { hashOfToken, nodeNetwork } from '@conclave/core'
 import { changeAccess, revokeSecret } from '@conclave/hub'
-import { eventually, TestProcess } from '@conclave/testing'
+import { readServerAddress } from '@conclave/launcher'
+import { eventually, temporaryFolder, TestProcess } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { assemble } from '../../scripts/assemble.mjs'
 import { conclave, disposable, start } from './support/command.ts'
@@ -100,6 +101,8 @@ test('hub - a worker and a node recover after their release is removed', async (
     export function refuse() { throw new UnrecoverableError('no way') }`
   const files = {
     'tasks.mjs': tasks,
+    // Without a loader of TypeScript, a thread shares some of Conclave's files with its task module.
+    'plain.mjs': tasks.replace(/crash|refuse/g, '$&Plain'),
     'typed.ts': `
       import { UnrecoverableError } from 'conclave'
       import { Answer } from '@/answer.js'
@@ -128,6 +131,7 @@ test('hub - a worker and a node recover after their release is removed', async (
     process.chdir('${release}')
     const tasks = ['tasks.mjs', 'typed.ts', 'common.cjs', 'old.cts'].map(name => new URL(name, 'file://${release}/'))
     await joinCluster({ tasks, slots: 1, drainTimeoutMs: 0 })
+    await joinCluster({ tasks: new URL('file://${release}/plain.mjs'), slots: 1, drainTimeoutMs: 0 })
     const block = (file, { attempt }) => {
       console.log('began')
       while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
@@ -141,8 +145,9 @@ test('hub - a worker and a node recover after their release is removed', async (
 
   const cluster = await scene.connect()
   const [modules, queue] = [cluster.queue('modules'), cluster.queue('q')]
-  await expect((await modules.add('crash', null, { attempts: 1, maxLosses: 0 })).result()).rejects.toThrow()
-  for (const name of ['refuse', 'refuseTyped', 'refuseCommon', 'refuseOld']) {
+  for (const name of ['crash', 'crashPlain'])
+    await expect((await modules.add(name, null, { attempts: 1, maxLosses: 0 })).result()).rejects.toThrow()
+  for (const name of ['refuse', 'refusePlain', 'refuseTyped', 'refuseCommon', 'refuseOld']) {
     const refused = await modules.add(name, null, { attempts: 5 })
     await expect(refused.result()).rejects.toThrow('no way')
     expect((await refused.info()).history).toHaveLength(1)
@@ -158,4 +163,22 @@ test('hub - a worker and a node recover after their release is removed', async (
   writeFileSync(file, '')
   expect(await (await queue.add('block', file)).result()).toBe(1)
   await worker.kill()
+})
+
+test('a program on embedded: says why it cannot start its server after its release is removed', async () => {
+  await using folder = temporaryFolder()
+  const [release, data] = [join(folder.path, 'release'), join(folder.path, 'data')]
+  await assemble(join(release, 'node_modules/conclave'))
+  cpSync(join(ROOT, 'package.json'), join(release, 'node_modules/conclave/package.json'))
+  const code = `
+    import { connectCluster } from 'conclave'
+    await (await connectCluster()).queue('q').add('run')
+    setInterval(() => {}, 60_000)
+    console.log('ready')`
+  await using application = program(code, `embedded:${data}`, release)
+  await application.line(line => line === 'ready' || undefined)
+  rmSync(release, { recursive: true })
+  process.kill(readServerAddress(data)!.pid, 'SIGKILL')
+  await eventually(() => /cannot connect again.*its file for the embedded server/.test(application.stderr))
+  await application.kill()
 })

@@ -7,6 +7,7 @@ import {
   TypedEmitter,
   UsageError,
   warnAloud,
+  warnOnce,
   type Clock,
   type Endpoint,
 } from '@conclave/core'
@@ -105,6 +106,7 @@ export class Session {
   #localAddress: string | undefined
   /** The server has confirmed the session on the connection. */
   #established = false
+  #hasConnected = false
   /** The server has also accepted the identities, and the pipeline is open. */
   #admitted = false
   /** The client sends no more requests on this connection. After the last reply, it connects again. */
@@ -274,8 +276,14 @@ export class Session {
       endpoints => this.#runner.step({ type: 'resolved', endpoints }),
       cause => {
         this.#runner.step({ type: 'resolveFailed', cause })
-        if (cause instanceof UsageError || cause instanceof NewerFormatError)
-          this.events.emit('unresolvable', cause)
+        const isLasting = cause instanceof UsageError || cause instanceof NewerFormatError
+        // Before the first connection, `connect` reports the cause.
+        if (this.#hasConnected && (isLasting || codeOf(cause) === 'EMBEDDED_SERVER'))
+          warnOnce(
+            `this process cannot connect again, and keeps trying: ${cause.message}`,
+            this.#options.logger,
+          )
+        if (isLasting) this.events.emit('unresolvable', cause)
       },
     )
   }
@@ -356,7 +364,7 @@ export class Session {
 
   #establish(): void {
     const connection = this.#connection!
-    this.#established = true
+    this.#established = this.#hasConnected = true
     this.#isTurnedAway = false
     this.#localAddress = connection.localAddress
     const { negotiatedTimeoutMs } = this.#machine.session!

@@ -133,7 +133,7 @@ function startFamily(
   return new ProcessFamily(
     ({ detached, env }) =>
       fork(
-        typeof program.program === 'string' ? folder.locate(program.program) : program.program,
+        typeof program.program === 'string' ? folder.locateProgram(program.program) : program.program,
         [...(program.args ?? [])],
         {
           detached,

@@ -19,6 +19,7 @@ export class WorkingFolder {
   readonly path: string = givenName(this.#real)
   #missingSinceMs: number | undefined
   #substitute: string | undefined
+  readonly #foundPrograms = new Set<string>()
 
   /**
    * Returns the folder for a new process. Throws if it has only just disappeared. After that, an empty folder lets a program with
@@ -38,6 +39,15 @@ export class WorkingFolder {
     const real = resolve(this.#real, file)
     const named = real.startsWith(this.#real + sep) ? join(this.path, real.slice(this.#real.length)) : real
     return existsSync(named) ? named : real
+  }
+
+  /** Like `locate`, but throws if the file has gone. Node.js or a loader may find a program under a name that no file has. */
+  locateProgram(file: string): string {
+    const path = this.locate(file)
+    if (existsSync(path)) this.#foundPrograms.add(file)
+    else if (this.#foundPrograms.has(file))
+      throw new Error(`${path} is gone: put its release back, or start the agent from another one`)
+    return path
   }
 }
 
