@@ -68,7 +68,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     same('cluster/run/steps/step-calls MAX_NAME_CHARS', 'cluster/queues/client/queued-task MAX_EVENT_CHARS'),
   ],
   'unread events of a flow': [
-    'cluster/queues/ledger/unread-events MAX_UNREAD_EVENTS',
+    'cluster/queues/ledger/tasks/unread-events MAX_UNREAD_EVENTS',
     `${JOURNAL} MAX_JOURNAL_BYTES`,
   ],
   'a `waitFor`': ['cluster/run/steps/step-calls DEFAULT_EVENT_TIMEOUT_MS'],
