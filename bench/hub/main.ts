@@ -21,6 +21,10 @@ const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hu
   schedules: 10_000,
 })
 
+/** The first round includes the time in which V8 compiles the hot code. */
+const CROWD_ROUNDS = 3
+const CROWD_TASKS = 20_000
+
 const programOf = (name: string): string => fileURLToPath(new URL(`../../hub/${name}.mjs`, import.meta.url))
 
 async function compareApplications(): Promise<void> {
@@ -53,10 +57,14 @@ async function measureCrowd(): Promise<void> {
     await queue.addMany(Array.from({ length }, () => ({ task: 'run', input: { holds } })))
     await queue.drained({ timeoutMs: 120_000 })
   }
-  const addedAtMs = performance.now()
-  await run(20_000, false)
-  const seconds = format((performance.now() - addedAtMs) / 1000)
-  console.log(`\n${workers} workers run 20,000 tasks in ${seconds} s, and the hub's peak is ${peakMb()} MB`)
+  const rates: string[] = []
+  for (let round = 0; round < CROWD_ROUNDS; round++) {
+    const addedAtMs = performance.now()
+    await run(CROWD_TASKS, false)
+    rates.push(format((1000 * CROWD_TASKS) / (performance.now() - addedAtMs)))
+  }
+  console.log(`\n${workers} workers end ${rates.join(', then ')} tasks per second`)
+  console.log(`The hub's peak is ${peakMb()} MB`)
   const killedAtMs = performance.now()
   await hub.restart()
   await run(workers, true)
