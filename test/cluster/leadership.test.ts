@@ -1,6 +1,7 @@
 // @module-tag slow
 
 import { Permission, READ_ACL } from '@conclave/client'
+import { cron } from 'conclave'
 import { describe, expect, test } from 'vitest'
 import { LivingCluster } from './support/living-cluster.ts'
 
@@ -22,6 +23,34 @@ describe('leadership', () => {
     expect(tokens.toSorted((a, b) => Number(a - b))).toEqual(tokens)
     expect(new Set(tokens).size).toBe(2)
   })
+
+  test.for(['frozen', 'cut off'])(
+    'a %s leader - gives up its role with its lease, although its scheduler still waits for the servers',
+    async fault => {
+      await using living = await LivingCluster.start(nodeIds, { cron })
+      const old = await living.leader()
+      const roles: string[] = []
+      old.node.on('role', ({ role }) => roles.push(role))
+      const dueSecond = new Date(living.simulated.clock.wallMs() + 3_000).getSeconds()
+      await living.passing(
+        living.cluster.schedules.set('soon', { times: `${dueSecond} * * * * *`, task: 'x' }),
+      )
+      await living.advance(1_000)
+      old.toServers.hold('out')
+      await living.advance(2_000)
+      old.toServers.hold('in')
+      if (fault === 'frozen') living.freeze(old)
+      await living.leader(old)
+      living.thaw(old)
+      await living.advance(50)
+      expect([old.node.role, roles]).toEqual(['worker', ['worker']])
+      old.toServers.heal()
+      await living.expectAllToWork()
+      expect(roles).toEqual(['worker'])
+      expect(living.violations).toEqual([])
+    },
+  )
+
   test('a worker that leaves - gets no more connections', async () => {
     await using living = await LivingCluster.start(nodeIds)
     const leader = await living.leader()

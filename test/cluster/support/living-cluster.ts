@@ -16,6 +16,7 @@ import {
   type TemporaryFolder,
   type SimulatedProcess,
 } from '@conclave/testing'
+import type { cron } from 'conclave'
 import { expect } from 'vitest'
 
 type Tasks = typeof import('./gated-tasks.js')
@@ -37,6 +38,11 @@ export interface LivingNode {
   isFrozen: boolean
 }
 
+interface LivingOptions {
+  /** With it, leaders run schedules. */
+  readonly cron?: typeof cron
+}
+
 /** One run of a task, as the task itself saw it. */
 export interface TaskRun {
   readonly index: number
@@ -55,18 +61,20 @@ export class LivingCluster implements AsyncDisposable {
   readonly nodes: LivingNode[] = []
   readonly #simulated: SimulatedServer
   readonly #folders: TemporaryFolder[] = []
+  readonly #options: LivingOptions
   #cluster!: Cluster<Tasks>
   #highestToken = 0n
 
-  private constructor(simulated: SimulatedServer) {
+  private constructor(simulated: SimulatedServer, options: LivingOptions) {
     this.#simulated = simulated
+    this.#options = options
   }
 
-  static async start(nodeIds: readonly string[]): Promise<LivingCluster> {
-    const living = new LivingCluster(await SimulatedServer.start())
+  static async start(nodeIds: readonly string[], options: LivingOptions = {}): Promise<LivingCluster> {
+    const living = new LivingCluster(await SimulatedServer.start(), options)
     const { connectString: connect } = living.#simulated
     const { platform } = living.#simulated.process()
-    living.#cluster = await living.passing(connectCluster<Tasks>({ connect, platform }))
+    living.#cluster = await living.passing(connectCluster<Tasks>({ ...options, connect, platform }))
     await Promise.all(nodeIds.map(nodeId => living.join(nodeId)))
     await living.leader()
     return living
@@ -86,6 +94,7 @@ export class LivingCluster implements AsyncDisposable {
     const toServers = this.#simulated.process()
     const links = this.#simulated.process()
     const joining = joinCluster({
+      ...this.#options,
       workWhileLeading: false,
       connect: this.#simulated.connectString,
       platform: { ...toServers.platform, keyedNetwork: () => links.platform.network },

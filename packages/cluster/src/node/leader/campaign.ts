@@ -269,13 +269,16 @@ export class Campaign {
     } catch (error) {
       return error
     }
+    if (!lease.isHeld() || lease.signal.aborted) return undefined
+    // The duties of a term can wait for the servers while they close. By then, another node may lead.
+    lease.signal.addEventListener('abort', () => this.#stepDown(), { once: true })
     this.#setRole({ role: 'leader', fencingToken: tokens.first })
     const failure = await holdOffice(this.#parts.zk, lease, office =>
       office.fencingToken === lease.fencingToken
         ? this.#lead(office, tokens, signal)
         : this.#leadWithNewTokens(office, signal),
     )
-    this.#setRole({ role: 'worker' })
+    this.#stepDown()
     // Register before the next leader begins, so that it finds the tasks that still run here.
     if (!this.#staysRegistered && (!signal.aborted || this.#parts.worker.isHolding)) await this.register()
     return failure
@@ -317,6 +320,12 @@ export class Campaign {
       if (signal.aborted) return
       this.#logger.log('warn', 'the znodes of the cluster cannot be checked', { reason: messageOf(error) })
     }
+  }
+
+  #stepDown(): void {
+    if (this.role !== 'leader') return
+    this.#leader = undefined
+    this.#setRole({ role: 'worker' })
   }
 
   #setRole(change: RoleChange): void {
