@@ -40,7 +40,7 @@ test.each([
 })
 
 test('liveness - a hub is in doubt a second after an unanswered ping, until it speaks', () => {
-  const liveness = new Liveness(0)
+  const liveness = new Liveness(0, true)
   const ticks = ['sent', 'none', 'none', 'none', 'none', 'heard'] as const
   expect(ticks.map((traffic, n) => liveness.tick(traffic, 250 * n) ?? liveness.isInDoubt)).toEqual([
     'ping',

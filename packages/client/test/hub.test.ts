@@ -43,12 +43,19 @@ test.each([
 
 test('liveness - pings when idle or unanswered, and gives up after silence or a freeze', () => {
   const verdictsOf = (...ticks) => {
-    const liveness = new Liveness(0)
+    const liveness = new Liveness(0, true)
     return ticks.map((traffic, n) => liveness.tick(traffic, 250 * n) ?? '.').join('')
   }
   expect(verdictsOf('none', 'none', 'none', 'heard', 'none')).toBe('..ping..')
   expect(verdictsOf('sent', 'sent', ...Array(19).fill('none'))).toBe(`ping${'.'.repeat(19)}silent`)
-  expect([19_999, 20_000].map(ms => new Liveness(0).tick('heard', ms))).toEqual([undefined, 'frozen'])
+  expect([19_999, 20_000].map(ms => new Liveness(0, true).tick('heard', ms))).toEqual([undefined, 'frozen'])
+})
+
+test('liveness - an idle application of a single hub pings after four seconds, and counts them towards a freeze', () => {
+  const liveness = new Liveness(0, false)
+  const verdicts = Array.from({ length: 16 }, (_, n) => liveness.tick('none', 250 * (n + 1)))
+  expect(verdicts.indexOf('ping')).toBe(15)
+  expect([19_999, 20_000].map(ms => liveness.isFrozen(ms))).toEqual([false, true])
 })
 
 async function tunnels(onStream, secret = '') {
@@ -71,8 +78,32 @@ async function tunnels(onStream, secret = '') {
     app.open(service, stream)
     return stream
   }
-  return { hub, open, failure: await settled.promise, [Symbol.dispose]: () => app.destroy(new Error('over')) }
+  return {
+    hub,
+    app,
+    open,
+    failure: await settled.promise,
+    [Symbol.dispose]: () => app.destroy(new Error('over')),
+  }
 }
+
+test('tunnel - a heartbeat leaves with the next frame, or else alone', async () => {
+  let heard = ''
+  using pair = await tunnels((_, stream) => stream.start({ onData: bytes => (heard += bytes), onClose() {} }))
+  const [first, second] = [pair.open('first'), pair.open('second')]
+  await eventually(() => pair.app.queuedBytes === 0)
+  pair.app.takeTraffic()
+
+  first.writeLazily(Buffer.from('a'))
+  await new Promise(setImmediate)
+  expect(pair.app.queuedBytes).toBeGreaterThan(0)
+  expect(pair.app.takeTraffic()).toBe('none')
+  second.write(Buffer.from('b'))
+  await eventually(() => heard === 'ab')
+
+  first.writeLazily(Buffer.from('c'))
+  await eventually(() => heard === 'abc')
+})
 
 test('tunnel - a small message waits behind at most one window of a large value', async () => {
   let largeBytes = 0

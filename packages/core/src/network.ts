@@ -99,6 +99,8 @@ export interface Connection {
    * `onDrain` follows.
    */
   write(bytes: Uint8Array): boolean
+  /** Like `write`, but the bytes may wait a few seconds for the next write. For heartbeats. @internal */
+  writeLazily?(bytes: Uint8Array): void
   /**
    * Number of written bytes that are still in memory. If this is 0 right after a `write`, the system has
    * copied all of them, and their buffer can be reused. `undefined` if this is not known.

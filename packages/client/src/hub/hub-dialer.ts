@@ -221,7 +221,7 @@ export class HubDialer implements Network {
 
   /** A hub that is only slow keeps its tunnel, unless a new connection is answered first. */
   #watch(tunnel: Tunnel): () => void {
-    const liveness = (this.#liveness = new Liveness(nodeClock.wallMs()))
+    const liveness = (this.#liveness = new Liveness(nodeClock.wallMs(), this.#hasPeers === true))
     const plan = (): Timer => realClock.setTimer(TICK_MS, tick, { unref: true })
     const tick = (): void => {
       timer = plan()

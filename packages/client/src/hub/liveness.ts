@@ -1,6 +1,7 @@
 /** A worker's lease is short, so a silent connection is worth noticing soon. */
 export const TICK_MS = 250
-const IDLE_MS = 750
+/** A worker is never idle, because it renews its lease. Others gain from frequent pings only if they can change to another hub. */
+const IDLE_MS = { alone: 4_000, withPeers: 750 }
 const DOUBT_MS = 1_000
 const UNANSWERED_MS = 5_000
 /** The hub ends a connection that is silent for this long. */
@@ -19,13 +20,15 @@ export type Traffic = 'none' | 'sent' | 'heard'
  * blocked must first read what has arrived meanwhile.
  */
 export class Liveness {
+  readonly #maxIdleMs: number
   #tickedAtMs: number
   #idleMs = 0
   /** Absent while no ping is open. */
   #unansweredMs: number | undefined
 
   /** All times are by the wall clock, which goes on while a machine is suspended. */
-  constructor(wallMs: number) {
+  constructor(wallMs: number, hasPeers: boolean) {
+    this.#maxIdleMs = hasPeers ? IDLE_MS.withPeers : IDLE_MS.alone
     this.#tickedAtMs = wallMs
   }
 
@@ -35,7 +38,7 @@ export class Liveness {
   }
 
   isFrozen(wallMs: number): boolean {
-    return wallMs - this.#tickedAtMs >= FROZEN_MS
+    return this.#idleMs + wallMs - this.#tickedAtMs >= FROZEN_MS
   }
 
   tick(traffic: Traffic, wallMs: number): 'ping' | 'silent' | 'frozen' | undefined {
@@ -47,7 +50,7 @@ export class Liveness {
     }
     if (this.#unansweredMs !== undefined)
       return (this.#unansweredMs += TICK_MS) >= UNANSWERED_MS ? 'silent' : undefined
-    if (traffic === 'none' && (this.#idleMs += TICK_MS) < IDLE_MS) return undefined
+    if (traffic === 'none' && (this.#idleMs += TICK_MS) < this.#maxIdleMs) return undefined
     this.#unansweredMs = 0
     return 'ping'
   }

@@ -9,7 +9,7 @@ export const CHUNK_BYTES = 64 * 1024
 /** What a stream needs from its tunnel. */
 export interface StreamCarrier {
   readonly localAddress: string | undefined
-  sendData(bytes: Uint8Array): void
+  sendData(bytes: Uint8Array, isLazy: boolean): void
   sendCredit(bytes: number): void
   sendClose(refusal: HubRefusal | undefined): void
 }
@@ -53,10 +53,11 @@ export class TunnelStream implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    if (this.#closed !== undefined || this.#isEnding) return true
-    this.#unsent.push(bytes)
-    this.queuedBytes += bytes.length
-    return this.#send()
+    return this.#write(bytes, false)
+  }
+
+  writeLazily(bytes: Uint8Array): void {
+    this.#write(bytes, true)
   }
 
   pause(): void {
@@ -119,8 +120,15 @@ export class TunnelStream implements Connection {
     this.onClose(error)
   }
 
+  #write(bytes: Uint8Array, isLazy: boolean): boolean {
+    if (this.#closed !== undefined || this.#isEnding) return true
+    this.#unsent.push(bytes)
+    this.queuedBytes += bytes.length
+    return this.#send(isLazy)
+  }
+
   /** Returns whether everything is sent. */
-  #send(): boolean {
+  #send(isLazy = false): boolean {
     while (this.#credit > 0 && this.#unsent.length > 0) {
       const first = this.#unsent[0]!
       const size = Math.min(first.length, this.#credit)
@@ -128,7 +136,7 @@ export class TunnelStream implements Connection {
       else this.#unsent[0] = first.subarray(size)
       this.#credit -= size
       this.queuedBytes -= size
-      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size))
+      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size), isLazy)
     }
     return this.#unsent.length === 0
   }

@@ -2,7 +2,7 @@
 // streams in it, each to a named service. docs/architecture/hub.md describes the protocol.
 
 import type { Socket } from 'node:net'
-import { BufferPool, ConclaveError, parseJson } from '@conclave/core'
+import { BufferPool, ConclaveError, parseJson, realClock, type Timer } from '@conclave/core'
 import { FrameDecoder, ProtocolError } from '@conclave/protocol'
 import type { HubAnswer, HubHello, HubRefusal } from './handshake.ts'
 import type { Traffic } from './liveness.ts'
@@ -17,6 +17,8 @@ const MAX_HELLO_BYTES = 2_048
 const MAX_STREAMS = 12_000
 /** Such a frame fills one record of TLS, so it arrives whole and needs no copy. */
 const RECORD_PAYLOAD_BYTES = 16 * 1024 - 4 - HEAD_BYTES
+/** A system call costs more than a heartbeat's bytes, so heartbeats wait this long for another frame. */
+const LAZY_MS = 4_000
 const BUFFERS = new BufferPool()
 const EMPTY = new Uint8Array()
 
@@ -36,6 +38,8 @@ export class Tunnel {
   readonly #decoder: FrameDecoder
   readonly #streams = new Map<number, TunnelStream>()
   #traffic: Traffic = 'none'
+  /** Set while the socket holds lazy frames back. */
+  #lazyTimer: Timer | undefined
   #lastId = 0
   #state: 'greeting' | 'open' | 'closed' = 'greeting'
 
@@ -95,6 +99,7 @@ export class Tunnel {
   #close(error: Error): void {
     if (this.#state === 'closed') return
     this.#state = 'closed'
+    this.#lazyTimer?.cancel()
     this.#handler.onClose(error)
     for (const stream of this.#streams.values()) stream.abort(error)
     this.#streams.clear()
@@ -104,7 +109,7 @@ export class Tunnel {
     this.#streams.set(id, stream)
     stream.bind({
       localAddress: this.#socket.localAddress,
-      sendData: bytes => this.#send(FrameType.data, id, bytes),
+      sendData: (bytes, isLazy) => this.#send(FrameType.data, id, bytes, isLazy),
       sendCredit: bytes => {
         const payload = Buffer.allocUnsafe(4)
         payload.writeUInt32BE(bytes)
@@ -117,7 +122,7 @@ export class Tunnel {
     })
   }
 
-  #send(type: number, id: number, payload: Uint8Array): void {
+  #send(type: number, id: number, payload: Uint8Array, isLazy = false): void {
     if (this.#state === 'closed') return
     const count = type === FrameType.data ? Math.ceil(payload.length / RECORD_PAYLOAD_BYTES) : 1
     const frames = BUFFERS.take(count * (4 + HEAD_BYTES) + payload.length)
@@ -129,8 +134,23 @@ export class Tunnel {
       frames.set(part, at)
       at += part.length
     }
-    if (this.#traffic === 'none') this.#traffic = 'sent'
+    if (isLazy) this.#holdBack()
+    else if (this.#traffic === 'none') this.#traffic = 'sent'
     this.#socket.write(frames, count === 1 ? undefined : error => error ?? BUFFERS.free(frames))
+    if (!isLazy) this.#flush()
+  }
+
+  #holdBack(): void {
+    if (this.#lazyTimer !== undefined) return
+    this.#socket.cork()
+    this.#lazyTimer = realClock.setTimer(LAZY_MS, () => this.#flush(), { unref: true })
+  }
+
+  #flush(): void {
+    if (this.#lazyTimer === undefined) return
+    this.#lazyTimer.cancel()
+    this.#lazyTimer = undefined
+    this.#socket.uncork()
   }
 
   #onData(bytes: Buffer): void {

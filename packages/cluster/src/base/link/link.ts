@@ -28,6 +28,7 @@ const BUFFERS = new BufferPool()
 const RESOLVED = Promise.resolve()
 
 const PING = { type: 'ping' }
+const PING_FRAME = framesOf([textOf(PING, [])], bytes => Buffer.alloc(bytes))
 const PING_MS = 5_000
 
 /** A number of pings, not a time: a suspended process must first read what its peer has sent meanwhile. */
@@ -124,11 +125,8 @@ export class Link {
   }
 
   #flush(): void {
-    const texts = this.#lazy
+    const frames = framesOf(this.#lazy, bytes => BUFFERS.take(bytes))
     this.#lazy = []
-    const frames = BUFFERS.take(texts.reduce((sum, text) => sum + 4 + text.bytes, 0))
-    let at = 0
-    for (const text of texts) at = text.writeTo(frames, frames.writeInt32BE(text.bytes, at))
     this.#connection.write(frames)
     if (this.#connection.heldBytes === 0) BUFFERS.free(frames)
   }
@@ -145,7 +143,8 @@ export class Link {
         return this.destroy(new LinkError('the other side has gone silent'))
       }
       this.#unansweredPings++
-      this.#write(PING, [])
+      if (this.#connection.writeLazily === undefined) this.#write(PING, [])
+      else this.#connection.writeLazily(PING_FRAME)
       this.#schedulePing()
     })
   }
@@ -195,6 +194,13 @@ export function batchesOf<T>(items: readonly T[], bytesOf: (item: T) => number):
   }
   if (start < items.length) batches.push(start === 0 ? items : items.slice(start))
   return batches
+}
+
+function framesOf(texts: readonly JoinedLines[], allocate: (bytes: number) => Buffer): Buffer {
+  const frames = allocate(texts.reduce((sum, text) => sum + 4 + text.bytes, 0))
+  let at = 0
+  for (const text of texts) at = text.writeTo(frames, frames.writeInt32BE(text.bytes, at))
+  return frames
 }
 
 function textOf(header: object, lines: readonly string[]): JoinedLines {

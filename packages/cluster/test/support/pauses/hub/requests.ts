@@ -35,7 +35,9 @@ export function toPeer(host: Host, connection: Connection): Connection {
 
 /** Returns as much of a socket as a tunnel uses. Its requests have names such as `open seat` and `tunnel.welcome`. */
 export function socketOf(host: Host, connection: Connection): Socket {
+  let corked: Buffer[] | undefined
   const write = (frames: Buffer): boolean => {
+    if (corked !== undefined) return corked.push(frames) > 0
     const payload = frames.subarray(Frame.headBytes)
     const type = frames[4] === Frame.data ? typeOf(payload) : undefined
     const request = frames[4] === Frame.open ? `open ${payload.toString()}` : type && `tunnel.${type}`
@@ -47,6 +49,12 @@ export function socketOf(host: Host, connection: Connection): Socket {
     remoteAddress: connection.remote.host,
     writableLength: 0,
     write,
+    cork: () => (corked = []),
+    uncork() {
+      const held = corked!
+      corked = undefined
+      held.forEach(write)
+    },
     destroy: () => connection.destroy(),
     destroySoon: () => connection.end(),
     unref: () => socket,
