@@ -26,7 +26,7 @@ export interface AbsenceSources {
   readonly clock: Clock
   readonly logger: Logger
   readonly holdings: Holdings
-  readonly links: Pick<WorkerLinks, 'outageOf'>
+  readonly links: Pick<WorkerLinks, 'outageOf' | 'unreachable'>
   readonly leases: Pick<Leases, 'holders' | 'endsAtMsOf'>
   readonly publish: (workers: readonly UnreachableWorker[], absences: PublishedAbsences) => void
 }
@@ -37,7 +37,8 @@ export type QueueAbsences = Pick<AbsenceView, 'ofTask' | 'ofQueue' | 'ofReservat
 /** Tells people about absent workers. It decides nothing: `Absences` and `Leases` do. */
 export class AbsenceView {
   readonly #sources: AbsenceSources
-  #unreachable: readonly UnreachableWorker[] = []
+  /** Absent after a change, until somebody asks. */
+  #listed: readonly UnreachableWorker[] | undefined = []
   #logged: ReadonlySet<string> = new Set()
   #timer: Timer | undefined
   /** A list asks for each of its tasks, so one look at the workers serves the whole callback. */
@@ -47,8 +48,9 @@ export class AbsenceView {
     this.#sources = sources
   }
 
-  onUnreachable(workers: readonly UnreachableWorker[]): void {
-    this.#unreachable = workers
+  /** A worker has become unreachable or silent, or is back. */
+  onChange(): void {
+    this.#listed = undefined
     this.#timer ??= this.#sources.clock.setTimer(PUBLISH_MS, () => this.#publish())
   }
 
@@ -79,6 +81,10 @@ export class AbsenceView {
 
   close(): void {
     this.#timer?.cancel()
+  }
+
+  get #unreachable(): readonly UnreachableWorker[] {
+    return (this.#listed ??= this.#sources.links.unreachable())
   }
 
   #findTenures(): ReadonlyMap<string, readonly Tenure[]> {

@@ -105,7 +105,12 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#isRoundOwed = nowMs < this.#nextRoundAtMs
     if (!this.#isRoundOwed && !('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
     this.#checkForeseen()
-    this.#isIdle = this.#agenda.ready.length === 0 && !this.#waits.isNeeded && !this.#absences.needsCheck
+    // `needsCheck` looks at all workers, so it waits for the round too.
+    this.#isIdle =
+      !this.#isRoundOwed &&
+      this.#agenda.ready.length === 0 &&
+      !this.#waits.isNeeded &&
+      !this.#absences.needsCheck
     return this.#effects
   }
 

@@ -99,7 +99,7 @@ export class Dispatcher<Write> {
       onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
       onGone: workerId => this.#onGone(workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
-      onUnreachable: workers => this.absences.onUnreachable(workers),
+      onUnreachable: () => this.absences.onChange(),
     })
     this.absences = new AbsenceView({
       clock: options.platform.clock,
@@ -165,11 +165,11 @@ export class Dispatcher<Write> {
     this.#links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
     this.#aborts.onChange(nodeId, lapse)
-    this.#links.tellUnreachable()
+    this.absences.onChange()
   }
 
   onSilence(): void {
-    this.#links.tellUnreachable()
+    this.absences.onChange()
   }
 
   /**

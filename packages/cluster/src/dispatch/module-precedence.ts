@@ -1,7 +1,7 @@
 import type { ModuleClaim, ModuleClaims } from '../base/members/module-claims.ts'
 import { ambiguityOf, functionNameOf, isTaskNamed } from '../base/tasks/task.ts'
 import type { BacklogSpec } from './backlog.ts'
-import type { DispatchEvent } from './dispatch-events.ts'
+import type { DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import type { Demand, WorkerLoad } from './worker-load.ts'
 
 /** A restart looks like the removal of a task module. Only after this time does the name pass to its handler. */
@@ -92,12 +92,14 @@ export class ModulePrecedence {
         return this.#claimJobs([spec])
       }
       case 'workerLinked':
+        // A crowd of handlers must not cost a review each, as long as no module has had a task.
+        if (this.#names.size === 0 && functionsOf([event, ...(event.pools ?? [])]).size === 0) return false
         return [this.#claimJobs(this.#jobs.values()), this.#reviewNames(nowMs)].includes(true)
       case 'workerLeaving':
       case 'workerAbsent':
       case 'workerLapsed':
       case 'workerGone':
-        return this.#reviewNames(nowMs)
+        return this.#names.size > 0 && this.#reviewNames(nowMs)
       default:
         return nowMs >= this.wakeAtMs && this.#reviewNames(nowMs)
     }
@@ -168,9 +170,11 @@ function keyOf({ task, labels }: ModuleFunction): string {
 }
 
 /** Returns the functions of all task modules, by `keyOf`. */
-function functionsOf(workers: readonly WorkerLoad[]): Map<string, ModuleFunction> {
+function functionsOf(
+  workers: readonly Pick<LinkedWorker, 'hasHandlers' | 'tasks' | 'withheldTasks' | 'labels'>[],
+): Map<string, ModuleFunction> {
   const functions = new Map<string, ModuleFunction>()
-  for (const { hasHandlers, tasks, withheldTasks, labels } of workers)
+  for (const { hasHandlers, tasks, withheldTasks = [], labels } of workers)
     for (const task of hasHandlers ? [] : [...tasks, ...withheldTasks])
       functions.set(keyOf({ task, labels }), { task, labels })
   return functions

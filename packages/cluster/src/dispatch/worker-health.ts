@@ -56,7 +56,7 @@ export class WorkerHealth {
   }
 
   isSick(workerId: string): boolean {
-    return (this.#streaks.get(workerId)?.restMs ?? 0) > 0
+    return this.#streaks.size > 0 && (this.#streaks.get(workerId)?.restMs ?? 0) > 0
   }
 
   isResting(workerId: string, nowMs: number): boolean {

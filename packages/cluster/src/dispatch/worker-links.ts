@@ -56,7 +56,7 @@ export interface WorkerLinksHandler {
   onGone(workerId: string): void
   onMessage(workerId: string, message: WorkMessage, lines: readonly string[]): void
   /** The list of unreachable workers has changed. */
-  onUnreachable(workers: readonly UnreachableWorker[]): void
+  onUnreachable(): void
 }
 
 interface WorkerPeer {
@@ -138,7 +138,7 @@ export class WorkerLinks {
     this.#peers.delete(workerId)
     this.#end(workerId, peer)
     this.#forget(workerId, peer)
-    if (wasListed) this.tellUnreachable()
+    if (wasListed) this.#handler.onUnreachable()
   }
 
   send(workerId: string, message: LeaderMessage, lines: readonly string[] = []): void {
@@ -166,11 +166,11 @@ export class WorkerLinks {
     return { sinceMs: peer.unlinkedAtMs, sessionTimeoutMs: peer.sessionTimeoutMs }
   }
 
-  tellUnreachable(): void {
-    const unreachable = [...this.#peers].filter(([workerId, peer]) => this.#isListed(workerId, peer))
-    this.#handler.onUnreachable(
-      unreachable.map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) })),
-    )
+  /** The workers that are unreachable or silent. */
+  unreachable(): UnreachableWorker[] {
+    return [...this.#peers]
+      .filter(([workerId, peer]) => this.#isListed(workerId, peer))
+      .map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) }))
   }
 
   isGone(workerId: string): boolean {
@@ -240,7 +240,7 @@ export class WorkerLinks {
     this.#handler.onLinked(workerId, introduction)
     if (!peer.isUnreachable) return
     peer.isUnreachable = false
-    this.tellUnreachable()
+    this.#handler.onUnreachable()
   }
 
   #onClose(workerId: string, peer: WorkerPeer, error: Error | undefined): void {
@@ -288,7 +288,7 @@ export class WorkerLinks {
       // After a restart of their hub, workers return one by one. The first must not take the recorded tasks of the others.
       const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
       if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
-      this.tellUnreachable()
+      this.#handler.onUnreachable()
     })
   }
 

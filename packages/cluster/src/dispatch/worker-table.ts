@@ -11,6 +11,7 @@ export const FIRST_LINKS_MS = 1_000
 /** The workers of a leader, and which of them may get tasks. */
 export class WorkerTable {
   readonly #workers = new Map<string, WorkerLoad>()
+  readonly #byNode = new Map<string, readonly WorkerLoad[]>()
   readonly #holders = new TaskHolders<WorkerLoad>()
   readonly workers: ReadonlyMap<string, WorkerLoad> = this.#workers
   readonly precedence: ModulePrecedence = new ModulePrecedence(this.workers)
@@ -72,15 +73,22 @@ export class WorkerTable {
   }
 
   /** Returns the workers of the node that this worker belongs to. */
-  neighboursOf(workerId: string): WorkerLoad[] {
-    const nodeId = nodeIdOf(workerId)
-    return [...this.workers.values()].filter(worker => worker.nodeId === nodeId)
+  neighboursOf(workerId: string): readonly WorkerLoad[] {
+    return this.#byNode.get(nodeIdOf(workerId)) ?? []
   }
 
   /** Replaces the worker with the same id. */
   add(worker: WorkerLoad): void {
-    this.#workers.get(worker.workerId)?.listIn(undefined)
+    const replaced = this.#workers.get(worker.workerId)
+    const neighbours = this.neighboursOf(worker.workerId)
+    replaced?.listIn(undefined)
     this.#workers.set(worker.workerId, worker)
+    this.#byNode.set(
+      worker.nodeId,
+      replaced === undefined
+        ? [...neighbours, worker]
+        : neighbours.map(each => (each === replaced ? worker : each)),
+    )
     worker.listIn(this.#holders)
   }
 
@@ -89,6 +97,9 @@ export class WorkerTable {
     const worker = this.workers.get(workerId)
     this.#awaited.delete(workerId)
     this.#workers.delete(workerId)
+    const others = this.neighboursOf(workerId).filter(each => each !== worker)
+    if (others.length > 0) this.#byNode.set(nodeIdOf(workerId), others)
+    else this.#byNode.delete(nodeIdOf(workerId))
     worker?.listIn(undefined)
     this.health.forgetWorker(workerId)
     return worker
@@ -116,7 +127,8 @@ export class WorkerTable {
       isAlone &&= worker.isSelf || worker.isAbsent
       worker.clusterSize = this.workers.size
       worker.isSick = this.health.isSick(workerId)
-      if (!this.drained.has(nodeId) && !this.health.isResting(workerId, nowMs)) usable.push(worker)
+      const isResting = worker.isSick && this.health.isResting(workerId, nowMs)
+      if (!isResting && (this.drained.size === 0 || !this.drained.has(nodeId))) usable.push(worker)
     }
     this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
     return usable

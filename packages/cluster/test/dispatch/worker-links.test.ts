@@ -38,8 +38,8 @@ class Scene {
         onAbsent: (id, isSuspected) => this.told.push(`${id} ${isSuspected ? 'suspected' : 'absent'}`),
         onGone: id => this.told.push(`${id} gone`),
         onMessage: () => {},
-        onUnreachable: workers => {
-          const places = workers.map(({ workerId, reason }) => `${workerId} (${reason})`)
+        onUnreachable: () => {
+          const places = this.links.unreachable().map(({ workerId, reason }) => `${workerId} (${reason})`)
           this.told.push(`unreachable: ${places.join(' ')}`)
         },
       },

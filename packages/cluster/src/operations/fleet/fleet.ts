@@ -98,7 +98,7 @@ export class Fleet {
 
   workerAdded(workerId: string, host: string): void {
     this.#hosts.set(workerId, host)
-    this.#tellDrained()
+    if (this.#drained.length > 0 || this.#retiring.size > 0) this.#tellDrained()
   }
 
   workerRemoved(workerId: string): void {

@@ -220,7 +220,15 @@ function leaderOf(
   )
 }
 
-function workerOf({ path, data }: CachedZnode): WorkerInfo | undefined {
+/** Each change of the registry gives a new status, but changes only one of its workers. */
+const decodedWorkers = new WeakMap<CachedZnode, WorkerInfo | undefined>()
+
+function workerOf(znode: CachedZnode): WorkerInfo | undefined {
+  if (!decodedWorkers.has(znode)) decodedWorkers.set(znode, decodeWorker(znode))
+  return decodedWorkers.get(znode)
+}
+
+function decodeWorker({ path, data }: CachedZnode): WorkerInfo | undefined {
   const instance = decodeInstance(data, baseName(path))
   if (instance === undefined) return undefined
   const { id, address, port } = instance
