@@ -155,7 +155,7 @@ export type Greeting =
   | { readonly type: 'identify' }
   /** Asks whether a process still runs on this node's host. */
   | { readonly type: 'testify'; readonly process: HostProcess }
-  /** Asks for reports until the end of the connection. With `isSparse`, an idle node leaves most of them out. */
+  /** Asks for reports until the end of the connection. With `isSparse`, the node leaves most of them out. */
   | { readonly type: 'observe'; readonly isSparse?: boolean | undefined }
   | { readonly type: 'unobserve' }
   /** Opens a link to a service. All further messages go to the service. */

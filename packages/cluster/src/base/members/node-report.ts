@@ -64,7 +64,7 @@ export interface NodeReport {
   /** The load of the whole machine since the last report, as a fraction of all cores. */
   readonly hostCpu: number
   readonly memoryBytes: number
-  /** Set if the next report may take this long, and not a second: the node is idle, and one of many without a port. */
+  /** Set if the next report may take this long, and not a second: the node is one of many without a port. */
   readonly nextReportMs?: number | undefined
   /** The node's use of the cluster's store and of its `valueStore`. Absent without either, and up to the release 0.3.0. */
   readonly store?:

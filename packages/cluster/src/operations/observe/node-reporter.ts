@@ -6,7 +6,8 @@ import { CONCLAVE_VERSION } from '../../base/members/version.ts'
 
 /** The time between two reports. */
 const REPORT_MS = 1_000
-const IDLE_REPORT_MS = 15_000
+/** The times for a node that is one of many. */
+const SPARSE_MS = { busy: 5_000, idle: 15_000 }
 const SHARED_MEASUREMENT_MS = 100
 
 /** The report fields that the node supplies to the reporter. */
@@ -42,7 +43,7 @@ interface EndedTask {
 export class NodeReporter {
   readonly #clock: Clock
   readonly #state: () => NodeState
-  /** Whether each observer wants only few reports of an idle node. */
+  /** Whether each observer wants only few reports. */
   readonly #observers = new Map<Observer, boolean>()
   readonly #startedAtMs: number
   #endedTasks = 0
@@ -51,7 +52,8 @@ export class NodeReporter {
   #recent: EndedTask[] = []
   #measured: Measurement
   #timer: Timer | undefined
-  #idle: { readonly state: string; ticks: number } | undefined
+  /** The last sparse report. */
+  #sparse: { readonly state: string; ageMs: number; readonly nextReportMs: number } | undefined
 
   constructor(clock: Clock, state: () => NodeState) {
     this.#clock = clock
@@ -75,7 +77,7 @@ export class NodeReporter {
   /** Calls the observer at once, and then with each report. Returns a function that removes the observer. */
   observe(observer: Observer, isSparse = false): () => void {
     this.#observers.set(observer, isSparse)
-    this.#idle = undefined
+    this.#sparse = undefined
     // Omit the recent tasks: the next broadcast to all observers includes them.
     observer({ ...this.#report(), recentTasks: [] })
     this.#timer ??= this.#schedule()
@@ -98,18 +100,20 @@ export class NodeReporter {
 
   /** Sends a report now, because the node's role has changed. */
   tell(): void {
-    this.#idle = undefined
+    this.#sparse = undefined
     this.#send()
   }
 
   #tick(): void {
     if (![...this.#observers.values()].every(Boolean)) return this.tell()
+    const last = this.#sparse
+    if (last !== undefined && (last.ageMs += REPORT_MS) % SPARSE_MS.busy !== 0) return
     const state = JSON.stringify([this.#state(), this.#endedTasks])
-    if (state !== this.#idle?.state) {
-      this.#idle = { state, ticks: 0 }
-      this.#send()
-    } else if (this.#idle.ticks++ % (IDLE_REPORT_MS / REPORT_MS) === 0)
-      this.#send({ nextReportMs: IDLE_REPORT_MS })
+    const isIdle = state === last?.state
+    if (isIdle && last.ageMs < last.nextReportMs) return
+    const nextReportMs = isIdle ? SPARSE_MS.idle : SPARSE_MS.busy
+    this.#sparse = { state, ageMs: 0, nextReportMs }
+    this.#send({ nextReportMs })
   }
 
   #send(more?: Pick<NodeReport, 'nextReportMs'>): void {

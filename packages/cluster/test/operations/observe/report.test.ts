@@ -104,7 +104,7 @@ test('observer - receives the reports of a node, and learns of its end', async (
   await coordination.passing(observer.close())
 })
 
-test('reports - an idle node in a crowd announces its pauses, and reports a change at once', async () => {
+test('reports - a node in a crowd announces its pauses, and reports a change within five seconds', async () => {
   await using coordination = await SimulatedCoordination.start()
   const { clock } = coordination.simulated
   const reporter = new NodeReporter(clock, () => state)
@@ -113,9 +113,9 @@ test('reports - an idle node in a crowd announces its pauses, and reports a chan
     ({ uptimeMs, nextReportMs = 1_000 }) => reports.push(`${uptimeMs / 1_000}+${nextReportMs / 1_000}`),
     true,
   )
-  await clock.advance(20_000)
+  await clock.advance(22_000)
   reporter.count(0, [{ ...outcome, end: 'succeeded' }])
-  await clock.advance(5_000)
+  await clock.advance(10_000)
   leave()
-  expect(reports).toEqual(['0+1', '1+1', '2+15', '17+15', '21+1', '22+15'])
+  expect(reports).toEqual(['0+1', '1+5', '6+15', '21+15', '26+5', '31+15'])
 })
