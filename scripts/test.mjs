@@ -173,7 +173,7 @@ function plannedRuns() {
       path => isSystemTest(path) || /@module-tag slow|'slow'/.test(sourceOf(path)),
     )
     return [
-      long,
+      { ...long, env: { ...process.env, CONCLAVE_TEST_TARBALL: packOnce() } },
       { words: [...fast, '--no-isolate', `--tagsFilter=${heavy}`, ...paths], includes: isHeavy },
       ...runsOnDebian(),
     ]
@@ -189,6 +189,13 @@ function plannedRuns() {
   // A filter finds its files in any project.
   const namesProject = args.some(argument => argument.startsWith('--project'))
   return [{ words: namesProject || !args[0].startsWith('-') ? args : [...fast, ...args] }]
+}
+
+/** Many files install the package. After a failure each packs it again, and shows the error. */
+function packOnce() {
+  const words = ['scripts/pack.mjs', '--no-parts', '.cache/tarball']
+  const { status, stdout } = spawnSync(process.execPath, words, { cwd: root, encoding: 'utf8' })
+  return status === 0 ? stdout.trim() : undefined
 }
 
 function runsOnDebian() {

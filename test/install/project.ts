@@ -1,5 +1,5 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { temporaryFolder, TestProcess } from '@conclave/testing'
 import { defaultDataFolder, EmbeddedEngine } from 'conclave'
 import { expect } from 'vitest'
@@ -50,6 +50,12 @@ export class Project implements AsyncDisposable {
 
   /** Makes the tarballs in `beside('release')`, and returns the path of the one that contains everything. */
   async pack(...options: string[]): Promise<string> {
+    const shared = process.env['CONCLAVE_TEST_TARBALL']
+    if (shared !== undefined && options.includes('--no-parts')) {
+      const copy = join(this.beside('release'), basename(shared))
+      cpSync(shared, copy)
+      return copy
+    }
     const script = join(root, 'scripts/pack.mjs')
     const [tarball] = await this.run([process.execPath, script, ...options, this.beside('release')])
     return tarball!
