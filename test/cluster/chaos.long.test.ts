@@ -126,24 +126,28 @@ function threeHosts(engine: HostEngine): void {
     return () => cluster[Symbol.asyncDispose]()
   })
 
-  test('one target - spreads the nodes over all hosts, and moves them from a drained or lost host', async () => {
-    const run = async (...args: string[]): Promise<string> => {
-      const command = cluster.hosts.conclave(1, ...args, ...cluster.options)
-      expect(await command.ended, command.stderr).toMatchObject({ code: 0 })
-      return command.stderr
-    }
-    expect(await run('scale', '6')).toContain('The cluster keeps 6 nodes alive, on 3 agents.')
-    await cluster.untilNodes('2,2,2')
-    expect(await run('drain', 'host-2')).toContain('host-2 is empty.')
-    await cluster.untilNodes('3,3,0')
-    await run('drain', 'host-2', '--undo')
-    await cluster.untilNodes('2,2,2')
-    cluster.hosts.disconnect(2)
-    await cluster.untilNodes('3,3,0')
-    cluster.hosts.connect(2)
-    await run('scale', '--reset')
-    await cluster.untilNodes('1,1,1')
-  })
+  test(
+    'one target - spreads the nodes over all hosts, and moves them from a drained or lost host',
+    { tags: ['thorough'] },
+    async () => {
+      const run = async (...args: string[]): Promise<string> => {
+        const command = cluster.hosts.conclave(1, ...args, ...cluster.options)
+        expect(await command.ended, command.stderr).toMatchObject({ code: 0 })
+        return command.stderr
+      }
+      expect(await run('scale', '6')).toContain('The cluster keeps 6 nodes alive, on 3 agents.')
+      await cluster.untilNodes('2,2,2')
+      expect(await run('drain', 'host-2')).toContain('host-2 is empty.')
+      await cluster.untilNodes('3,3,0')
+      await run('drain', 'host-2', '--undo')
+      await cluster.untilNodes('2,2,2')
+      cluster.hosts.disconnect(2)
+      await cluster.untilNodes('3,3,0')
+      cluster.hosts.connect(2)
+      await run('scale', '--reset')
+      await cluster.untilNodes('1,1,1')
+    },
+  )
 
   test('faults of networks, servers, agents and nodes - change no result', async () => {
     const { client } = cluster

@@ -136,25 +136,29 @@ test('large values in flows - many values that each fit do not fill the journal'
   expect(await flow.result()).toBe(60 * 50_000)
 })
 
-test('large values in queues - a store has them without any node, and loses those of tasks that never ran', async () => {
-  const stored = new Map<string, Uint8Array>()
-  const valueStore: ValueStore = {
-    put: (key, bytes) => Promise.resolve(void stored.set(key, bytes)),
-    get: key => Promise.resolve(stored.get(key)),
-    delete: key => Promise.resolve(void stored.delete(key)),
-  }
-  await using scene = await TaskCluster.start()
-  await using cluster = await connectCluster({ connect: scene.connect, valueStore })
-  const input = new Map([[1n, LARGE]])
-  const task = await cluster.queue('q').add('echo', input, { encoding: 'rich' })
-  await joinOn(scene, '127.0.0.1', { valueStore })
-  expect(((await task.result()) as typeof input).get(1n) === LARGE).toBe(true)
-  await (await cluster.queue('q').add('echo', LARGE, { delayMs: 86_400_000 })).cancel()
-  await uploadsEnd(scene)
-  await joinOn(scene, '127.0.0.1', { valueStore })
-  await eventually(() => stored.size === 1)
-  expect([...stored.keys()]).toEqual([expect.stringMatching(`^queues-result-${task.id}\\.\\w{64}$`)])
-})
+test(
+  'large values in queues - a store has them without any node, and loses those of tasks that never ran',
+  { tags: ['thorough'] },
+  async () => {
+    const stored = new Map<string, Uint8Array>()
+    const valueStore: ValueStore = {
+      put: (key, bytes) => Promise.resolve(void stored.set(key, bytes)),
+      get: key => Promise.resolve(stored.get(key)),
+      delete: key => Promise.resolve(void stored.delete(key)),
+    }
+    await using scene = await TaskCluster.start()
+    await using cluster = await connectCluster({ connect: scene.connect, valueStore })
+    const input = new Map([[1n, LARGE]])
+    const task = await cluster.queue('q').add('echo', input, { encoding: 'rich' })
+    await joinOn(scene, '127.0.0.1', { valueStore })
+    expect(((await task.result()) as typeof input).get(1n) === LARGE).toBe(true)
+    await (await cluster.queue('q').add('echo', LARGE, { delayMs: 86_400_000 })).cancel()
+    await uploadsEnd(scene)
+    await joinOn(scene, '127.0.0.1', { valueStore })
+    await eventually(() => stored.size === 1)
+    expect([...stored.keys()]).toEqual([expect.stringMatching(`^queues-result-${task.id}\\.\\w{64}$`)])
+  },
+)
 
 test("large values in queues - the nodes' store gets the inputs of all producers, and those of its own users once", async () => {
   const stored = new Map<string, Uint8Array>()

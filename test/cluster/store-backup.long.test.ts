@@ -103,68 +103,76 @@ test('a restore over a working cluster - changes nothing without its store, and 
   await expectBacklog(cluster, backlog)
 })
 
-test("a server's snapshot - holds its objects, and `doctor` names the tasks of those that are gone", async () => {
-  await using folder = temporaryFolder()
-  const password = 'super:secret'
-  await using server = await EmbeddedServer.start({
-    dataDir: `${folder.path}/data`,
-    port: 0,
-    superDigest: `super:${createHash('sha1').update(password).digest('base64')}`,
-    admin: { port: 0, rateLimitMs: 0 },
-  })
-  const connect = server.connectString
-  const command = (name: string, body?: ArrayBuffer): Promise<Response> =>
-    fetch(`http://127.0.0.1:${server.adminEndpoint!.port}/commands/${name}`, {
-      headers: { authorization: `digest ${password}` },
-      ...(body && { method: 'POST', body }),
+test(
+  "a server's snapshot - holds its objects, and `doctor` names the tasks of those that are gone",
+  { tags: ['thorough'] },
+  async () => {
+    await using folder = temporaryFolder()
+    const password = 'super:secret'
+    await using server = await EmbeddedServer.start({
+      dataDir: `${folder.path}/data`,
+      port: 0,
+      superDigest: `super:${createHash('sha1').update(password).digest('base64')}`,
+      admin: { port: 0, rateLimitMs: 0 },
     })
-  const startNode = () =>
-    joinCluster({ ...NODE, connect, store: `${folder.path}/store`, valuesFolder: folder.path })
+    const connect = server.connectString
+    const command = (name: string, body?: ArrayBuffer): Promise<Response> =>
+      fetch(`http://127.0.0.1:${server.adminEndpoint!.port}/commands/${name}`, {
+        headers: { authorization: `digest ${password}` },
+        ...(body && { method: 'POST', body }),
+      })
+    const startNode = () =>
+      joinCluster({ ...NODE, connect, store: `${folder.path}/store`, valuesFolder: folder.path })
 
-  const first = await startNode()
-  const backlog = await addBacklog(first.cluster)
-  const pages = await filesOf(first.cluster)
-  const snapshot = await (await command('snapshot')).arrayBuffer()
-  await expectBacklog(first.cluster, backlog)
-  await first.close()
-  {
-    await using second = await startNode()
-    await (await second.cluster.queue('q').add('echo', 1)).result()
-  }
+    const first = await startNode()
+    const backlog = await addBacklog(first.cluster)
+    const pages = await filesOf(first.cluster)
+    const snapshot = await (await command('snapshot')).arrayBuffer()
+    await expectBacklog(first.cluster, backlog)
+    await first.close()
+    {
+      await using second = await startNode()
+      await (await second.cluster.queue('q').add('echo', 1)).result()
+    }
 
-  expect((await command('restore', snapshot)).status).toBe(200)
-  {
-    await using third = await startNode()
-    await expectBacklog(third.cluster, backlog)
+    expect((await command('restore', snapshot)).status).toBe(200)
+    {
+      await using third = await startNode()
+      await expectBacklog(third.cluster, backlog)
+      expect(pages.filter(path => !existsSync(path))).toEqual([])
+      expect(await conclave(connect, 'store', 'hold', '--end')).toContain('deletes the objects')
+    }
+
+    for (const path of pages) rmSync(path)
+    expect((await command('restore', snapshot)).status).toBe(200)
+    expect(await conclave(connect, 'doctor')).toMatch(/pages\/\d+-\d+[^]*is missing\. At risk: \d tasks \(/)
+  },
+)
+
+test(
+  'an export - holds its objects, and the imported cluster gets its own',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await startWithStore()
+    const { cluster, connect } = scene
+    const backlog = await addBacklog(cluster)
+    await scene.nodes[0]!.close()
+    const args = ['export', '/conclave/default', '--output', scene.path('export')]
+    expect(await conclave(connect, 'zk', '--read-only', ...args)).toContain('cannot hold them')
+    expect(await conclave(connect, 'zk', ...args)).toMatch(/They stay there until \d{4}-/)
+    await scene.join(NODE)
+    await expectBacklog(cluster, backlog)
+    const pages = await filesOf(cluster)
+
+    await conclave(connect, 'zk', 'import', scene.path('export'), '/conclave/copy')
+    const copy = (await scene.join({ ...NODE, cluster: 'copy' })).cluster
+    await copy.store.hold({ forMs: 0 })
+    await expectBacklog(copy, backlog)
+    await eventually(async () => (await copy.store.get()).state === 'open', { what: 'the copy of the store' })
+    expect((await copy.store.get()).location).not.toBe((await cluster.store.get()).location)
     expect(pages.filter(path => !existsSync(path))).toEqual([])
-    expect(await conclave(connect, 'store', 'hold', '--end')).toContain('deletes the objects')
-  }
-
-  for (const path of pages) rmSync(path)
-  expect((await command('restore', snapshot)).status).toBe(200)
-  expect(await conclave(connect, 'doctor')).toMatch(/pages\/\d+-\d+[^]*is missing\. At risk: \d tasks \(/)
-})
-
-test('an export - holds its objects, and the imported cluster gets its own', async () => {
-  await using scene = await startWithStore()
-  const { cluster, connect } = scene
-  const backlog = await addBacklog(cluster)
-  await scene.nodes[0]!.close()
-  const args = ['export', '/conclave/default', '--output', scene.path('export')]
-  expect(await conclave(connect, 'zk', '--read-only', ...args)).toContain('cannot hold them')
-  expect(await conclave(connect, 'zk', ...args)).toMatch(/They stay there until \d{4}-/)
-  await scene.join(NODE)
-  await expectBacklog(cluster, backlog)
-  const pages = await filesOf(cluster)
-
-  await conclave(connect, 'zk', 'import', scene.path('export'), '/conclave/copy')
-  const copy = (await scene.join({ ...NODE, cluster: 'copy' })).cluster
-  await copy.store.hold({ forMs: 0 })
-  await expectBacklog(copy, backlog)
-  await eventually(async () => (await copy.store.get()).state === 'open', { what: 'the copy of the store' })
-  expect((await copy.store.get()).location).not.toBe((await cluster.store.get()).location)
-  expect(pages.filter(path => !existsSync(path))).toEqual([])
-})
+  },
+)
 
 test('damaged objects - are named, a repair gives up only their tasks, and one that is back costs nothing', async () => {
   await using scene = await startWithStore()

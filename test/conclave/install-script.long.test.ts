@@ -189,22 +189,26 @@ describe('install.sh', { tags: ['apache-zookeeper', 'current-zookeeper'] }, () =
     expect(code).toBe(1)
   })
 
-  test('with --reconfig, a second run applies edits, keeps the list of servers, and waits for the server', async () => {
-    const [first, second, third] = await threeHosts(['init', '--reconfig'])
-    expect(await first.install()).toMatchObject({ code: 0, stdout: expect.stringContaining('a majority') })
-    for (const host of [second, third]) expect((await host.install()).code).toBe(0)
-    await eventually(async () => (await ask(first, 'srvr')).includes('Mode:'), { timeoutMs: 120_000 })
+  test(
+    'with --reconfig, a second run applies edits, keeps the list of servers, and waits for the server',
+    { tags: ['thorough'] },
+    async () => {
+      const [first, second, third] = await threeHosts(['init', '--reconfig'])
+      expect(await first.install()).toMatchObject({ code: 0, stdout: expect.stringContaining('a majority') })
+      for (const host of [second, third]) expect((await host.install()).code).toBe(0)
+      await eventually(async () => (await ask(first, 'srvr')).includes('Mode:'), { timeoutMs: 120_000 })
 
-    first.edit('maxClientCnxns=200', 'maxClientCnxns=77')
-    first.edit(/^server\.3=.*\n/m, '')
-    const { code, stdout } = await first.install()
-    expect(stdout).toMatch(/The list of servers stays as it is.*runs as (leader|follower)\.\n$/s)
-    expect(code).toBe(0)
-    expect(await ask(first, 'conf')).toMatch(/^maxClientCnxns=77$.*^server\.3=/ms)
+      first.edit('maxClientCnxns=200', 'maxClientCnxns=77')
+      first.edit(/^server\.3=.*\n/m, '')
+      const { code, stdout } = await first.install()
+      expect(stdout).toMatch(/The list of servers stays as it is.*runs as (leader|follower)\.\n$/s)
+      expect(code).toBe(0)
+      expect(await ask(first, 'conf')).toMatch(/^maxClientCnxns=77$.*^server\.3=/ms)
 
-    first.edit('syncLimit=5', 'syncLimit=never')
-    expect((await first.install(3)).code).toBe(1)
-  })
+      first.edit('syncLimit=5', 'syncLimit=never')
+      expect((await first.install(3)).code).toBe(1)
+    },
+  )
 
   test(
     'two replaced machines do not bring back adopted data, and an operator can let the survivor win',

@@ -87,6 +87,7 @@ describe('conclave services', () => {
 
   test.concurrent(
     'register - says "is listed" only when a slow server has the instance',
+    { tags: ['slow'] },
     async ({ onTestFinished }) => {
       await using proxy = await FaultProxy.start(server.endpoint)
       await using zk = await ZooKeeper.connect(server.connectString)

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import { currentActor, type LogFields } from '@conclave/core'

@@ -246,7 +246,7 @@ describe('chart', { tags: ['kubernetes'] }, () => {
 
   test(
     'chart - its pods run tasks, outlive a lost quorum and new certificates, and restore a backup',
-    { tags: ['root', 'apache-zookeeper'], timeout: 600_000 },
+    { tags: ['root', 'apache-zookeeper', 'thorough'], timeout: 600_000 },
     async ({ onTestFailed }) => {
       const namespace = await server.namespace('pods')
       await namespace.run(`${INSTALL} --set backup.keep=1\n${guide('backup-now')}`)

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { conclave } from './support/command.ts'
 import { hubScene } from './support/scene.ts'

@@ -25,16 +25,20 @@ test('install - publint has no complaint', async () => {
   expect(output.join('\n')).toContain('All good')
 })
 
-test('install - attw finds correct types for every entry point and module resolution', async () => {
-  const output = await project.run([
-    join(root, 'node_modules/.bin/attw'),
-    tarball,
-    '--entrypoints',
-    '.',
-    ...TOPICS,
-  ])
-  expect(output.join('\n')).toContain('No problems found')
-})
+test(
+  'install - attw finds correct types for every entry point and module resolution',
+  { tags: ['thorough'] },
+  async () => {
+    const output = await project.run([
+      join(root, 'node_modules/.bin/attw'),
+      tarball,
+      '--entrypoints',
+      '.',
+      ...TOPICS,
+    ])
+    expect(output.join('\n')).toContain('No problems found')
+  },
+)
 
 test('install - the package has its license, and those of the packages that it contains', () => {
   expect(readFileSync(join(installed, 'LICENSE'), 'utf8')).toBe(readFileSync(join(root, 'LICENSE'), 'utf8'))

@@ -108,58 +108,62 @@ test(
   },
 )
 
-test('conclave downgrade 0.3.0 - undoes version 2 of 0.4.0, and names what must end first', async () => {
-  await using scene = await mixedCluster()
-  const { cluster } = scene
-  const [queue, flows] = [cluster.queue('q'), cluster.queue('flows')]
-  let node = await scene.join(fourth, 'fourth')
-  const ended = await flows.add('echo', 'ended', { id: 'ended' })
-  await ended.result()
-  await queue.configure({ isPaused: true, concurrency: 1 })
-  const tasks = [
-    await queue.add('echo', 'wrong', { id: 'named' }),
-    ...(await addPriorities(queue, range(1, 30))),
-  ]
-  await tasks[0].change({ input: 0 })
-  const [loop, retrying] = [await flows.add('loops', false), await flows.add('retriesStep', null)]
-  for (const task of [loop, retrying]) await untilState(task, 'parked')
-  await node.terminate(60_000)
-  node = await scene.join(third, 'helpless')
-  await expect(queue.stats({ timeoutMs: 500 })).rejects.toThrow('node helpless leads with Conclave 0.3.0')
-  await expect(queue.add('echo', 0, { id: 'inbox' })).rejects.toThrow('while node helpless runs')
-  await node.terminate(60_000)
+test(
+  'conclave downgrade 0.3.0 - undoes version 2 of 0.4.0, and names what must end first',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await mixedCluster()
+    const { cluster } = scene
+    const [queue, flows] = [cluster.queue('q'), cluster.queue('flows')]
+    let node = await scene.join(fourth, 'fourth')
+    const ended = await flows.add('echo', 'ended', { id: 'ended' })
+    await ended.result()
+    await queue.configure({ isPaused: true, concurrency: 1 })
+    const tasks = [
+      await queue.add('echo', 'wrong', { id: 'named' }),
+      ...(await addPriorities(queue, range(1, 30))),
+    ]
+    await tasks[0].change({ input: 0 })
+    const [loop, retrying] = [await flows.add('loops', false), await flows.add('retriesStep', null)]
+    for (const task of [loop, retrying]) await untilState(task, 'parked')
+    await node.terminate(60_000)
+    node = await scene.join(third, 'helpless')
+    await expect(queue.stats({ timeoutMs: 500 })).rejects.toThrow('node helpless leads with Conclave 0.3.0')
+    await expect(queue.add('echo', 0, { id: 'inbox' })).rejects.toThrow('while node helpless runs')
+    await node.terminate(60_000)
 
-  node = await scene.join(TODAY, 'new')
-  const blocked = await scene.run('downgrade', '0.3.0')
-  expect(blocked.code).toBe(1)
-  for (const { text } of [blocked, await scene.run('status')]) {
-    expect(text).toContain(`(${loop.id}) have restarted`)
-    expect(text).toContain(`(${retrying.id}) have a step between its own attempts`)
-  }
-  await expect(tasks[0].change({ input: 0 })).rejects.toThrow('conclave downgrade --cancel')
-  expect(await scene.run('downgrade', '--cancel')).toMatchObject({ code: 0 })
-  expect(await tasks[0].change({ input: 0 })).toBe(true)
-  await Promise.all([loop.send('go', 'on'), retrying.cancel(), loop.result()])
-  expect(await scene.run('downgrade', '0.3.0')).toEqual({
-    code: 0,
-    text: 'Cluster default is ready for nodes of 0.3.0.\n',
-  })
-  await node.terminate(60_000)
+    node = await scene.join(TODAY, 'new')
+    const blocked = await scene.run('downgrade', '0.3.0')
+    expect(blocked.code).toBe(1)
+    for (const { text } of [blocked, await scene.run('status')]) {
+      expect(text).toContain(`(${loop.id}) have restarted`)
+      expect(text).toContain(`(${retrying.id}) have a step between its own attempts`)
+    }
+    await expect(tasks[0].change({ input: 0 })).rejects.toThrow('conclave downgrade --cancel')
+    expect(await scene.run('downgrade', '--cancel')).toMatchObject({ code: 0 })
+    expect(await tasks[0].change({ input: 0 })).toBe(true)
+    await Promise.all([loop.send('go', 'on'), retrying.cancel(), loop.result()])
+    expect(await scene.run('downgrade', '0.3.0')).toEqual({
+      code: 0,
+      text: 'Cluster default is ready for nodes of 0.3.0.\n',
+    })
+    await node.terminate(60_000)
 
-  node = await scene.join(third, 'old')
-  await using oldCluster = await scene.connectWith(third)
-  await oldCluster.queue('q').resume()
-  const all = [ended, loop, ...tasks].map(({ id }) => oldCluster.task(id))
-  expect(await resultsOf(all)).toEqual(['ended', 'on', ...range(0, 30)])
-  const endTimes = await Promise.all(tasks.map(async task => (await task.info()).endedAtMs))
-  expect(endTimes).toEqual(endTimes.toSorted((a, b) => b - a))
-  await node.terminate(60_000)
+    node = await scene.join(third, 'old')
+    await using oldCluster = await scene.connectWith(third)
+    await oldCluster.queue('q').resume()
+    const all = [ended, loop, ...tasks].map(({ id }) => oldCluster.task(id))
+    expect(await resultsOf(all)).toEqual(['ended', 'on', ...range(0, 30)])
+    const endTimes = await Promise.all(tasks.map(async task => (await task.info()).endedAtMs))
+    expect(endTimes).toEqual(endTimes.toSorted((a, b) => b - a))
+    await node.terminate(60_000)
 
-  await scene.join(TODAY, 'new-again')
-  expect(await queue.stats()).toMatchObject({ added: 30, succeeded: 30 })
-  expect(await flows.add('echo', 0, { id: 'ended' })).toMatchObject({ isDuplicate: true })
-  expect(await findDamage(cluster.zk, 'default')).toEqual([])
-})
+    await scene.join(TODAY, 'new-again')
+    expect(await queue.stats()).toMatchObject({ added: 30, succeeded: 30 })
+    expect(await flows.add('echo', 0, { id: 'ended' })).toMatchObject({ isDuplicate: true })
+    expect(await findDamage(cluster.zk, 'default')).toEqual([])
+  },
+)
 
 test('0.4.0 - goes on with the store, own ids, jobs and backups of today, and hands them back', async () => {
   await using scene = await mixedCluster()

@@ -91,98 +91,107 @@ describe(
   'secure ensemble',
   { tags: ['apache-zookeeper', 'current-zookeeper', 'root'], timeout: 900_000 },
   () => {
-    test("the guide's commands give a cluster that works through a crash, a renewal and an upgrade, and is closed to strangers", async () => {
-      const installation = await onDesk(guide('Run a secure ensemble'))
-      expect(installation).toBe(
-        guide('Run a secure ensemble', 'text').replaceAll('/home/me', machines.fileOn('desk')),
-      )
-      // Only zk3 gets the pinned release at first.
-      const lines = installation.split('\n')
-      expect(
-        (await onDesk(ON_DEBIAN + lines.slice(0, 2).join('\n'))).match(/ZooKeeper 3.8.0 runs/g),
-      ).toHaveLength(2)
-      expect(await onDesk(lines[2]!)).toContain('ZooKeeper 3.9.6 runs')
-      await leaderOfServers()
-      lengthenSessions('ensemble')
-      expect(await onDesk(guide('Connect'))).toContain('zookeeper')
-      await copyClientFolder('ensemble', SERVERS)
-      const workers = await Promise.all(SERVERS.map(startWorker))
-      expect(await onDesk(connected(guide('Run a task')))).toContain('Welcome, Ada')
+    test(
+      "the guide's commands give a cluster that works through a crash, a renewal and an upgrade, and is closed to strangers",
+      { tags: ['thorough'] },
+      async () => {
+        const installation = await onDesk(guide('Run a secure ensemble'))
+        expect(installation).toBe(
+          guide('Run a secure ensemble', 'text').replaceAll('/home/me', machines.fileOn('desk')),
+        )
+        // Only zk3 gets the pinned release at first.
+        const lines = installation.split('\n')
+        expect(
+          (await onDesk(ON_DEBIAN + lines.slice(0, 2).join('\n'))).match(/ZooKeeper 3.8.0 runs/g),
+        ).toHaveLength(2)
+        expect(await onDesk(lines[2]!)).toContain('ZooKeeper 3.9.6 runs')
+        await leaderOfServers()
+        lengthenSessions('ensemble')
+        expect(await onDesk(guide('Connect'))).toContain('zookeeper')
+        await copyClientFolder('ensemble', SERVERS)
+        const workers = await Promise.all(SERVERS.map(startWorker))
+        expect(await onDesk(connected(guide('Run a task')))).toContain('Welcome, Ada')
 
-      copyFileSync(support('producer.mjs'), machines.fileOn('desk', 'producer.mjs'))
-      const producer = machines.spawn('desk', connected(`exec ${NODE} producer.mjs`))
-      const tasksGoOn = async (): Promise<void> => {
-        // The first result may be from before.
-        for (let i = 0; i < 2; i++) await producer.line(line => line)
-      }
-      await tasksGoOn()
+        copyFileSync(support('producer.mjs'), machines.fileOn('desk', 'producer.mjs'))
+        const producer = machines.spawn('desk', connected(`exec ${NODE} producer.mjs`))
+        const tasksGoOn = async (): Promise<void> => {
+          // The first result may be from before.
+          for (let i = 0; i < 2; i++) await producer.line(line => line)
+        }
+        await tasksGoOn()
 
-      // Strangers
-      const leader = await leaderOfServers()
-      const ports = (await Promise.all(SERVERS.map(listeningOn))).flat()
-      const ofServers = [...SERVERS.flatMap(host => [`${host}:2281`, `${host}:3888`]), `${leader}:2888`]
-      // One port for each node. So there is neither a plain port nor an admin port.
-      expect(ports).toEqual(expect.arrayContaining(ofServers))
-      expect(ports).toHaveLength(ofServers.length + workers.length)
-      await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out other --secure')
-      expect(await knock(ports, 'other/client/client.pem', 'other/zk1/quorum.pem')).toEqual([])
-      const [client, server] = ['ensemble/client/client.pem', 'ensemble/zk1/quorum.pem']
-      expect((await knock(ports, client, server, 'ensemble/zk1/server.pem')).toSorted()).toEqual(
-        ofServers
-          .flatMap(port =>
-            (port.endsWith(':2281') ? [client, 'ensemble/zk1/server.pem'] : [server]).map(
-              file => `${port} ${file}`,
-            ),
-          )
-          .toSorted(),
-      )
-      const readable = await machines.run('zk1', 'find /etc/zookeeper zk1 -name "*.pem" -perm -o=r')
-      expect(readable).toBe('')
+        // Strangers
+        const leader = await leaderOfServers()
+        const ports = (await Promise.all(SERVERS.map(listeningOn))).flat()
+        const ofServers = [...SERVERS.flatMap(host => [`${host}:2281`, `${host}:3888`]), `${leader}:2888`]
+        // One port for each node. So there is neither a plain port nor an admin port.
+        expect(ports).toEqual(expect.arrayContaining(ofServers))
+        expect(ports).toHaveLength(ofServers.length + workers.length)
+        await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out other --secure')
+        expect(await knock(ports, 'other/client/client.pem', 'other/zk1/quorum.pem')).toEqual([])
+        const [client, server] = ['ensemble/client/client.pem', 'ensemble/zk1/quorum.pem']
+        expect((await knock(ports, client, server, 'ensemble/zk1/server.pem')).toSorted()).toEqual(
+          ofServers
+            .flatMap(port =>
+              (port.endsWith(':2281') ? [client, 'ensemble/zk1/server.pem'] : [server]).map(
+                file => `${port} ${file}`,
+              ),
+            )
+            .toSorted(),
+        )
+        const readable = await machines.run('zk1', 'find /etc/zookeeper zk1 -name "*.pem" -perm -o=r')
+        expect(readable).toBe('')
 
-      // A crash
-      await machines.run(leader, 'systemctl kill zookeeper')
-      await tasksGoOn()
-      await machines.run(leader, 'systemctl restart zookeeper')
-      await leaderOfServers()
+        // A crash
+        await machines.run(leader, 'systemctl kill zookeeper')
+        await tasksGoOn()
+        await machines.run(leader, 'systemctl restart zookeeper')
+        await leaderOfServers()
 
-      // A renewal, and an upgrade in the same round of restarts
-      const doctor = async () => (await machines.try('desk', connected('conclave doctor'))).stdout
-      expect((await doctor()).match(/3.8.0 can lose acknowledged writes/g)).toHaveLength(2)
-      const oldSerial = serialIn('ensemble/zk1/server.pem')
-      const restarts = await onDesk(guide('Renew the certificates'))
-      expect(serialIn('ensemble/zk1/server.pem')).not.toBe(oldSerial)
-      await copyClientFolder('ensemble', SERVERS)
-      expect(await onDesk(blockOf('without-a-hub/ensemble.md', 'Upgrade ZooKeeper'))).toBe(restarts)
-      expect((await onDesk(restarts)).match(/3.9.6 runs as (leader|follower)/g)).toHaveLength(SERVERS.length)
-      for (const host of SERVERS) {
-        expect(await serialShownOn(`${host}:2281`, client)).toBe(serialIn(`ensemble/${host}/server.pem`))
-        expect(await serialShownOn(`${host}:3888`, server)).toBe(serialIn(`ensemble/${host}/quorum.pem`))
-      }
-      await tasksGoOn()
-      expect([producer, ...workers].map(each => each.isRunning)).toEqual([true, true, true, true])
+        // A renewal, and an upgrade in the same round of restarts
+        const doctor = async () => (await machines.try('desk', connected('conclave doctor'))).stdout
+        expect((await doctor()).match(/3.8.0 can lose acknowledged writes/g)).toHaveLength(2)
+        const oldSerial = serialIn('ensemble/zk1/server.pem')
+        const restarts = await onDesk(guide('Renew the certificates'))
+        expect(serialIn('ensemble/zk1/server.pem')).not.toBe(oldSerial)
+        await copyClientFolder('ensemble', SERVERS)
+        expect(await onDesk(blockOf('without-a-hub/ensemble.md', 'Upgrade ZooKeeper'))).toBe(restarts)
+        expect((await onDesk(restarts)).match(/3.9.6 runs as (leader|follower)/g)).toHaveLength(
+          SERVERS.length,
+        )
+        for (const host of SERVERS) {
+          expect(await serialShownOn(`${host}:2281`, client)).toBe(serialIn(`ensemble/${host}/server.pem`))
+          expect(await serialShownOn(`${host}:3888`, server)).toBe(serialIn(`ensemble/${host}/quorum.pem`))
+        }
+        await tasksGoOn()
+        expect([producer, ...workers].map(each => each.isRunning)).toEqual([true, true, true, true])
 
-      expect(await doctor()).not.toContain('can lose')
+        expect(await doctor()).not.toContain('can lose')
 
-      // A backup. Nobody serves the queue 'later' yet.
-      const id = (
-        await onDesk(connected(`conclave queues add later welcome --input '"Bob"' --cluster shop`))
-      ).trim()
-      await onDesk(connected(guide('Back up and restore')))
-      writeFileSync(machines.fileOn('desk', 'tasks.mjs'), 'export const welcome = name => `Restored ${name}`')
-      machines.spawn('desk', connected('exec conclave join --cluster drill --tasks tasks.mjs --slots 1'))
-      expect(await onDesk(connected(`conclave queues result ${id} --cluster drill`))).toContain(
-        'Restored Bob',
-      )
+        // A backup. Nobody serves the queue 'later' yet.
+        const id = (
+          await onDesk(connected(`conclave queues add later welcome --input '"Bob"' --cluster shop`))
+        ).trim()
+        await onDesk(connected(guide('Back up and restore')))
+        writeFileSync(
+          machines.fileOn('desk', 'tasks.mjs'),
+          'export const welcome = name => `Restored ${name}`',
+        )
+        machines.spawn('desk', connected('exec conclave join --cluster drill --tasks tasks.mjs --slots 1'))
+        expect(await onDesk(connected(`conclave queues result ${id} --cluster drill`))).toContain(
+          'Restored Bob',
+        )
 
-      const [{ auth }] = JSON.parse(readFileSync(machines.fileOn('zk1', 'client/client.json'), 'utf8')).auth
-      const visible = await machines.run(
-        'zk1',
-        '{ cat /var/log/zookeeper.log; ps -eo args; } | grep -aF conclave: || :',
-      )
-      expect([visible, installation, restarts, ...workers.map(({ stderr }) => stderr)].join()).not.toContain(
-        auth,
-      )
-    })
+        const [{ auth }] = JSON.parse(readFileSync(machines.fileOn('zk1', 'client/client.json'), 'utf8')).auth
+        const visible = await machines.run(
+          'zk1',
+          '{ cat /var/log/zookeeper.log; ps -eo args; } | grep -aF conclave: || :',
+        )
+        expect(
+          [visible, installation, restarts, ...workers.map(({ stderr }) => stderr)].join(),
+        ).not.toContain(auth)
+      },
+    )
 
     test('with --reconfig and ZooKeeper 3.8, a host whose name leads to a loopback address is refused', async () => {
       const installation = await onDesk(

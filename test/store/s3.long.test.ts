@@ -17,7 +17,7 @@ const randomText = (chars: number): string => randomBytes(chars * 0.75).toString
 
 test(
   'S3 - a backlog and large values outlive the leader and an outage, which is named, and leave an empty bucket',
-  { tags: ['seaweedfs'], timeout: 600_000 },
+  { tags: ['seaweedfs', 'thorough'], timeout: 600_000 },
   async () => {
     await using s3 = await S3Server.start()
     await using folder = temporaryFolder()

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { withHub, type HubWorld } from '../support/pauses/hub/hub-world.ts'
 

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { story } from '../support/pauses/hub/lease-scene.ts'

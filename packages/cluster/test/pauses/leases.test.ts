@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { once } from 'node:events'
 import { deferred } from '@conclave/core'
 import { describe, expect, test } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { deferred } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { UNASKED_CHARS } from '../../src/calls/call-server.ts'

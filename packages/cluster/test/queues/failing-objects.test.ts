@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { decodeObject } from '../../src/storage/store/object-frame.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 // Workers fetch short tasks ahead. Each test lets one of them turn out long, and looks at the tasks behind it.
 
 import { describe, expect, test } from 'vitest'

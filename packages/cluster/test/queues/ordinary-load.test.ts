@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { expect, test } from 'vitest'
 import { OUTCOME_WAIT_MS } from '../../src/queues/state/commit-log.ts'
 import type { AddOptions } from '../../src/queues/client/queue.ts'

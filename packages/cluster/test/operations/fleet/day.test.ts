@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { readFileSync } from 'node:fs'
 import { env, stdout } from 'node:process'
 import { expect, test } from 'vitest'
