@@ -45,6 +45,8 @@ export class HubDialer implements Network {
   grant: HubGrant | undefined
   /** The hub's last answer, if it has said that the secret is revoked. */
   revocation: Error | undefined
+  /** Whether the process renews a worker's lease, and so cannot wait for a silent connection. */
+  hasLease = false
   /** Private, so that no inspection of a client shows the secret. */
   readonly #url: string
   readonly #address: HubAddress
@@ -231,7 +233,8 @@ export class HubDialer implements Network {
       if (verdict === 'silent') tunnel.destroy(new Error('the hub has gone silent'))
       else if (verdict === 'frozen') tunnel.destroy(BLOCKED)
       else if (this.#streams === 0) tunnel.end()
-      else if (liveness.isInDoubt) void this.#dial()
+      // The handshakes of a crowd would prolong a stall of its only hub.
+      else if (liveness.isInDoubt && (this.hasLease || this.#hasPeers === true)) void this.#dial()
       else this.#stopDialing()
     }
     let timer = plan()

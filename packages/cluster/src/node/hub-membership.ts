@@ -87,6 +87,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     const { seat, dialer, requests, values } = this.#hub ?? (await this.#open())
     const refusal = scopeRefusal(dialer.grant!, 'work', 'running tasks')
     if (refusal !== undefined) throw refusal
+    dialer.hasLease = true
     const timeoutMs = (): number => seat.seated!.timeoutMs
     return {
       listen: undefined,

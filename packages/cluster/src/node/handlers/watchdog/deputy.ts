@@ -36,6 +36,7 @@ export class Deputy {
     this.#state = state
     this.#notes = notes
     this.#dialer = new HubDialer(data.url, data.grant)
+    this.#dialer.hasLease = true
     this.#lease = new LeaseState(data.lease)
   }
 
