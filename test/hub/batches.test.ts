@@ -52,3 +52,12 @@ test('batches - leave out a cancelled task, begin before a timeout, and at once 
   await last.result()
   expect(seen).toEqual([['urgent'], ['last']])
 })
+
+test('batches - can await the close of their own worker', async () => {
+  await using scene = await hubScene()
+  const queue = (await scene.connect()).queue('rows')
+  const tasks = await queue.addMany([1, 2].map(input => ({ task: 'save', input })))
+  const save = (inputs: number[]): Promise<number[]> => worker.close().then(() => inputs)
+  const worker = await queue.work(batched(save, { size: 2, waitMs: HOUR_MS }))
+  expect(await Promise.all(tasks.map(task => task.result()))).toEqual([1, 2])
+})

@@ -66,6 +66,11 @@ test.for([
   [batch => batch.resolve([1, new Error('no'), 3]), [1, 'Error: no', 3]],
   [batch => batch.resolve({ rowCount: 3 }), ['done', 'done', 'done']],
   [batch => batch.reject(new Error('down')), Array(3).fill('Error: down')],
+  [batch => batch.resolve(new Error('down')), Array(3).fill('Error: down')],
+  [
+    batch => batch.resolve([1, new Error('no'), Promise.reject(new Error('never'))].map(async item => item)),
+    [1, 'Error: no', 'Error: never'],
+  ],
   [batch => batch.resolve([1, 2]), [WRONG, WRONG, WRONG]],
 ])('batches - give each task its own end, case %#', async ([end, [a, b, c]]) => {
   const { batches, ends, add, after } = scene()

@@ -23,7 +23,7 @@ const TERMS = new WeakMap<object, BatchTerms>()
 
 /**
  * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker runs `size` times `concurrency` tasks.
- * `run` returns nothing, or a list with the result of each task, in which an `Error` fails that task. If `run` throws, all tasks of
+ * `run` returns nothing, or a list with the result of each task, in which an `Error` fails that task. If `run` throws or returns an `Error`, all tasks of
  * the batch fail. Each task has its own attempts. Throws `UsageError`.
  *
  * @example
@@ -35,7 +35,7 @@ export function batched<Input, Results>(
 ): (
   input: Input,
   context: TaskContext,
-) => Promise<Awaited<Results> extends readonly (infer Item)[] ? Exclude<Item, Error> : void> {
+) => Promise<Awaited<Results> extends readonly (infer Item)[] ? Exclude<Awaited<Item>, Error> : void> {
   if (typeof run !== 'function') throw new UsageError('batched takes a function that gets a list of inputs')
   checkByRules('batched', options, RULES)
   const terms = { run: run as BatchTerms['run'], size: options.size ?? 100, waitMs: options.waitMs ?? 50 }

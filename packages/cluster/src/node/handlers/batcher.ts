@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks'
 import { deferred, type Clock, type Deferred, type Timer } from '@conclave/core'
+import type { RunningAttempt } from '../../run/thread/attempt.ts'
 import { attemptScope, currentAttempt } from '../../run/thread/current-attempt.ts'
 import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
@@ -22,6 +23,7 @@ export interface BatchTerms {
 interface Member {
   readonly input: unknown
   readonly context: TaskContext
+  readonly attempt: RunningAttempt | undefined
   readonly result: Deferred<unknown>
   /** Depends on whether the batch has begun. */
   onAbort: () => void
@@ -61,12 +63,13 @@ export class Batcher {
       member.result.reject(signal.reason)
       if (this.#waiting.size === 0) this.#begin()
     }
-    const member: Member = { input, context, result: deferred(), onAbort: leave }
+    const attempt = currentAttempt()
+    const member: Member = { input, context, attempt, result: deferred(), onAbort: leave }
     const listener = (): void => member.onAbort()
     signal.addEventListener('abort', listener)
     this.#waiting.add(member)
     if (this.#isHurried || this.#waiting.size === this.size) this.#begin()
-    else this.#beginWithin(Math.min(this.#terms.waitMs, (currentAttempt()?.spec.timeoutMs ?? Infinity) / 2))
+    else this.#beginWithin(Math.min(this.#terms.waitMs, (attempt?.spec.timeoutMs ?? Infinity) / 2))
     return member.result.promise.finally(() => signal.removeEventListener('abort', listener))
   }
 
@@ -89,7 +92,9 @@ export class Batcher {
     this.#dueAtMs = Infinity
     const members = [...this.#waiting]
     this.#waiting.clear()
-    if (members.length > 0) this.#scope.runInAsyncScope(() => this.#run(members))
+    if (members.length === 0) return
+    const batch = members.flatMap(({ attempt }) => attempt ?? [])
+    this.#scope.runInAsyncScope(() => attemptScope.run({ batch }, () => this.#run(members)))
   }
 
   #run(members: readonly Member[]): void {
@@ -128,8 +133,9 @@ function withoutSteps({ context }: Member): Batch['tasks'][number] {
   return rest
 }
 
-/** Anything but a list is no result, so that a function can return the promise of its insert. */
+/** Anything but a list or an error is no result, so that a function can return the promise of its insert. */
 function settle(members: readonly Member[], results: unknown): void {
+  if (results instanceof Error) throw results
   const list: readonly unknown[] = Array.isArray(results) ? results : members.map(() => undefined)
   // The work is done, and another attempt would repeat it.
   if (list.length !== members.length)
@@ -137,6 +143,8 @@ function settle(members: readonly Member[], results: unknown): void {
       `a batch of ${members.length} has returned a list of ${list.length}: return one result for each task, or nothing`,
     )
   for (const [at, { result }] of members.entries())
-    if (list[at] instanceof Error) result.reject(list[at])
-    else result.resolve(list[at])
+    Promise.resolve(list[at]).then(
+      item => (item instanceof Error ? result.reject(item) : result.resolve(item)),
+      result.reject,
+    )
 }

@@ -1,6 +1,6 @@
 import { deferred, type Clock, type Timer } from '@conclave/core'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
-import { currentAttempt } from '../../run/thread/current-attempt.ts'
+import { currentAttempts } from '../../run/thread/current-attempt.ts'
 
 /** A handler that has not awaited its `close` has this long to end. The promise then still stands for the whole shutdown. */
 const PATIENCE_MS = 1_000
@@ -17,13 +17,14 @@ export function withoutOwnAttempt(
   running: () => readonly RunningAttempt[],
   clock: Clock,
 ): Promise<void> {
-  const own = currentAttempt()
-  if (own?.isRunning !== true) return closing
-  closers.add(own)
+  const own = currentAttempts()
+  const isInside = (): boolean => own.some(({ isRunning }) => isRunning)
+  if (!isInside()) return closing
+  for (const attempt of own) closers.add(attempt)
   const alone = deferred<void>()
   const look = (): void => {
     const left = running()
-    if (own.isRunning && left.length > 0 && left.every(each => closers.has(each))) alone.resolve()
+    if (isInside() && left.length > 0 && left.every(each => closers.has(each))) alone.resolve()
     else timer = clock.setTimer(PATIENCE_MS, look)
   }
   let timer: Timer = clock.setTimer(PATIENCE_MS, look)
