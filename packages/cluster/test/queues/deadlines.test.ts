@@ -150,3 +150,20 @@ test('deadline - refuses a time that no attempt could meet, and a child with one
   const parent = await scene.does(scene.queue.add('work', 0))
   await expect(scene.does(parent.result())).rejects.toThrow('spawn takes no expiresInMs')
 })
+
+test.for([
+  [{ failureTask: { task: 'report', queue: 'r' } }, 'Ada'],
+  [{ keepDetails: true }, 'Ada'],
+  [{}, 'TASK_NOT_FOUND'],
+] as const)(
+  'deadline - with the settings %j, the input of an expired task is %s',
+  async ([settings, input]) => {
+    await using scene = await startScene()
+    const { queue, does } = scene
+    await does(queue.configure({ isPaused: true, ...settings }))
+    const task = await does(queue.add('work', 'Ada', { expiresInMs: MINUTE_MS }))
+    await scene.skip(MINUTE_MS)
+    await scene.takeOver()
+    expect(await does(task.input().catch(codeOf))).toBe(input)
+  },
+)

@@ -4,7 +4,11 @@ import type { TaskTable } from '../tasks/task-table.ts'
 
 /** Whether the outcome of a task keeps its input. See `Ledger.unloggedInputOf`. */
 export function keepsInput(tasks: TaskTable, row: Row): boolean {
-  return tasks.details[row]?.history !== undefined && tasks.kinds[row]!.queue.settings.keepDetails === true
+  const details = tasks.details[row]
+  const { keepDetails, failureTask } = tasks.kinds[row]!.queue.settings
+  // An expired task leaves no dead letter from which a failure task could read the input.
+  if (details?.hasExpired === true) return keepDetails === true || failureTask !== undefined
+  return details?.history !== undefined && keepDetails === true
 }
 
 /** Returns the fields that an outcome keeps besides its value. Most tasks have none. */
@@ -13,10 +17,10 @@ export function extrasOf(tasks: TaskTable, row: Row): Outcome['flow'] {
   const orderKey = tasks.orderKeys[row]?.text
   if (details === undefined && orderKey === undefined) return undefined
   const { parentId, journal, history, key, debounceKey, ownId, restarts, options, maxLosses } = details ?? {}
-  const { retentionMs, deadLetterMs } = details ?? {}
+  const { retentionMs, deadLetterMs, hasExpired } = details ?? {}
   const anyOption = options ?? maxLosses ?? retentionMs ?? deadLetterMs
-  if ((parentId ?? journal ?? history ?? key ?? orderKey ?? debounceKey ?? ownId ?? anyOption) === undefined)
-    return undefined
+  const anyKey = key ?? orderKey ?? debounceKey ?? ownId
+  if ((parentId ?? journal ?? history ?? hasExpired ?? anyKey ?? anyOption) === undefined) return undefined
   return {
     parentId,
     journal: journal?.entries,
