@@ -98,7 +98,9 @@ describe('conclave queues', () => {
     await conclave('schedules', 'remove', 'code')
     await local.skip(DAY)
     expect((await queues('tasks', 'codes', '--state', 'failed')).stdout).toContain('TaskExpiredError')
-    expect((await queues('show', 'codes')).stdout).toMatch(/expired +2 of the failed tasks/)
+    expect((await queues('show', 'codes')).stdout).toMatch(
+      /usable slots +\d[^]*expired +2 of the failed tasks/,
+    )
   })
 
   test('configure names a failure task, and resets it', async () => {

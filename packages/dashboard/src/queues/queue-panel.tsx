@@ -160,6 +160,7 @@ function Settings({ queue }: QueueProps): JSX.Element {
           'Rate per key': rate(keyRateLimit),
           Lease: queue.settings.leaseMs === undefined ? undefined : duration(queue.settings.leaseMs),
           'Task names': queue.settings.namesTakeTurns === true ? 'take turns' : undefined,
+          'Usable slots': queue.usableSlots === undefined ? undefined : number(queue.usableSlots),
           Size: `${binaryBytes(queue.bytes)} of ${binaryBytes(maxBytes)}`,
           'In the store':
             queue.stored && `${count(queue.stored.tasks, 'task')}, ${binaryBytes(queue.stored.bytes)}`,

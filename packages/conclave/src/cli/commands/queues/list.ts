@@ -85,6 +85,7 @@ function describe(queue: QueueStats): Shown {
     ['tasks', describeLoad(queue)],
     ...waitsOf(queue, 'full').map((reason): Field => ['it waits', paint(reason, 'warning')]),
     ['', isPostponed ? "'conclave queues end-waits' ends the waits after a RetryLaterError" : undefined],
+    ['usable slots', queue.usableSlots?.toLocaleString('en')],
     ['totals', totals.join(', ')],
     ['expired', queue.expired ? `${queue.expired.toLocaleString('en')} of the failed tasks` : undefined],
     ['size', `${sizeOf(bytes)} of ${sizeOf(settings.maxBytes)}`],
