@@ -2,12 +2,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually } from '@conclave/testing'
+import { startAgent } from 'conclave'
 import { expect, test } from 'vitest'
 import { blockOf } from '../deploy/support/guides.ts'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
 
-const WORKER = fileURLToPath(new URL('./support/worker.mjs', import.meta.url))
+const WORKER = fileURLToPath(new URL('./support/two-connections.mjs', import.meta.url))
 
 test("scaling - the guide's request of KEDA reads the usable slots with a token for figures, and no worker", async () => {
   await using scene = await hubScene({ dashboard: { port: 0 } })
@@ -41,14 +42,14 @@ test("scaling - the guide's request of KEDA reads the usable slots with a token 
 })
 
 test(
-  'scaling - the copies of a program start from zero, and a shrink waits for their tasks',
+  'scaling - the copies of a program with two connections start from zero, and a shrink waits for their tasks',
   { tags: ['slow'] },
   async () => {
     await using scene = await hubScene()
     const operator = { CONCLAVE_CONNECT: await scene.hub.addSecret({ name: 'ops', scope: 'operate' }) }
     const scaled = await conclave(['scale', '--min', '0', '--max', '3'], operator)
     expect(scaled.output).toContain('0 to 3 nodes')
-    await using up = start(['up', '--', process.execPath, WORKER, '{}'], { CONCLAVE_CONNECT: scene.url })
+    await using up = start(['up', '--', process.execPath, WORKER], { CONCLAVE_CONNECT: scene.url })
     await eventually(() => up.stderr.includes('Ctrl-C ends it'))
     const cluster = await scene.connect()
     const copies = async () => (await cluster.status()).agents[0]!.copies!
@@ -59,7 +60,7 @@ test(
       .queue('q')
       .addMany(files.map(file => ({ task: 'run', input: { name: file, file } })))
     await eventually(() => files.every(file => up.stdout.includes(`began ${file}`)), { timeoutMs: 60_000 })
-    await conclave(['scale', '1'], operator)
+    expect((await conclave(['scale', '1'], operator)).output).not.toContain('Warning')
     const pids = (await copies()).map(({ pid }) => pid)
     const results: unknown[] = []
     for (const [at, file] of files.entries()) {
@@ -71,3 +72,31 @@ test(
     expect(up.stdout.match(/^began /gm)).toHaveLength(3)
   },
 )
+
+test('scaling - a restart of the hub starts no copy at zero', { tags: ['slow'] }, async () => {
+  await using scene = await hubScene()
+  const operator = await scene.connectAs('operate')
+  await operator.scale({ min: 0, max: 3 })
+  const command = [process.execPath, '-e', 'setInterval(() => {}, 1000)']
+  await using agent = await startAgent({ connect: scene.url, nodes: 1, command })
+  const events: unknown[] = []
+  agent.on('node', event => events.push(event))
+  await scene.hub.close()
+  await scene.start()
+  await eventually(async () => (await operator.status().catch(() => {}))?.leader?.nodeId === 'hub')
+  // The answer shows that the agent has its connection again.
+  await operator.restart()
+  expect(events).toEqual([])
+})
+
+test('scaling - warns of agents with different programs', { tags: ['slow'] }, async () => {
+  await using scene = await hubScene()
+  const env = { CONCLAVE_CONNECT: await scene.hub.addSecret({ name: 'ops', scope: 'operate' }) }
+  const options = { connect: scene.url, nodes: 1 }
+  const service = "require('node:net').createServer().listen(process.env.PORT, '127.0.0.1')"
+  await using _service = await startAgent({ ...options, command: [process.execPath, '-e', service] })
+  await using _worker = await startAgent({ ...options, command: [process.execPath, WORKER] })
+  const cluster = await scene.connect()
+  await eventually(async () => (await cluster.status()).agents.flatMap(({ nodes }) => nodes).length === 2)
+  expect((await conclave(['scale', '2'], env)).output).toContain('the agents run different programs')
+})

@@ -1,6 +1,7 @@
 // An agent keeps copies of one program alive on its host. `HealerMachine` decides when they start, and `Places` runs them. Each
 // `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
 
+import { setMaxListeners } from 'node:events'
 import { availableParallelism, hostname } from 'node:os'
 import { checkedTarget, hubOf, ZooKeeper } from '@conclave/client'
 import {
@@ -29,7 +30,7 @@ import {
   type AgentRestartOptions,
 } from '../operations/fleet/restart-request.ts'
 import { shareOf } from '../operations/fleet/shares.ts'
-import type { AgentRecord } from '../base/members/agent-record.ts'
+import type { StoredAgent } from '../base/members/agent-record.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
@@ -96,6 +97,8 @@ export class Agent {
     warnOfUnusedByAgent(options, logger)
     this.#logger = withFields(logger, { agent: this.id })
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
+    // The agent ends the sessions of many copies at once.
+    setMaxListeners(0, this.#closed.signal)
     this.#ports = new CopyPorts(options.ports)
     this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)
     this.#places = new Places({
@@ -301,12 +304,13 @@ export class Agent {
   }
 
   #record(): string {
-    const record: AgentRecord = {
+    const record: StoredAgent = {
       host: hostname(),
       pid: process.pid,
       capacity: availableParallelism(),
       nodes: this.nodes().flatMap(({ nodeId }) => nodeId ?? []),
       copies: this.#places.describe(),
+      furtherNodes: this.#places.furtherNodes(),
       runsService: isCommand(this.#options) || this.#fleet !== undefined,
     }
     return JSON.stringify({ ...record, restart: this.#restartAnswer })

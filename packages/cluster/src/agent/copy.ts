@@ -43,6 +43,9 @@ const TIMES = {
 /** The links of dead processes close at once. */
 const LAST_MESSAGES_MS = 100
 
+/** A program may open and close nodes for ever, so the agent lists only the newest. */
+const MAX_NODES = 64
+
 /** One run of the program, from its start to the end of all its processes. */
 export class Copy {
   readonly place: number
@@ -55,6 +58,8 @@ export class Copy {
   port: number | undefined
   /** Set once the copy is a member of a cluster. */
   member: Extract<AgentMessage, { type: 'role' }> | undefined
+  /** A copy has a node for each connection that works, in any of its processes. */
+  nodeIds: readonly string[] = []
   /** Why the copy is not healthy, or why it has ended. */
   problem: string | undefined
   frozenForMs: number | undefined
@@ -274,7 +279,9 @@ export class Copy {
           logger.log('warn', 'a copy joins another cluster than its agent', { cluster: message.cluster })
         return
       case 'role':
-        if (!speaksForCopy) return
+        if (!this.nodeIds.includes(message.nodeId))
+          this.nodeIds = [...this.nodeIds, message.nodeId].slice(-MAX_NODES)
+        if (!speaksForCopy) return this.#context.onChange(this)
         this.member = message
         return this.#reach(Stage.announced, true)
       case 'health':

@@ -1,5 +1,5 @@
 import { deferred, MachineRunner, orAborted, TypedEmitter, uuid } from '@conclave/core'
-import type { CopyInfo } from '../base/members/agent-record.ts'
+import type { CopyInfo, FurtherNode } from '../base/members/agent-record.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { USAGE_EXIT_CODE } from './agent-messages.ts'
 import { Copy, describeExit, type CopyContext } from './copy.ts'
@@ -148,6 +148,14 @@ export class Places {
         port,
         startedAtMs,
       }
+    })
+  }
+
+  /** Pairs each node that does not give its copy its name with that name. */
+  furtherNodes(): readonly FurtherNode[] {
+    return this.running.flatMap(copy => {
+      const name = this.nameOf(copy)
+      return copy.nodeIds.filter(nodeId => nodeId !== name).map((nodeId): FurtherNode => [nodeId, name])
     })
   }
 

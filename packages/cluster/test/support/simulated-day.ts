@@ -116,7 +116,7 @@ export class SimulatedDay {
     })
     this.#step({
       type: 'load',
-      needed: neededNodes(work, new Set(up.map(({ name }) => name))),
+      needed: neededNodes(work, new Map(up.map(({ name }) => [name, name]))),
       occupied: new Set(up.flatMap(({ name, running }) => (running.length > 0 ? name : []))),
     })
     return usable

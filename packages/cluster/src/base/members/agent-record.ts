@@ -39,11 +39,20 @@ export interface AgentRecord {
   readonly runsService?: boolean | undefined
 }
 
+/** A node of a copy that is named after another node. */
+export type FurtherNode = readonly [nodeId: string, copyName: string]
+
+/** The record with the part that only the leader needs. */
+export interface StoredAgent extends AgentRecord {
+  /** Absent up to 0.5.0. */
+  readonly furtherNodes?: readonly FurtherNode[] | undefined
+}
+
 /** Returns `undefined` if another program has written the znode. */
-export function decodeAgentRecord(data: Uint8Array | null): AgentRecord | undefined {
+export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefined {
   const value = parseJson(data)
   if (!isRecord(value)) return undefined
-  const { host, pid, capacity, nodes, copies, runsService } = value
+  const { host, pid, capacity, nodes, copies, furtherNodes, runsService } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -54,6 +63,7 @@ export function decodeAgentRecord(data: Uint8Array | null): AgentRecord | undefi
   const details = Array.isArray(copies) && {
     copies: copies.filter(isCopy),
     runsService: runsService === true,
+    ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
   return { host, pid, capacity, nodes, ...details }
 }
@@ -68,6 +78,10 @@ function isCopy(value: unknown): value is CopyInfo {
     typeof isNode === 'boolean' &&
     COPY_STATES.some(each => each === state)
   )
+}
+
+function isFurtherNode(value: unknown): value is FurtherNode {
+  return Array.isArray(value) && value.length === 2 && value.every(isText)
 }
 
 function isText(value: unknown): value is string {

@@ -1,4 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
+import { hubOf, type ZooKeeper } from '@conclave/client'
 import { baseName } from '@conclave/protocol'
 import { NodeCache, TreeCache } from '@conclave/recipes'
 import { decodeAgentRecord } from '../../base/members/agent-record.ts'
@@ -9,10 +9,13 @@ import type { FleetState, ListedAgent } from './shares.ts'
 /** Follows the znodes from which the shares of agents are derived. */
 export class FleetView {
   readonly #layout: ClusterLayout
+  /** A hub leads as soon as it serves, even if the election does not list it yet. */
+  readonly #hasHub: boolean
   readonly #caches: readonly [settings: NodeCache, plan: NodeCache, agents: TreeCache, election: TreeCache]
 
   constructor(zk: ZooKeeper, layout: ClusterLayout) {
     this.#layout = layout
+    this.#hasHub = hubOf(zk) !== undefined
     this.#caches = [
       new NodeCache(zk, layout.fleet),
       new NodeCache(zk, layout.plan),
@@ -46,7 +49,8 @@ export class FleetView {
       settings: decodeSettings(settings.current?.data ?? null, this.#layout.fleet),
       plan: decodePlan(plan.current?.data ?? null),
       agents: agentsIn(agents),
-      hasCandidates: [...election.current.values()].some(({ stat }) => stat.ephemeralOwner !== 0n),
+      hasCandidates:
+        this.#hasHub || [...election.current.values()].some(({ stat }) => stat.ephemeralOwner !== 0n),
     }
   }
 }

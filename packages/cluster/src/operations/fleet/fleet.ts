@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import type { TransactionOp } from '@conclave/client'
 import { MachineRunner, messageOf, type Clock, type Timer } from '@conclave/core'
 import { NodeCache, TreeCache } from '@conclave/recipes'
+import type { StoredAgent } from '../../base/members/agent-record.ts'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { failsChecksum } from '../../base/znodes/checksum.ts'
 import { FencedValue } from '../../base/znodes/fenced-value.ts'
@@ -44,8 +45,8 @@ export class Fleet {
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
   #retiring: ReadonlySet<string> = new Set()
   #target: FleetSettings['target'] = null
-  /** The ids of the agents' nodes. */
-  #members: ReadonlySet<string> = new Set()
+  /** The name of the copy to which each node of an agent belongs. */
+  #members: ReadonlyMap<string, string> = new Map()
   #sampledAtMs = Infinity
   #sampling: Timer | undefined
   #isClosed = false
@@ -131,16 +132,27 @@ export class Fleet {
 
   #isDrained(nodeId: string): boolean {
     const host = nodeId === this.#options.nodeId ? hostname() : this.#hosts.get(nodeId)
-    return this.#retiring.has(nodeId) || this.#drained.some(name => name === nodeId || name === host)
+    return (
+      this.#retiring.has(this.#copyOf(nodeId)) || this.#drained.some(name => name === nodeId || name === host)
+    )
+  }
+
+  #copyOf(nodeId: string): string {
+    return this.#members.get(nodeId) ?? nodeId
   }
 
   #onAgents(): void {
     const agents = this.#readAgents()
-    this.#members = new Set(agents.flatMap(({ copies = [] }) => copies.map(({ name }) => name)))
+    this.#members = new Map([
+      ...agents.flatMap(({ furtherNodes = [] }) => furtherNodes),
+      ...agents.flatMap(({ copies = [] }) => copies.map(({ name }) => [name, name] as const)),
+    ])
     this.#runner.step({ type: 'agents', agents })
+    // A retiring copy may have got a further node.
+    if (this.#retiring.size > 0) this.#tellDrained()
   }
 
-  #readAgents(): readonly PlannedAgent[] {
+  #readAgents(): readonly (PlannedAgent & Pick<StoredAgent, 'furtherNodes'>)[] {
     return agentsIn(this.#agents).map(({ nodes, copies, ...agent }) => ({
       ...agent,
       nodes: nodes.length,
@@ -155,10 +167,10 @@ export class Fleet {
     this.#sampling = undefined
     const work = this.#options.work()
     const busy = new Set(work.workers.flatMap(worker => (worker.inFlightCount > 0 ? worker.nodeId : [])))
-    const occupied = new Set([nodeId, hostname()])
+    const occupied = new Set([nodeId, this.#copyOf(nodeId), hostname()])
     for (const [workerId, host] of this.#hosts) {
       if (knowsTasksOf(workerId) && !busy.has(workerId)) continue
-      occupied.add(workerId).add(host)
+      occupied.add(workerId).add(this.#copyOf(workerId)).add(host)
     }
     // Agents stop the nodes of an empty host, so it counts as occupied until its values are safe.
     const unoccupied = this.#drained.filter(name => !occupied.has(name))

@@ -24,13 +24,13 @@ interface Group {
 const EPSILON = 1e-9
 
 /**
- * Returns how many nodes the fleet needs, so that no task waits only for a slot. `fleet` has the ids of the agents' nodes. The slots
+ * Returns how many nodes the fleet needs, so that no task waits only for a slot. `fleet` maps the agents' nodes to their copies. The slots
  * of other workers are used first. Tasks that no node of the fleet can run count as one node, because only a running node shows
  * which tasks the fleet has.
  */
 export function neededNodes(
   { workers, backlogs, usableSlots }: FleetWork,
-  fleet: ReadonlySet<string>,
+  fleet: ReadonlyMap<string, string>,
 ): number {
   const linked = workers.filter(worker => worker.linked && worker.tasks.length > 0)
   const own = linked.filter(({ nodeId }) => fleet.has(nodeId))
@@ -51,13 +51,13 @@ export function neededNodes(
     isShared ||= inFleet.length > 0 && inFleet.length < able.length
   }
   const usage = groups.reduce((most, group) => Math.max(most, group.usage), 0)
-  const nodes = Math.ceil(usage * new Set(own.map(({ nodeId }) => nodeId)).size - EPSILON)
+  const nodes = Math.ceil(usage * new Set(own.map(({ nodeId }) => fleet.get(nodeId))).size - EPSILON)
   // A leader in reserve runs tasks only while no other worker can, so the fleet needs one more node.
   const hasIdleLeader = (nodes > 1 || isShared) && own.some(({ isReserve }) => isReserve)
   return Math.max(Number(hasWork), nodes) + Number(hasIdleLeader)
 }
 
-function groupsOf(workers: readonly WorkerLoad[], fleet: ReadonlySet<string>): Group[] {
+function groupsOf(workers: readonly WorkerLoad[], fleet: ReadonlyMap<string, string>): Group[] {
   const groups = new Map<string, Group>()
   for (const worker of workers) {
     const { workerId, nodeId, labels, tasks, slots, isReserve } = worker

@@ -1,11 +1,11 @@
 // Copies of a service need not be nodes, so their cluster may have no leader. Where a plan is missing, each agent derives its share
 // from the same znodes with the same rule as a leader. The shares therefore agree. Only a leader's plan stops a copy that is a node.
 
-import type { AgentRecord, CopyInfo } from '../../base/members/agent-record.ts'
+import type { CopyInfo, StoredAgent } from '../../base/members/agent-record.ts'
 import type { FleetPlan, FleetSettings } from '../../base/znodes/fleet-records.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
-export interface ListedAgent extends AgentRecord {
+export interface ListedAgent extends StoredAgent {
   readonly agentId: string
   /** The zxid of its registration. */
   readonly since?: bigint | undefined

@@ -143,7 +143,9 @@ export function statusOf(
   ]
   const agents = childrenOf(layout.agents).flatMap(znode => {
     const record = decodeAgentRecord(znode.data)
-    return record === undefined ? leaveOut('an agent', znode) : [{ ...record, agentId: baseName(znode.path) }]
+    if (record === undefined) return leaveOut('an agent', znode)
+    const { furtherNodes: _furtherNodes, ...shown } = record
+    return [{ ...shown, agentId: baseName(znode.path) }]
   })
   const status: ClusterStatus = {
     cluster,

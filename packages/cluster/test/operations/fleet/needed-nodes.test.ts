@@ -3,7 +3,7 @@ import type { BacklogSpec } from '../../../src/dispatch/backlog.ts'
 import { WorkerLoad } from '../../../src/dispatch/worker-load.ts'
 import { neededNodes } from '../../../src/operations/fleet/needed-nodes.ts'
 
-const FLEET = new Set(['a', 'b'])
+const FLEET = new Map(Object.entries({ a: 'a', a2: 'a', b: 'b' }))
 
 const worker = (workerId: string, slots: number, more = {}): WorkerLoad =>
   new WorkerLoad({ workerId, incarnation: '1', slots, tasks: ['work'], labels: [], isSelf: false, ...more })
@@ -16,6 +16,7 @@ test.for<[string, WorkerLoad[], Record<string, number>, number]>([
   ['one more task', [worker('a', 4), worker('b', 4)], { q: 13 }, 4],
   ['queues and a job that share the slots', [worker('a', 3)], { q: 4, r: 4, job: 4 }, 4],
   ['queues with slots of their own', [pool('a', 'q', 10), pool('a', 'r', 1)], { q: 20, r: 3 }, 3],
+  ['a copy with two nodes', [pool('a', 'q', 1), pool('a2', 'r', 10)], { r: 25 }, 3],
   ['a blocked worker', [pool('a', 'q', 2, { isPaused: true })], { q: 6 }, 3],
   ['no node yet', [], { q: 99 }, 1],
   ["another program's queue", [pool('a', 'q', 1), pool('other', 'r', 1)], { r: 99 }, 1],

@@ -1,8 +1,9 @@
+import type { ClusterStatus } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
-import { count, describeTarget, say } from '../../terminal/output.ts'
+import { count, describeTarget, say, warn } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 
@@ -40,12 +41,33 @@ async function scale(nodes: number | undefined, options: ScaleOptions, command: 
   const target = targetOf(nodes, options)
   await withCluster(options, command, async cluster => {
     await cluster.scale(target)
-    const { agents } = await cluster.status()
+    const status = await cluster.status()
+    const { agents } = status
     const hosts = count(agents.length, 'agent')
     if (target === null) return say(`Each agent keeps its own number of nodes: ${hosts}.`)
     say(`The cluster keeps ${describeTarget(target)} alive, on ${hosts}.`)
     if (agents.length === 0) say('Agents start the nodes. Run `conclave up` on each machine.')
+    if (hasSeveralPrograms(status))
+      warn(
+        "the agents run different programs, which share this number, so a program can lose all its copies; 'conclave scale --reset' undoes that.",
+      )
   })
+}
+
+/** Tells programs apart by the queues that their copies serve, and by whether they join the cluster. */
+function hasSeveralPrograms({ agents, workers }: ClusterStatus): boolean {
+  const queuesByNode = new Map(workers.map(({ nodeId, queues = [] }) => [nodeId, queues]))
+  const programs = agents.flatMap(({ copies = [] }) => {
+    const copy = copies.find(({ state, name, isNode }) => (isNode ? queuesByNode.has(name) : state === 'up'))
+    if (copy === undefined) return []
+    return JSON.stringify(
+      queuesByNode
+        .get(copy.name)
+        ?.map(({ queue }) => queue)
+        .sort() ?? null,
+    )
+  })
+  return new Set(programs).size > 1
 }
 
 function targetOf(
