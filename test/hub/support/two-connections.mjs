@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { existsSync, writeSync } from 'node:fs'
+import { eventually } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 
 // The node that joins last gives the copy its name, and the other node serves `q`.
@@ -7,7 +7,7 @@ const [first, last] = [await connectCluster(), await connectCluster()]
 await first.queue('one').work(() => {})
 await last.queue('two').work(() => {})
 await first.queue('q').work(async ({ name, file }, { attempt }) => {
-  console.log(`began ${name}`)
-  while (!existsSync(file)) await sleep(10)
+  writeSync(1, `began ${name}\n`)
+  await eventually(() => existsSync(file), { timeoutMs: 120_000 })
   return { pid: process.pid, attempt }
 })
