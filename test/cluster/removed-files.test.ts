@@ -165,6 +165,21 @@ describe.concurrent('a new thread', () => {
         'inner/two.ts': 'export type Two = 2; export const two: Two = 2',
       },
     ],
+    [
+      'mixed.ts',
+      {
+        'mixed.ts': `import * as all from './all.js'; import { one, esm, cjs, EOL } from './all.js'
+          export const report = () => [one * esm * cjs * all.one, EOL && all.own]; ${EXIT}`,
+        'all.ts': `export * from './inner'; export * from './types.js'; export * from 'node:os'
+          export const own = 2`,
+        'inner/index.ts': `export * from '../all.js'; export * from 'modern'; export * from '../old.cjs'
+          export const one: number = 1; export const own = 3`,
+        'types.ts': 'export type One = 1',
+        'old.cjs': 'exports.cjs = 1',
+        'node_modules/modern/package.json': { type: 'module', exports: './main.js' },
+        'node_modules/modern/main.js': 'export const esm = 1',
+      },
+    ],
   ] as const)(
     'of $0 in a package without a type - loads what the first has loaded',
     async ([module, files]) => {
