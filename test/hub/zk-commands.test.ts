@@ -53,3 +53,13 @@ test('zk - the refusal of an access list is not blamed on the hub', async () => 
   await client.delete('/private')
   expect(stderr).toContain('not permitted by the ACL')
 })
+
+test("locks - names only a few hidden znodes, and none of the hub's own", async () => {
+  const locks = async (...words: string[]) =>
+    (await conclave(['locks', ...words], { CONCLAVE_CONNECT: scene.url })).stderr
+  expect(await locks()).not.toContain('Not searched')
+  expect(await locks('/conclave-hub')).toContain('missing permissions: /conclave-hub\n')
+  const acl = [{ scheme: 'digest', id: 'nobody:x', perms: 31 }]
+  for (let n = 0; n < 6; n++) await client.create(`/closed-${n}`, '', { acl, mode: 'ephemeral' })
+  expect(await locks()).toMatch(/missing permissions: (\/closed-\d, ){5}…$/m)
+})

@@ -1,7 +1,8 @@
+import { hubOf } from '@conclave/client'
 import type { LockContender, LockGraph, LockWait } from '@conclave/recipes'
 import { Argument, Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
-import { LOCKS_BLOCKED } from '../../terminal/describe-backup.ts'
+import { listSome, LOCKS_BLOCKED } from '../../terminal/describe-backup.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { duration, say, toJson } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
@@ -10,6 +11,8 @@ import { checkPath } from '../../input/znode-path.ts'
 import { acquireCommand, extendCommand, releaseAllCommand, releaseCommand } from './ttl-commands.ts'
 import { unblockCommand } from './unblock-command.ts'
 import { withLockServers } from './with-lock-servers.ts'
+
+const OWN_ZNODE = /^\/conclave(-hub$|\/)/
 
 interface LocksValues extends ConnectionValues {
   readonly json?: boolean
@@ -63,8 +66,9 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
     const sinceMs = await ttlLocksBlockedSince(zk)
     if (sinceMs !== undefined)
       say(`The servers were restored ${duration(Math.max(0, Date.now() - sinceMs))} ago. ${LOCKS_BLOCKED}`)
-    if (graph.hidden.length > 0)
-      say(`Not searched, because of missing permissions: ${graph.hidden.join(', ')}`)
+    // A hub keeps applications out of its own znodes, so no lock is there.
+    const hidden = graph.hidden.filter(each => each === path || !hubOf(zk) || !OWN_ZNODE.test(each))
+    if (hidden.length > 0) say(`Not searched, because of missing permissions: ${listSome(hidden)}`)
   })
 }
 

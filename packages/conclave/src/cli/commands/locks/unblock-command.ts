@@ -3,6 +3,7 @@ import { codeOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { interruptSignal } from '../../interrupt.ts'
+import { listSome } from '../../terminal/describe-backup.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { count, toJson, warn } from '../../terminal/output.ts'
 import { withLockServers } from './with-lock-servers.ts'
@@ -24,7 +25,7 @@ async function unblock(_: unknown, command: Command): Promise<void> {
       if (codeOf(error) !== 'NO_AUTH' || !isHubUrl(connectionOf(values).connect)) throw error
       throw new UsageError("'locks unblock' needs a secret with the scope 'operate'", error)
     })
-    if (hidden.length > 0) warn(`not searched, because of missing permissions: ${hidden.join(', ')}`)
+    if (hidden.length > 0) warn(`not searched, because of missing permissions: ${listSome(hidden)}`)
     const text = `Ended the block, and released ${count(released, 'lock')} of the backup.`
     await print(values.json === true ? toJson({ released }) : text)
   })
