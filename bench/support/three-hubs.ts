@@ -26,6 +26,8 @@ export class ThreeHubs implements AsyncDisposable {
   /** What `conclave hub init` has printed. */
   readonly env: Record<string, string>
   readonly processes: TestProcess[] = []
+  /** The command that `start` runs. */
+  program: string = BIN
   readonly #folder = temporaryFolder()
 
   constructor() {
@@ -64,7 +66,7 @@ export class ThreeHubs implements AsyncDisposable {
       '--memory',
       '2GB',
     ]
-    return (this.processes[hub] = new TestProcess(process.execPath, [BIN, 'hub', ...place], {
+    return (this.processes[hub] = new TestProcess(process.execPath, [this.program, 'hub', ...place], {
       env: { ...this.env, ...env },
     }))
   }

@@ -15,6 +15,8 @@ const REQUIRED = /(?<=\bcreateRequire\d*\(import\.meta\.url\))\(['"](@[^'"]+)['"
 /** These packages share one file of CommonJS, which has no chunks. */
 const REQUIRED_FILE = 'vendor/required.cjs'
 
+const S3_SDK = '@aws-sdk/client-s3'
+
 const SHARED = {
   absWorkingDir: root,
   write: false,
@@ -73,11 +75,24 @@ export async function addVendor(files) {
     }),
   ])
   for (const { path, text } of results.flatMap(({ outputFiles }) => outputFiles))
-    files.set(`vendor/${basename(path)}`, text)
+    files.set(`vendor/${basename(path)}`, text + importsOfLateChunks(basename(path), results[0].metafile))
   const folders = results
     .flatMap(({ metafile }) => Object.keys(metafile.inputs))
     .flatMap(path => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
   files.set('vendor/LICENSES.txt', licensesOf([...new Set([...folders, IN_THE_PAGE])].sort()))
+}
+
+/** Amazon's SDK imports each source of credentials at its first use. By then, a deployment may have removed the files. */
+function importsOfLateChunks(name, { outputs }) {
+  if (name !== `${stemOf(S3_SDK)}.js`) return ''
+  const [reached, late] = [new Set([`vendor/${name}`]), new Set()]
+  // The loop also visits the paths that it adds.
+  for (const from of reached)
+    for (const { path, kind } of outputs[from].imports.filter(({ external }) => !external)) {
+      reached.add(path)
+      if (kind === 'dynamic-import') late.add(path)
+    }
+  return [...late].map(path => `import './${basename(path)}'\n`).join('')
 }
 
 function stemOf(specifier) {

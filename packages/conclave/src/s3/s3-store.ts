@@ -10,6 +10,15 @@ const MAX_DELETED_KEYS = 1_000
 /** How long a connection may be silent before the attempt fails. */
 const IDLE_TIMEOUT_MS = 20_000
 
+/** Throws `UsageError`. */
+export function loadS3Client(): Promise<typeof import('./s3-client.ts')> {
+  return import('./s3-client.ts').catch((error: unknown) => {
+    const advice =
+      'with a bundler, keep conclave out of the bundle, otherwise restart from a complete release'
+    throw new UsageError(`@aws-sdk/client-s3 cannot be loaded: ${messageOf(error)}; ${advice}`)
+  })
+}
+
 /** A prefix in a bucket of S3, or of a compatible server. It loads and connects nothing before its first request. */
 export class S3Store implements ObjectStore {
   readonly #location: S3Location
@@ -75,10 +84,7 @@ export class S3Store implements ObjectStore {
   }
 
   async #connect(): Promise<BucketClient> {
-    const { BucketClient } = await import('./s3-client.ts').catch((error: unknown) => {
-      const advice = 'with a bundler, keep conclave out of the bundle'
-      throw new UsageError(`@aws-sdk/client-s3 cannot be loaded: ${messageOf(error)}; ${advice}`)
-    })
+    const { BucketClient } = await loadS3Client()
     return new BucketClient(this.#location, this.#idleTimeoutMs)
   }
 

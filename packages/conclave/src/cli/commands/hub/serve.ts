@@ -18,6 +18,7 @@ import { readClientConfig, type ClientConfig } from '../../../api/client-config.
 import { cron } from '../../../api/cron.ts'
 import { logsJson } from '../../../api/json-log.ts'
 import { openS3 } from '../../../s3/open-s3.ts'
+import { loadS3Client } from '../../../s3/s3-store.ts'
 import { variable } from '../../../api/settings.ts'
 import { accessOf, auditLogger } from '../../input/access-options.ts'
 import { variablesOf } from '../../input/variables.ts'
@@ -42,6 +43,8 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
     throw full === undefined ? explainTakenPort(error, options) : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
+  // A cluster can get a bucket at any time, also when a deployment has removed the hub's files.
+  await loadS3Client().catch(() => {})
   collectLessOften()
   await introduce(hub, options)
   await Promise.race([aborted(signal), hub.failure])
