@@ -2,11 +2,13 @@
 
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { temporaryFolder } from '@conclave/testing'
+import { fileURLToPath } from 'node:url'
+import { eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, startGateway, type TaskContext } from 'conclave'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { beforeAll, expect, test } from 'vitest'
-import { hubScene } from '../hub/support/scene.ts'
+import { start } from '../hub/support/command.ts'
+import { hubScene, TASKS } from '../hub/support/scene.ts'
 import { launchBrowser, PATIENCE_MS } from './open-dashboard.ts'
 import { README_PICTURES, takePicture } from './page-checks.ts'
 import { expectGoodLooks, LAPTOP, LONG, NAME } from './queue-pages.ts'
@@ -98,6 +100,16 @@ test('overview - on a hub, it opens with each queue, its figures, and why it wai
 
   await cell('orders', 'Parked').getByRole('link').click()
   await page.getByRole('button', { name: 'Parked 16', pressed: true }).waitFor()
+})
+
+test('overview - under `up` with a hub, it offers only the harm that it can do', async () => {
+  await using scene = await hubScene()
+  await using up = start(['up', '-n', '1', '--tasks', fileURLToPath(TASKS)], { CONCLAVE_CONNECT: scene.url })
+  await using page = await open(await eventually(() => /dashboard is at (\S+)/.exec(up.stderr)?.[1]))
+  const buttons = page.getByRole('group', { name: 'Break the cluster on purpose' }).getByRole('button')
+  await buttons.getByText('Kill a worker').click()
+  await eventually(() => up.stderr.includes('in the place of one that ended'))
+  expect(await buttons.allTextContents()).toEqual(['Kill a worker', 'Freeze a worker', 'Add a node'])
 })
 
 test('overview - of 300 queues it lists the most urgent, without a request of its own', async () => {

@@ -1,10 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { eventually, temporaryFolder, TestProcess } from '@conclave/testing'
 import { startAgent } from 'conclave'
 import { expect, test } from 'vitest'
-import { start } from './support/command.ts'
-import { hubScene } from './support/scene.ts'
+import { conclave, start } from './support/command.ts'
+import { hubScene, TASKS } from './support/scene.ts'
 
 function warnings() {
   const messages: string[] = []
@@ -100,6 +101,7 @@ test('hub - names the settings that it does not use, and still starts', async ()
       CONCLAVE_HUB_BACKUP: 'saved',
       CONCLAVE_HUB_STORE: 'store',
       CONCLAVE_HUB_SECRET: 'hunter2',
+      CONCLAVE_DASHBOARD_TOKEN: 'token',
       CONCLAVE_HUB_SERVICE_HOST: '127.0.0.1',
     },
   )
@@ -108,7 +110,43 @@ test('hub - names the settings that it does not use, and still starts', async ()
     'CONCLAVE_HUB_BACKUP has no effect: use CONCLAVE_HUB_BACKUPS',
     'CONCLAVE_HUB_STORE has no effect: use CONCLAVE_STORE_URL',
     'CONCLAVE_HUB_SECRET has no effect without --peers',
+    'CONCLAVE_DASHBOARD_TOKEN has no effect on a hub: its secrets open its dashboard',
     'connect in --client-config has no effect on a hub',
     expect.stringMatching(/^--restore has no effect.*empty data folder.*'conclave restore'/),
   ])
+})
+
+test.for([
+  ['127.0.0.1:7100,127.0.0.2:7100,127.0.0.3:7100', true],
+  ['127.0.0.1:7100,127.0.0.2:7100,127.0.0.3', false],
+] as const)('hub - --port beside --peers %s warns: %s', async ([peers, warns]) => {
+  await using folder = temporaryFolder()
+  // The hub then ends, because it has no secret.
+  const { stderr } = await conclave(['hub', '--data', folder.path, '--port', '7000', '--peers', peers])
+  expect(stderr).toContain('CONCLAVE_HUB_SECRET')
+  expect(stderr.includes('--port has no effect')).toBe(warns)
+})
+
+test('up - with a hub, each option and each control works, or says once that it cannot', async () => {
+  await using scene = await hubScene()
+  const flags = ['--priority', '1', '--store', scene.folder, '--host', '127.0.0.1', '--health-port', '0']
+  await using up = start(['up', '-n', '2', '--tasks', fileURLToPath(TASKS), ...flags], {
+    CONCLAVE_CONNECT: scene.url,
+  })
+  const nodesUp = () => up.stderr.match(/^\S+(?= is up)/gm) ?? []
+  const url = await eventually(() => nodesUp().length === 2 && /dashboard is at (\S+)/.exec(up.stderr)?.[1])
+  const ask = (path: string, method = 'GET') => fetch(`${url}api/v1/${path}`, { method })
+  const [node] = nodesUp()
+
+  expect(await (await ask('cluster')).json()).toMatchObject({ unavailableControls: ['isolate'] })
+  expect(await (await ask(`nodes/${node}/isolate`, 'POST')).json()).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining('not with a hub'),
+  })
+  expect(await (await ask('sessions')).json()).toMatchObject({
+    refused: [{ words: ['cons', 'dump', 'wchc'] }],
+  })
+  await ask(`nodes/${node}/kill`, 'POST')
+  await eventually(() => nodesUp().length === 3)
+  expect(up.stderr.match(/(?<=^Warning: the option )\w+(?= has no effect)/gm)).toEqual(['priority', 'store'])
 })

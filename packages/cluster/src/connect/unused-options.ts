@@ -28,6 +28,7 @@ const UNUSED_WITHOUT_HUB = { outageMs: 'set waitMs of a queue, or timeoutMs of a
 /** An agent passes none of these to its copies. */
 const UNUSED_BY_AGENT = ['store', 'storeFolder', 'valueStore', 'cron']
 
+/** Warns once of each option that has no effect on this route. @internal */
 export function warnOfUnused(
   options: object,
   { connect, logger }: Pick<ResolvedConnection, 'connect' | 'logger'>,

@@ -26,7 +26,10 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
   return (
     <div class="btns" role="group" aria-label="Break the cluster on purpose">
       <span class={failure === undefined ? 'note invitation' : 'note'}>{failure ?? 'Try to break it:'}</span>
-      {button('Kill the leader', leader, 'kill')}
+      {/* A hub leads, and no agent runs it. */}
+      {view.hubs === undefined
+        ? button('Kill the leader', leader, 'kill')
+        : button('Kill a worker', worker, 'kill')}
       {offers(view, 'freeze') && button('Freeze a worker', worker, 'freeze')}
       {offers(view, 'isolate') && button('Isolate a worker', worker, 'isolate')}
       <button class="btn" disabled={isBusy} onClick={() => act('POST', '/nodes')}>

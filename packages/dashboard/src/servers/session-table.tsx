@@ -26,7 +26,7 @@ export function SessionTable({ total, sessions, refused, hasManyServers }: Sessi
         {refused.map(({ server, words }) => (
           <p class="note search" key={server}>
             {server} does not answer {words.join(', ')}, so this list is incomplete. Allow this with
-            4lw.commands.whitelist in zoo.cfg.
+            4lw.commands.whitelist in zoo.cfg. A hub answers only to an operator's URL.
           </p>
         ))}
         {sessions.length > 0 && (

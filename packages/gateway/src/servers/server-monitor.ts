@@ -1,4 +1,4 @@
-import { askServer, type ZooKeeper } from '@conclave/client'
+import { askServer, hubOf, type ZooKeeper } from '@conclave/client'
 import { formatEndpoint, messageOf, type Clock, type Endpoint } from '@conclave/core'
 import type { Server, Servers, ServerSessions } from '../contract/servers.ts'
 import { lagBetween, membersIn, readAnswers, refusedWords, type Answers } from './server-report.ts'
@@ -6,6 +6,7 @@ import { readSessions } from './session-list.ts'
 import { Shared } from './shared.ts'
 
 const MAX_SESSIONS = 200
+const SESSION_WORDS = ['cons', 'dump', 'wchc']
 const ANSWER_TIMEOUT_MS = 2_000
 
 /** The number of requests that a server had received, and when. */
@@ -92,10 +93,15 @@ export class ServerMonitor {
 
   async #askForSessions(): Promise<ServerSessions> {
     const endpoints = await this.#zk.servers()
+    // A hub refuses these words without an answer.
+    if ((hubOf(this.#zk)?.grant?.scope ?? 'operate') !== 'operate') {
+      const refused = endpoints.map(each => ({ server: formatEndpoint(each), words: SESSION_WORDS }))
+      return { total: 0, sessions: [], refused }
+    }
     const answers = await Promise.all(
       endpoints.map(async endpoint => {
         const texts: string[] = []
-        for (const word of ['cons', 'dump', 'wchc']) {
+        for (const word of SESSION_WORDS) {
           // `GET /servers` reports servers that cannot be reached.
           texts.push(await this.#askFor(endpoint, word).catch(() => ''))
         }

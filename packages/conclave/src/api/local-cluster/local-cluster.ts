@@ -2,8 +2,15 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { workerData } from 'node:worker_threads'
 import { isHubUrl } from '@conclave/client'
-import { Agent, type AgentSettings, type CommandAgentOptions } from '@conclave/cluster'
-import { checkOptions, UsageError, WorkingFolder, type Logger, type OptionNames } from '@conclave/core'
+import { Agent, warnOfUnused, type AgentSettings, type CommandAgentOptions } from '@conclave/cluster'
+import {
+  adaptLogger,
+  checkOptions,
+  UsageError,
+  WorkingFolder,
+  type Logger,
+  type OptionNames,
+} from '@conclave/core'
 import { EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
@@ -18,6 +25,7 @@ import {
   variable,
 } from '../settings.ts'
 import type { NodeExports } from './node-exports.ts'
+import { nodeLogger } from './node-log.ts'
 import type { NodeArguments } from './node-main.ts'
 
 export interface LocalClusterOptions extends NodeExports {
@@ -93,6 +101,9 @@ const STOP_MS = 5_000
 export interface LocalAgentOptions extends LocalClusterOptions, Pick<AgentSettings, 'healing' | 'overlap'> {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
+  /** The probes, which may listen on `host`. */
+  readonly healthPort?: number | undefined
+  readonly healthHost?: string | undefined
   /** Called for each copy that is killed before any copy is up. */
   readonly onSlowStart?: ((problem: string) => void) | undefined
 }
@@ -164,9 +175,16 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     throw new UsageError(
       'a task module starts a cluster with itself; move the tasks into a file of their own',
     )
+  const { command, priority, host, advertisedHost, ports, valuesFolder, store, valueStore } = options
+  const withoutHub = { priority, host, advertisedHost, ports, valuesFolder, store, valueStore }
+  // Each node would repeat these warnings at each start.
+  if (isHubUrl(connect) && command === undefined) {
+    const logger = adaptLogger(options.logger ?? nodeLogger().logger)
+    warnOfUnused({ ...options, port: ports }, { connect, logger })
+  }
   const nodeArguments: Omit<NodeArguments, 'connect'> = {
     // Every user of the machine can read arguments, so a secret travels only in the environment.
-    ...(!isHubUrl(connect) && { connect }),
+    ...(!isHubUrl(connect) && { connect, ...withoutHub }),
     cluster,
     tasks: tasks.map(url => locateModule(url, folder).href),
     slots: options.slots ?? Math.max(1, Math.floor(availableParallelism() / nodes)),
@@ -175,19 +193,11 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     labels: options.labels,
     checks: options.checks,
     checkIntervalMs: options.checkIntervalMs,
-    priority: options.priority,
     sessionTimeoutMs,
     drainTimeoutMs,
-    host: options.host,
-    advertisedHost: options.advertisedHost,
-    ports: options.ports,
-    valuesFolder: options.valuesFolder,
-    store: options.store,
-    valueStore: options.valueStore,
     partitions: options.partitions,
     clientConfig,
   }
-  const { command } = options
   const program =
     command === undefined
       ? {

@@ -1,6 +1,7 @@
 import { similarName } from '@conclave/core'
-import { SECRET_VARIABLE } from '@conclave/hub/peers'
+import { parsePeers, SECRET_VARIABLE } from '@conclave/hub/peers'
 import type { ClientConfig } from '../../../api/client-config.ts'
+import { READ_TOKEN_VARIABLE, TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 
 /** Kubernetes sets such variables for each service, and a service may be called `conclave-hub`. */
@@ -14,7 +15,7 @@ interface Given {
   readonly flagVariables: readonly string[]
 }
 
-/** Returns a sentence for each setting that this hub will not use. */
+/** Returns a sentence for each setting that this hub will not use. Throws `UsageError` for wrong peers. */
 export function unusedSettings({ values, config, env, flagVariables }: Given): string[] {
   const known = [...flagVariables, KEY_VARIABLE, ACCESS_VARIABLE, SECRET_VARIABLE]
   const unknown = Object.keys(env).filter(
@@ -30,6 +31,11 @@ export function unusedSettings({ values, config, env, flagVariables }: Given): s
   })
   if (env[SECRET_VARIABLE] && !values.peers)
     sentences.push(`${SECRET_VARIABLE} has no effect without --peers`)
+  const { peers, port } = values
+  if (peers && port !== undefined && parsePeers(peers, port).every(peer => peer.port !== port))
+    sentences.push('--port has no effect, because --peers names the port of each hub')
+  for (const name of [TOKEN_VARIABLE, READ_TOKEN_VARIABLE].filter(each => env[each]))
+    sentences.push(`${name} has no effect on a hub: its secrets open its dashboard`)
   if (config.tls !== undefined && !values.connect)
     sentences.push('tls in --client-config has no effect without --connect')
   for (const field of ['connect', 'sessionTimeoutMs'] as const)

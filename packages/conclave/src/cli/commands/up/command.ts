@@ -81,7 +81,7 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   if (hasProgram) checkProgramUse(program, command)
   const signal = interruptSignal()
   withholdOperatorVariables()
-  const { connect: _, dashboardTrust, port: ports, healthPort: _port, healthHost: _host, ...others } = options
+  const { connect: _, dashboardTrust, port: ports, ...others } = options
   const connect = connectOf(options, command)
   const { dataDir } = options
   const servers = dataDir === undefined ? connectionOf(options) : { connect: `embedded:${dataDir}` }
