@@ -208,6 +208,12 @@ test('the hub says once what a ZooKeeper client needs', async () => {
   expect(hints()).toMatchObject([{ level: 'warn' }])
 })
 
+test("a client with only the address of a hub hears that it needs the hub's URL", async () => {
+  await using scene = await hubScene()
+  const connecting = ZooKeeper.connect(`127.0.0.1:${scene.hub.endpoint.port}`, { establishTimeoutMs: 2_000 })
+  await expect(connecting).rejects.toThrow('for a hub, use its URL')
+})
+
 test('a client that is ahead of a restored hub hears that its session has expired', async () => {
   await using scene = await hubScene()
   await using port = await serving(scene.url)

@@ -1,5 +1,8 @@
 import { ProtocolError } from './protocol-error.ts'
 
+/** The letters `HTTP`, read as a length. */
+const HTTP_ANSWER = 0x4854_5450
+
 /**
  * ZooKeeper's default for `jute.maxbuffer`: the size of the largest frame, without the four bytes of its
  * length.
@@ -98,6 +101,10 @@ export class FrameDecoder {
 
   #checked(length: number): number {
     if (length < 0 || length > this.#maxFrameBytes) {
+      if (length === HTTP_ANSWER)
+        throw new ProtocolError(
+          'this address answers in HTTP; for a hub, use its URL, which begins with conclave://',
+        )
       throw new ProtocolError(
         `frame of ${length} bytes, the limit (jute.maxbuffer) is ${this.#maxFrameBytes}`,
       )
