@@ -54,6 +54,7 @@ const LAYERS = [
   'hub/service',
   'agent',
   'node/worker',
+  'node/links',
   'node/handlers',
   'node/leader',
   'node',

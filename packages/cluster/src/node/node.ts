@@ -26,7 +26,7 @@ import { NO_OFFICE, type MemberHome, type Membership, type WorkerPorts } from '.
 import type { Worker } from './worker/worker.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
-import { LeaderDialer } from './worker/leader-dialer.ts'
+import { LeaderDialer } from './links/leader-dialer.ts'
 import { sessionOf } from './node-session.ts'
 import type { ResolvedJoin } from './worker/options.ts'
 import { refuseTwin } from './refuse-twin.ts'

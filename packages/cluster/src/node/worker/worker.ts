@@ -39,7 +39,7 @@ import type { RemoteValues } from '../../storage/values/thread-values.ts'
 import { CutOffWatch } from './cut-off-watch.ts'
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
-import { openLinkPort } from './link-port.ts'
+import { openLinkPort } from '../links/link-port.ts'
 import type { WorkerLease } from './worker-lease.ts'
 
 export interface WorkerOptions {

@@ -5,7 +5,7 @@ import { observeLeader, type LeaderInfo } from '../../base/members/observe-leade
 import { decodeLeaderAddress } from '../../queues/model/leader-address.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { keepOffering, watchLink } from './offering.ts'
-import type { Worker } from './worker.ts'
+import type { Worker } from '../worker/worker.ts'
 
 export interface LeaderDialerOptions {
   readonly zk: ZooKeeper
