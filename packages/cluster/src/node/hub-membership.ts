@@ -10,6 +10,7 @@ import type { PartitionTokens } from '../partitions/partition-tokens.ts'
 import type { ClusterNode } from './worker/cluster-node.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
+import type { NodeLinks } from './links/node-links.ts'
 import { startMember } from './member-node.ts'
 import { NO_OFFICE, type MemberHome, type Membership, type WorkerPorts } from './membership.ts'
 import { SESSION_MARGIN } from './node-session.ts'
@@ -42,6 +43,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
   readonly #ends: (() => void)[] = []
   #hub: HubConnection | undefined
   #worker: Worker | undefined
+  #links: NodeLinks | undefined
   #endOffer: (() => void) | undefined
   #published: Promise<void> = Promise.resolve()
   /** Whether a publication waits for its turn. */
@@ -108,9 +110,10 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     }
   }
 
-  async register(worker: Worker): Promise<void> {
+  async register(worker: Worker, links: NodeLinks): Promise<void> {
     const { events } = this.#hub!.seat
     this.#worker = worker
+    this.#links = links
     this.#home.health.on('problem', () => void this.publish())
     this.#ends.push(events.on('replaced', () => worker.forgetLeaders()))
     await Promise.all([this.#sendDescription({}), this.watchdog?.loaded])
@@ -155,7 +158,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     return left
   }
 
-  async close(closeWorker: () => Promise<void> | undefined): Promise<void> {
+  async close(closeWorker: () => Promise<void>): Promise<void> {
     const { nodeId, platform } = this.#home.options
     this.#closing.abort()
     this.#endOffer?.()
@@ -195,7 +198,7 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     const { seat, dialer } = this.#hub!
     this.#endOffer?.()
     this.#endOffer = keepOffering(this.#home.options.platform, onClose =>
-      seat.isTaken ? this.#worker!.offer(dialer.endpoint, onClose, this.watchdog?.watchLink) : () => {},
+      seat.isTaken ? this.#links!.offer(dialer.endpoint, onClose, this.watchdog?.watchLink) : () => {},
     )
   }
 }

@@ -26,6 +26,7 @@ import { partitionerOf } from '../partitions/node-partitions.ts'
 import { PartitionShare } from '../partitions/partition-share.ts'
 import type { NodeRole } from '../base/members/node-report.ts'
 import type { RegisteredWorker } from '../base/members/presence.ts'
+import { NodeLinks } from './links/node-links.ts'
 import type { MemberHome, Membership } from './membership.ts'
 import type { Watchdog } from './handlers/watchdog/watchdog.ts'
 import { Worker } from './worker/worker.ts'
@@ -70,6 +71,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   #zk: ZooKeeper | undefined
   #valuesFolder: string | undefined
   #worker: Worker | undefined
+  #links: NodeLinks | undefined
   /** Why the node drains, unless its program has asked for it. */
   #failure: Error | undefined
   #partitions: PartitionShare | undefined
@@ -112,8 +114,8 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     return this.membership.endpoint
   }
 
-  get worker(): Worker {
-    return this.#worker!
+  get links(): NodeLinks {
+    return this.#links!
   }
 
   get watchdog(): Watchdog | undefined {
@@ -194,23 +196,46 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   async #join(): Promise<void> {
     const { platform, logger, nodeId, slots, threads, maxTaskHeapMb, taskOutput, labels, modules } =
       this.#options
-    const ports = await this.membership.connect()
+    const { listen, network, queues, ...ports } = await this.membership.connect()
     this.#valuesFolder = ports.values.folder
-    this.#worker = new Worker({
+    const worker = new Worker({
       ...ports,
       ...{ platform, logger, slots, threads, maxTaskHeapMb, taskOutput, labels, modules },
       workerId: nodeId,
+      hasPort: listen !== undefined,
       queueSlots: this.#options.queues,
       imports: this.#options.threadImports,
       health: this.#health,
       onPools: () => this.#publishSoon(),
     })
-    await Promise.all([this.#worker.start(), this.#health.start()])
-    await this.membership.register(this.#worker)
+    const links = new NodeLinks({
+      ...{ logger, nodeId, listen, network, queues, worker },
+      clock: platform.clock,
+      session: ports.session,
+      values: worker.ownValues,
+    })
+    this.#worker = worker
+    this.#links = links
+    await Promise.all([this.#startWorker(worker, links), this.#health.start()])
+    await this.membership.register(worker, links)
     await this.#takePartitions()
     // The agent counts the node as a cluster member once the node reports its first role.
     tellAgent({ type: 'role', nodeId, role: 'worker' })
     await this.membership.start()
+  }
+
+  async #startWorker(worker: Worker, links: NodeLinks): Promise<void> {
+    try {
+      await links.start()
+      await worker.start()
+    } catch (error) {
+      await this.#closeWorker()
+      throw error
+    }
+  }
+
+  async #closeWorker(): Promise<void> {
+    await Promise.all([this.#worker?.close(), this.#links?.close()])
   }
 
   #adopt(zk: ZooKeeper): void {
@@ -246,7 +271,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
       if (recipes?.has('leave') === true) await this.#unlessHurried(recipes.runThrough('finish'))
       if (this.#worker !== undefined) await this.#leave(this.#worker)
       if (recipes?.has('handOver') === true) await this.#unlessHurried(recipes.runThrough('handOver'))
-      await this.membership.close(() => this.#worker?.close())
+      await this.membership.close(() => this.#closeWorker())
       // A failure to listen has ended the start.
       await this.#probes?.then(probes => probes.close()).catch(() => {})
       if (this.#failure === undefined) this.#closed.resolve()
@@ -381,7 +406,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   #onRole(change: RoleChange): void {
-    this.#worker!.reportRole()
+    this.#worker!.reporter.tell()
     if (this.#options.queues !== undefined) void this.membership.publish()
     this.#logger.log('info', `role: ${change.role}`, { fencingToken: change.fencingToken })
     this.#events.emit('role', change)

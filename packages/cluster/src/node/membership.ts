@@ -9,6 +9,7 @@ import type { RoleChange } from './worker/cluster-node.ts'
 import type { NodeHealth } from './worker/node-health.ts'
 import type { ResolvedJoin } from './worker/options.ts'
 import type { Watchdog } from './handlers/watchdog/watchdog.ts'
+import type { NodeLinks, NodeLinksOptions } from './links/node-links.ts'
 import type { Worker, WorkerOptions } from './worker/worker.ts'
 
 export const NO_OFFICE: RoleReport = { role: 'worker', fencingToken: null, jobs: [], sickWorkers: [] }
@@ -27,20 +28,12 @@ export interface MemberHome {
   readonly failAfterDrain: (error: Error) => void
 }
 
-/** The parts of a worker that depend on its membership. */
+/** What a node's worker and links get from its membership. */
 export type WorkerPorts = Pick<
   WorkerOptions,
-  | 'listen'
-  | 'network'
-  | 'values'
-  | 'newJobResponder'
-  | 'queues'
-  | 'session'
-  | 'nodeSession'
-  | 'lease'
-  | 'officeToken'
-  | 'role'
->
+  'values' | 'newJobResponder' | 'session' | 'nodeSession' | 'lease' | 'officeToken' | 'role'
+> &
+  Pick<NodeLinksOptions, 'listen' | 'network' | 'queues'>
 
 /** How a node belongs to its cluster: as a peer on the servers, or through a hub. The node calls the methods in this order. */
 export interface Membership<Tasks> {
@@ -53,12 +46,12 @@ export interface Membership<Tasks> {
   /** Present if handlers run in the node's own thread. */
   readonly watchdog?: Watchdog | undefined
   connect(): Promise<WorkerPorts>
-  register(worker: Worker): Promise<void>
+  register(worker: Worker, links: NodeLinks): Promise<void>
   /** Begins to campaign, or to offer the worker to the leader. */
   start(): Promise<void>
   /** The node's description has changed. Resolves when the registry has it, and never rejects. */
   publish(): Promise<void>
   /** `left` resolves when the worker has no tasks any more. */
   leave(left: Promise<void>, hurry: AbortSignal): Promise<unknown>
-  close(closeWorker: () => Promise<void> | undefined): Promise<void>
+  close(closeWorker: () => Promise<void>): Promise<void>
 }

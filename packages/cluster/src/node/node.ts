@@ -27,6 +27,7 @@ import type { Worker } from './worker/worker.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
 import { LeaderDialer } from './links/leader-dialer.ts'
+import type { NodeLinks } from './links/node-links.ts'
 import { sessionOf } from './node-session.ts'
 import type { ResolvedJoin } from './worker/options.ts'
 import { refuseTwin } from './refuse-twin.ts'
@@ -49,6 +50,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
   readonly #logger: Logger
   #zk: ZooKeeper | undefined
   #worker: Worker | undefined
+  #nodeLinks: NodeLinks | undefined
   #parts: Pick<CampaignParts, 'clusterId' | 'links' | 'candidates'> | undefined
   /** The check of the folder for large values, while it runs. */
   #folderCheck: Promise<string> | undefined
@@ -146,7 +148,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
       logger: this.#logger,
       askWitnesses: suspect =>
         askWitnesses(
-          { clock: platform.clock, network: links, candidates, testify: this.#worker!.testify },
+          { clock: platform.clock, network: links, candidates, testify: this.#nodeLinks!.testify },
           suspect,
         ),
       endSession: (dead, signal) => endSession(dead, { ...context, signal }),
@@ -191,12 +193,13 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
     }
   }
 
-  async register(worker: Worker): Promise<void> {
+  async register(worker: Worker, nodeLinks: NodeLinks): Promise<void> {
     const { layout, platform, nodeId } = this.#options
     const { zk, network, objects: store } = this.cluster!
     const { clusterId, links, candidates } = this.#parts!
     this.#worker = worker
-    this.#listening = worker.endpoint ?? this.#listening
+    this.#nodeLinks = nodeLinks
+    this.#listening = nodeLinks.endpoint ?? this.#listening
     this.#values!.start()
     const registry = registryWithoutProviders(zk, layout.root)
     const { endpoint } = this
@@ -215,6 +218,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
       store,
       storeGuard: this.#storeGuard!,
       worker,
+      offers: nodeLinks.offers,
       health: this.#home.health,
       describe: this.#home.describe,
       endpoints: { advertised: endpoint, own: this.#ownEndpoint },
@@ -234,6 +238,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
       platform,
       logger: this.#logger,
       worker: this.#worker!,
+      links: this.#nodeLinks!,
       onLeaderless,
     })
     await this.#dialer.start()
@@ -257,7 +262,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
     return Promise.all([this.#values!.leave(left, hurry), this.#campaign?.leave(left) ?? left])
   }
 
-  async close(closeWorker: () => Promise<void> | undefined): Promise<void> {
+  async close(closeWorker: () => Promise<void>): Promise<void> {
     this.#deathWatch?.close()
     this.#values?.close()
     await Promise.all([

@@ -44,7 +44,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
     get hasOffice() {
       return membership.hasOffice
     },
-    accept: link => node.worker.accept(link),
+    accept: link => node.links.accept(link),
     announceStop: () => membership.announceStop(),
     resign: () => membership.resign(),
     close: () => node.close(),

@@ -19,6 +19,7 @@ import type { LeaseMemory } from '../../dispatch/lease-machine.ts'
 import type { Candidates } from '../../base/members/candidates.ts'
 import type { NodeRole, RoleReport } from '../../base/members/node-report.ts'
 import { observeLeader } from '../../base/members/observe-leader.ts'
+import type { OfferedLinks } from '../../base/link/offered-links.ts'
 import type { WorkerPayload } from '../../base/members/worker-payload.ts'
 import type { ClusterStore } from '../../storage/store/cluster-store.ts'
 import type { StoreGuard } from '../../storage/store/store-guard.ts'
@@ -61,6 +62,7 @@ export interface CampaignParts {
   readonly store: ClusterStore
   readonly storeGuard: StoreGuard
   readonly worker: Worker
+  readonly offers: OfferedLinks
   readonly health: NodeHealth
   /** The node's entry in the registry while it is a worker. */
   readonly describe: () => ServiceDescription<WorkerPayload>
@@ -359,7 +361,7 @@ export class Campaign {
       foldLimits: this.#parts.options.foldLimits?.(),
       network: links,
       self: endpoints.own,
-      offers: this.#parts.worker.offers,
+      offers: this.#parts.offers,
       workWhileLeading: this.#parts.options.workWhileLeading,
       leaseMs: this.#parts.options.leaseMs,
       seatTimeoutMs: this.#parts.options.seatTimeoutMs,

@@ -6,13 +6,15 @@ import { decodeLeaderAddress } from '../../queues/model/leader-address.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { keepOffering, watchLink } from './offering.ts'
 import type { Worker } from '../worker/worker.ts'
+import type { NodeLinks } from './node-links.ts'
 
 export interface LeaderDialerOptions {
   readonly zk: ZooKeeper
   readonly layout: ClusterLayout
   readonly platform: Platform
   readonly logger: Logger
-  readonly worker: Pick<Worker, 'offer' | 'isLinked'>
+  readonly worker: Pick<Worker, 'isLinked'>
+  readonly links: Pick<NodeLinks, 'offer'>
   /** The worker has been without a leader for a while. Called once for each outage, and with `undefined` at its end. */
   readonly onLeaderless: (reason: string | undefined) => void
 }
@@ -83,9 +85,9 @@ export class LeaderDialer {
 
   /** Returns the function that ends the offer. */
   #keepOffering(endpoint: Endpoint): () => void {
-    const { platform, worker } = this.#options
+    const { platform, links } = this.#options
     return keepOffering(platform, onClose =>
-      worker.offer(endpoint, error => {
+      links.offer(endpoint, error => {
         this.#failure = error?.message
         onClose(error)
       }),

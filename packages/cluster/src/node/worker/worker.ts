@@ -1,24 +1,16 @@
-import {
-  codeOf,
-  uuid,
-  withFields,
-  type Connection,
-  type Endpoint,
-  type Listener,
-  type Logger,
-  type Network,
-  type Platform,
-} from '@conclave/core'
-import { ownHostProcess, testify } from '../../base/death/local-witness.ts'
-import type { UnstartedLink } from '../../base/link/link.ts'
-import type { HostProcess, SharedSession, Testimony } from '../../base/members/member-process.ts'
+import { uuid, withFields, type Logger, type Platform } from '@conclave/core'
+import { ownHostProcess } from '../../base/death/local-witness.ts'
+import type { HostProcess, SharedSession } from '../../base/members/member-process.ts'
 import { CallServer, MIN_CALL_SLOTS } from '../../calls/call-server.ts'
-import { LENT_DEPTH, poolIdOf, type Greeting, type WorkerIntroduction } from '../../base/link/messages.ts'
-import { OfferedLinks } from '../../base/link/offered-links.ts'
-import { WorkerLink, type LeaderHello } from '../../base/link/worker-link.ts'
+import {
+  LENT_DEPTH,
+  poolIdOf,
+  type LeaderMessage,
+  type WorkerIntroduction,
+} from '../../base/link/messages.ts'
+import type { LeaderHello, WorkerLink } from '../../base/link/worker-link.ts'
 import { RecentLogs } from '../../run/recent-logs.ts'
 import { NodeReporter, type NodeState } from '../../operations/observe/node-reporter.ts'
-import type { QueueService } from '../../queues/leader/queue-service.ts'
 import type { NodeValues } from '../../storage/values/node-values.ts'
 import type { RoleReport } from '../../base/members/node-report.ts'
 import { Assignments } from '../../run/assignments.ts'
@@ -39,17 +31,14 @@ import type { RemoteValues } from '../../storage/values/thread-values.ts'
 import { CutOffWatch } from './cut-off-watch.ts'
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
-import { openLinkPort } from '../links/link-port.ts'
 import type { WorkerLease } from './worker-lease.ts'
 
 export interface WorkerOptions {
   readonly platform: Platform
   readonly logger: Logger
   readonly workerId: string
-  /** The address to listen on for leaders. Port 0: any free port. Absent: the worker opens its links itself. */
-  readonly listen: Endpoint | undefined
-  /** Accepts only processes that know the cluster's secret. */
-  readonly network: Pick<Network, 'connect' | 'listen'>
+  /** Whether other processes can connect to the node. */
+  readonly hasPort: boolean
   readonly slots: number
   /** The only queues that the worker serves, with their slots. Absent: all queues share the `slots`. */
   readonly queueSlots?: Readonly<Record<string, number>> | undefined
@@ -71,53 +60,39 @@ export interface WorkerOptions {
   readonly lease?: WorkerLease | undefined
   /** Asks the servers for the fencing token of the present leader. */
   readonly officeToken: () => Promise<bigint | undefined>
-  /** Present while this node serves the queues. */
-  readonly queues: () => Pick<QueueService, 'accept'> | undefined
   /** What the node's reports say about its role. */
   readonly role: () => RoleReport
   /** See `PoolHome.onChange`. */
   readonly onPools: () => Promise<void>
 }
 
-/** A link that the worker has opened itself. */
-interface Dialed {
-  readonly endpoint: Endpoint
-  readonly greeting: Greeting
-  readonly onClose?: (error?: Error) => void
-}
-
 /**
- * A node's worker. It accepts links, and connects leaders, callers and observers with the threads that run tasks. It continues
- * while its own node leads.
+ * A node's worker. It runs the tasks that a leader assigns, and the calls of other processes. It continues while its own node
+ * leads. `NodeLinks` brings it the links.
  */
 export class Worker {
   readonly #options: WorkerOptions
   readonly #logger: Logger
   readonly #runner: TaskRunner
-  readonly #links = new Set<WorkerLink>()
-  #listener: Listener | undefined
   #code: LoadedCode | undefined
   #isClosed = false
   /** Identifies this process. */
   readonly incarnation: string
   readonly hostProcess: HostProcess | undefined = ownHostProcess()
-  /** What this process knows about another process. */
-  readonly testify = (process: HostProcess): Testimony => testify(this.hostProcess, process)
-  readonly #reporter: NodeReporter
   readonly #assignments: Assignments
-  readonly #calls: CallServer
   readonly #failures: FailureLog
-  readonly #recentLogs: RecentLogs
   readonly #cutOff: CutOffWatch
   readonly pools: Pools
-  readonly offers: OfferedLinks
+  readonly calls: CallServer
+  readonly reporter: NodeReporter
+  readonly recentLogs: RecentLogs
 
   constructor(options: WorkerOptions) {
     this.#options = options
     this.#logger = withFields(options.logger, { workerId: options.workerId })
     this.incarnation = uuid(options.platform.random)
-    this.#recentLogs = new RecentLogs(options.workerId, this.incarnation)
-    this.#reporter = new NodeReporter(options.platform.clock, () => this.#state())
+    this.recentLogs = new RecentLogs(options.workerId, this.incarnation)
+    this.reporter = new NodeReporter(options.platform.clock, () => this.#state())
     const { platform, slots, threads } = options
     const limits = {
       slots: { assigned: slots, call: Math.max(slots, MIN_CALL_SLOTS), lent: 2 * slots + LENT_DEPTH },
@@ -145,7 +120,7 @@ export class Worker {
     this.#assignments = new Assignments(this.#runner, platform.clock)
     const leaderToken = (): bigint => this.#assignments.leaderToken
     const healthProblem = (): string | undefined => options.health?.problem
-    this.#calls = new CallServer({
+    this.calls = new CallServer({
       clock: platform.clock,
       incarnation: this.incarnation,
       runner: this.#runner,
@@ -153,17 +128,10 @@ export class Worker {
       slots: limits.slots.call,
       leaderToken,
       awaitsLeader: () =>
-        options.listen === undefined && !this.#isClosed && !this.isLinked && options.nodeSession.leftMs() > 0,
+        !options.hasPort && !this.#isClosed && !this.isLinked && options.nodeSession.leftMs() > 0,
       healthProblem,
     })
     this.pools = this.#newPools()
-    this.offers = new OfferedLinks(
-      {
-        onReport: report => this.#reporter.relay(report),
-        onEvents: (ownerId, events) => this.#recentLogs.add(ownerId, events),
-      },
-      { workerId: options.workerId, accept: link => this.accept(link) },
-    )
     options.health?.on('turned', () => this.#onHealth())
     // The link may still deliver tasks that the leader has given to others since.
     options.nodeSession.onExpired(() => this.#assignments.leader?.close())
@@ -225,8 +193,8 @@ export class Worker {
 
   #onEvents({ lane, ownerId, events }: OwnedEvents): void {
     if (lane === 'call') return
-    if (this.#listener === undefined) this.#assignments.leader?.send({ type: 'events', ownerId, events })
-    else this.#recentLogs.add(ownerId, events)
+    if (this.#options.hasPort) this.recentLogs.add(ownerId, events)
+    else this.#assignments.leader?.send({ type: 'events', ownerId, events })
   }
 
   /** The leader connects again, and the introduction tells it which tasks it may assign. Leaders of all releases obey that. */
@@ -234,32 +202,16 @@ export class Worker {
     this.#assignments.leader?.close()
     if (this.#options.health?.problem !== undefined)
       for (const each of this.#allAssignments) each.returnWaiting()
-    this.#reporter.tell()
+    this.reporter.tell()
   }
 
-  /** Loads the modules and listens. Throws `TaskModuleError` and `ListenError`. */
+  /** Loads the modules. Throws `TaskModuleError`. */
   async start(): Promise<void> {
-    const { network, listen, queueSlots = {}, labels } = this.#options
-    try {
-      if (listen !== undefined)
-        this.#listener = await openLinkPort(
-          endpoint => network.listen(endpoint, connection => this.#link(connection)),
-          listen,
-          this.#logger,
-        )
-      // A node that only leads needs no threads.
-      if (this.#options.modules.length > 0) this.#code = await this.#runner.start()
-      for (const [queue, slots] of Object.entries(queueSlots))
-        await this.pools.open({ name: queue, queue, slots, labels })
-    } catch (error) {
-      await this.close()
-      throw error
-    }
-  }
-
-  /** Absent for a worker without a port. */
-  get endpoint(): Endpoint | undefined {
-    return this.#listener?.endpoint
+    const { modules, queueSlots = {}, labels } = this.#options
+    // A node that only leads needs no threads.
+    if (modules.length > 0) this.#code = await this.#runner.start()
+    for (const [queue, slots] of Object.entries(queueSlots))
+      await this.pools.open({ name: queue, queue, slots, labels })
   }
 
   /** The slots of the pools, and the general slots unless only handlers run here. */
@@ -281,26 +233,8 @@ export class Worker {
     return this.#assignments.leader !== undefined
   }
 
-  /** Opens a link to a node that leads, or soon may. `onClose` is called once. Returns a function that closes the link. */
-  offer(
-    endpoint: Endpoint,
-    onClose: (error?: Error) => void,
-    wrap?: (connection: Connection) => UnstartedLink,
-  ): () => void {
-    const connection = this.#options.network.connect(endpoint)
-    const greeting = { type: 'offer', workerId: this.#options.workerId } as const
-    const link = this.#link(wrap?.(connection) ?? connection, { endpoint, greeting, onClose })
-    return () => link.close()
-  }
-
-  /** Serves a link that has not come through the worker's port. */
-  accept(link: UnstartedLink): void {
-    if (this.#isClosed) link.destroy()
-    else this.#link(link)
-  }
-
   /** Absent for the worker of a hub. */
-  get #ownValues(): NodeValues | undefined {
+  get ownValues(): NodeValues | undefined {
     const { values } = this.#options
     return values.folder === undefined ? undefined : values
   }
@@ -329,13 +263,8 @@ export class Worker {
       this.#runner.leave(withinMs),
       ...this.pools.all.map(pool => pool.leave(withinMs)),
     ]
-    this.#reporter.tell()
+    this.reporter.tell()
     await Promise.all(left)
-  }
-
-  /** Sends a report to this node's observers, because its role has changed. */
-  reportRole(): void {
-    this.#reporter.tell()
   }
 
   /** Tells the leader the node's session, because the session or its password has changed. */
@@ -371,7 +300,7 @@ export class Worker {
       loadError: this.#runner.loadError,
       healthProblem: this.#options.health?.problem,
       queuedTasks: queued + pools.queuedTasks,
-      store: this.#ownValues?.report(),
+      store: this.ownValues?.report(),
     }
   }
 
@@ -380,76 +309,12 @@ export class Worker {
     this.#isClosed = true
     this.#cutOff.close()
     this.#options.lease?.close()
-    for (const link of this.#links) link.close()
     this.#assignments.close()
-    await Promise.all([
-      this.#listener?.close(),
-      this.#runner.close(),
-      ...this.pools.all.map(pool => pool.close()),
-    ])
+    await Promise.all([this.#runner.close(), ...this.pools.all.map(pool => pool.close())])
   }
 
-  #link(connection: Connection | UnstartedLink, dialed?: Dialed): WorkerLink {
-    const { platform, workerId, session, queues } = this.#options
-    const link: WorkerLink = new WorkerLink(
-      {
-        clock: platform.clock,
-        connection,
-        workerId,
-        greeting: dialed?.greeting,
-        forwarder: this.offers,
-        onDial:
-          dialed &&
-          (ticket =>
-            this.#link(this.#options.network.connect(dialed.endpoint), {
-              endpoint: dialed.endpoint,
-              greeting: { type: 'dialed', ticket },
-            })),
-        incarnation: this.incarnation,
-        session,
-        testify: this.testify,
-      },
-      {
-        onLeader: leader => this.#onLeader(link, leader),
-        onObserver: (send, isSparse) => {
-          const end = this.#reporter.observe(send, isSparse)
-          for (const report of this.offers.idleReports()) send(report, true)
-          this.offers.setObserved(true)
-          return () => {
-            end()
-            this.offers.setObserved(this.#reporter.isObserved)
-          }
-        },
-        onOffer: (id, offered) => this.offers.accept(id, offered),
-        onVisitor: (service, send) => {
-          const servers = {
-            calls: this.#calls,
-            events: this.#recentLogs,
-            values: this.#ownValues,
-            queues: queues(),
-          }
-          const handler = servers[service]?.accept(send)
-          return handler && { tasks: this.tasks, ...handler }
-        },
-        onOpen: () => {
-          this.#cutOff.onLinked()
-          this.#assignments.onOpen()
-          this.pools.onOpen()
-        },
-        onMessage: (message, lines) =>
-          (message.pool === undefined ? this.#assignments : this.pools).onMessage(link, message, lines),
-        onClose: error => {
-          // A leader that has died refuses each attempt to connect. The owner of an offer knows when that is worth a warning.
-          this.#onClose(link, dialed === undefined ? error : undefined)
-          dialed?.onClose?.(error)
-        },
-      },
-    )
-    this.#links.add(link)
-    return link
-  }
-
-  #onLeader(link: WorkerLink, { knowsPools, lease: offer, ...leader }: LeaderHello): WorkerIntroduction {
+  /** A leader has introduced itself on this link. Throws `LinkError` to refuse it. */
+  onLeader(link: WorkerLink, { knowsPools, lease: offer, ...leader }: LeaderHello): WorkerIntroduction {
     if (leader.fencingToken < this.#assignments.leaderToken) void this.#checkDeposed(leader.fencingToken)
     const held = this.#assignments.onLeader(link, leader.fencingToken)
     this.#logger.log('info', 'linked to the leader', leader)
@@ -487,11 +352,20 @@ export class Worker {
     if (present === fencingToken && this.#assignments.leaderToken === highest) this.forgetLeaders()
   }
 
-  #onClose(link: WorkerLink, error?: Error): void {
-    this.#links.delete(link)
-    // Observers and callers end without waiting for what is on its way to them.
-    const level = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE' ? 'info' : 'warn'
-    if (error !== undefined) this.#logger.log(level, 'a link has ended', { reason: error.message })
+  /** The leader has got the introduction, so the worker may send messages. */
+  onLinked(): void {
+    this.#cutOff.onLinked()
+    this.#assignments.onOpen()
+    this.pools.onOpen()
+  }
+
+  onMessage(link: WorkerLink, message: LeaderMessage, lines: readonly string[]): void {
+    const receiver = message.pool === undefined ? this.#assignments : this.pools
+    receiver.onMessage(link, message, lines)
+  }
+
+  /** A link has ended. This is a no-op unless the link is that of the present leader. */
+  onUnlinked(link: WorkerLink): void {
     this.#options.lease?.onClose(link)
     this.#assignments.onClose(link)
     this.pools.onUnlinked(link)
@@ -505,7 +379,7 @@ export class Worker {
         (outcome.attempt.spec.queue === undefined || postponementOf(outcome) === undefined),
     )
     this.#failures.add(counted)
-    this.#reporter.count(
+    this.reporter.count(
       place,
       counted.filter(({ attempt }) => attempt.spec.lane !== 'call'),
     )
@@ -515,6 +389,6 @@ export class Worker {
     this.#count(outcomes, place)
     const assigned = outcomes.filter(({ attempt }) => attempt.spec.lane !== 'call')
     if (assigned.length > 0) assignments.onEnded(assigned)
-    for (const outcome of outcomes) if (outcome.attempt.spec.lane === 'call') this.#calls.answer(outcome)
+    for (const outcome of outcomes) if (outcome.attempt.spec.lane === 'call') this.calls.answer(outcome)
   }
 }
