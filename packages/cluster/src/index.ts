@@ -92,7 +92,7 @@ export type { HubNodeFacts } from './hub/service/node-checks.ts'
 export type { HubHealth, HubProblem, HubsHealth } from './base/members/hub-health.ts'
 export type { HubVisitor } from './hub/service/seats.ts'
 export { sessionsOfNode } from './base/members/candidates.ts'
-export { isUnreadable, type Damage } from './base/znodes/damage.ts'
+export type { Damage } from './base/znodes/damage.ts'
 export type { WorkerAbsence } from './base/members/unreachable-workers.ts'
 export type { AgentInfo, ClusterStatus, JobInfo, WorkerInfo } from './operations/observe/status.ts'
 export {

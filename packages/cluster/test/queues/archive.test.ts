@@ -274,7 +274,7 @@ test.for(['contents', 'block'])(
     expect(rig.damage[0]).toEqual({
       path: `store/${name}`,
       problem: MISSING,
-      lost: LOST.nothing,
+      lost: LOST.nothing.lost,
       isHarmless: true,
     })
     await rig.pass(0)

@@ -1,6 +1,7 @@
-import { isRecord, parseJson } from '@conclave/core'
+import { isRecord, messageOf, parseJson } from '@conclave/core'
 import { ignoring } from './ignoring.ts'
 import type { ClusterLayout, ClusterZnodes } from './layout.ts'
+import { fieldsInText } from './old-damage.ts'
 import { untilAnswered } from './until-answered.ts'
 
 /** A stored record of a cluster that is damaged or missing. */
@@ -13,16 +14,26 @@ export interface Damage {
   readonly lost: string
 }
 
-/** Damage as a load finds it. */
-export interface Loss extends Damage {
+/** What is wrong with a record or an object. */
+export interface Problem extends Pick<Damage, 'problem'> {
+  /** Whether the store may still have the object. No repair gives such an object up. */
+  readonly isUnreadable?: boolean | undefined
+}
+
+/** Damage with the fields that logic needs. Its texts are only for people. */
+export interface Loss extends Damage, Problem {
   /** Whether nothing is lost, as when other records have the same information. */
   readonly isHarmless?: boolean | undefined
   /** How many tasks are lost, as far as the record tells. */
   readonly tasks?: number | undefined
+  /** Whether a leader loads the record only on demand, and so cannot write it again from its memory. */
+  readonly isNotInMemory?: boolean | undefined
+  /** The queues that wait for a repair. The published list keeps only `all`. */
+  readonly stops?: readonly string[] | 'all' | undefined
 }
 
 /** What goes with a record. */
-export type Cost = Omit<Loss, 'path' | 'problem'>
+export type Cost = Omit<Loss, 'path' | keyof Problem>
 
 /** Keeps a published list far below the size of a znode. */
 export const MAX_LISTED = 100
@@ -30,7 +41,6 @@ export const MAX_LISTED = 100
 export const MISSING = 'is missing'
 export const CHANGED = 'is not what Conclave has written there'
 export const FORBIDDEN = 'may not be read'
-/** Begins the problem of an object that the store may still have. No repair gives such an object up. */
 export const UNREADABLE = 'cannot be read now'
 export const LOST_SETTINGS = "the settings of 'conclave scale' and 'conclave drain'"
 
@@ -40,9 +50,11 @@ interface DamageTotals {
   readonly tasks: number
 }
 
-/** @internal */
-export function isUnreadable({ problem }: Damage): boolean {
-  return problem.startsWith(UNREADABLE)
+/** An entry of the published list. Without `lostTasks`, it has only the fields of `Damage`. */
+type ListedLoss = Omit<Loss, 'tasks'> & { readonly lostTasks?: number }
+
+export function unreadable(cause: unknown): Problem {
+  return { problem: `${UNREADABLE}: ${messageOf(cause)}`, isUnreadable: true }
 }
 
 /**
@@ -52,7 +64,7 @@ export function isUnreadable({ problem }: Damage): boolean {
 export function encodeDamage(all: readonly Loss[]): string {
   const listed = all
     .slice(0, MAX_LISTED)
-    .map(each => ({ ...damageOf(each), isHarmless: each.isHarmless === true, lostTasks: each.tasks ?? 0 }))
+    .map((each): ListedLoss => ({ ...withFlags(each), lostTasks: each.tasks ?? 0 }))
   const rest = all.slice(MAX_LISTED)
   const totals: DamageTotals[] = rest.length === 0 ? [] : [{ records: rest.length, tasks: tasksIn(rest) }]
   return JSON.stringify([...listed, ...totals])
@@ -77,17 +89,22 @@ export function decodeDamage(data: Uint8Array | null): Damage[] {
 /** Reads the list that the leader publishes. */
 export function decodeLosses(data: Uint8Array | null): Loss[] {
   const list = parseJson(data)
-  return (Array.isArray(list) ? list.filter(isDamage) : []).map(each => {
-    const { isHarmless, lostTasks: tasks } = each as { isHarmless?: boolean; lostTasks?: number }
-    return { ...damageOf(each), ...(tasks === undefined ? fieldsInText(each) : { isHarmless, tasks }) }
-  })
+  return (Array.isArray(list) ? list.filter(isDamage) : []).map((each: ListedLoss) =>
+    each.lostTasks === undefined
+      ? { ...damageOf(each), ...fieldsInText(each) }
+      : { ...withFlags(each), tasks: each.lostTasks },
+  )
 }
 
-/** Leaders up to 0.5.0 publish only the text, so this reads the fields from their words. */
-function fieldsInText({ lost }: Damage): Pick<Loss, 'isHarmless' | 'tasks'> {
-  let tasks = 0
-  for (const [, count] of lost.matchAll(/(?:^|\) and )(\d+) tasks?\b/g)) tasks += Number(count)
-  return { isHarmless: lost.startsWith('nothing'), tasks }
+function withFlags(loss: Loss): Omit<Loss, 'tasks'> {
+  const { isHarmless, isUnreadable, isNotInMemory, stops } = loss
+  return {
+    ...damageOf(loss),
+    isHarmless,
+    isUnreadable,
+    isNotInMemory,
+    stops: stops === 'all' ? stops : undefined,
+  }
 }
 
 export function damageOf({ path, problem, lost }: Damage): Damage {

@@ -2,12 +2,13 @@
 // format, which applications need not load.
 
 import { hubOf, type ZooKeeper } from '@conclave/client'
+import type { Finding } from '../../operations/repair/find-damage.ts'
 import type { DamageOptions } from '../../operations/repair/store-check.ts'
 import {
   findSingleCopies as findOwnSingleCopies,
   type SingleCopies,
 } from '../../storage/values/single-copies.ts'
-import type { Damage } from '../../base/znodes/damage.ts'
+import { fieldsInText } from '../../base/znodes/old-damage.ts'
 import { HubRequests, ONCE } from './hub-requests.ts'
 
 /** Returns the damaged records and objects of a cluster. @internal */
@@ -16,13 +17,14 @@ export async function findDamage(
   cluster: string,
   signal?: AbortSignal,
   options?: DamageOptions,
-): Promise<Damage[]> {
+): Promise<Finding[]> {
   if (hubOf(zk) === undefined)
     return (await import('../../operations/repair/find-damage.ts')).findDamage(zk, cluster, signal, options)
-  return new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
+  const found = await new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
     signal,
     onItem: options?.onUnchecked,
   })
+  return found.map(withField)
 }
 
 /** Sets the damaged records of a cluster aside, and returns them. @internal */
@@ -31,7 +33,7 @@ export async function repairCluster(
   cluster: string,
   signal?: AbortSignal,
   options?: DamageOptions,
-): Promise<Damage[]> {
+): Promise<Finding[]> {
   if (hubOf(zk) === undefined)
     return (await import('../../operations/repair/repair-cluster.ts')).repairCluster(
       zk,
@@ -39,11 +41,17 @@ export async function repairCluster(
       signal,
       options,
     )
-  return new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
+  const found = await new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
     ...ONCE,
     signal,
     onItem: options?.onUnchecked,
   })
+  return found.map(withField)
+}
+
+/** A hub of 0.5.0 sends only the text. */
+function withField(finding: Finding): Finding {
+  return fieldsInText(finding).isUnreadable === true ? { ...finding, isUnreadable: true } : finding
 }
 
 /** Counts the large values that only one host has. @internal */

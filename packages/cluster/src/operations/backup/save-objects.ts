@@ -1,9 +1,9 @@
-import { codeOf, messageOf } from '@conclave/core'
+import { codeOf } from '@conclave/core'
 import type { CommandObjects } from '../../storage/store/command-objects.ts'
 import { PAGES, termOfObject, valueOfObject, VALUES } from '../../storage/store/object-names.ts'
 import { namedObjects } from '../../queues/leader/repair/named-objects.ts'
 import { inChunks } from '../../storage/values/value-files.ts'
-import { UNREADABLE } from '../../base/znodes/damage.ts'
+import { unreadable, type Problem } from '../../base/znodes/damage.ts'
 import { READS_IN_FLIGHT } from '../../base/znodes/in-parallel.ts'
 import type { BackupWriter } from './backup-writer.ts'
 import type { SavedCluster } from './saved-cluster.ts'
@@ -19,21 +19,20 @@ export class ObjectSaver {
   }
 
   /** Saves the objects that the queues in the backup name. Resolves to the problems, by the names of their objects. */
-  async savePages(writer: BackupWriter, saved: SavedCluster): Promise<ReadonlyMap<string, string>> {
-    const problems = new Map<string, string>()
+  async savePages(writer: BackupWriter, saved: SavedCluster): Promise<ReadonlyMap<string, Problem>> {
+    const problems = new Map<string, Problem>()
     let names: readonly string[] = []
     try {
       names = await this.#neededPages(saved)
       for await (const { name, bytes, found } of this.#objects.readAll(names, READS_IN_FLIGHT)) {
-        if ('problem' in found) problems.set(name, found.problem)
+        if ('problem' in found) problems.set(name, found)
         // A damaged object may still tell its tasks to a person.
         if (bytes !== undefined) await writer.addObject(name, bytes)
       }
     } catch (error) {
       this.#throwUnlessAllowed(error)
       for (const name of names)
-        if (!problems.has(name) && !writer.objects.has(name))
-          problems.set(name, `${UNREADABLE}: ${messageOf(error)}`)
+        if (!problems.has(name) && !writer.objects.has(name)) problems.set(name, unreadable(error))
     }
     return problems
   }

@@ -11,7 +11,7 @@ import { decodeFrame, parseInboxName } from '../../queues/model/inbox-frame.ts'
 import { LOST } from '../../queues/model/lost.ts'
 import { checkJob } from '../repair/check-job.ts'
 import { scheduleDamage } from '../repair/damaged-records.ts'
-import { CHANGED, MISSING, type Loss } from '../../base/znodes/damage.ts'
+import { CHANGED, MISSING, type Loss, type Problem } from '../../base/znodes/damage.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import type { BackupFile } from './backup-records.ts'
 import { NeededValues } from './needed-values.ts'
@@ -59,14 +59,14 @@ export class SavedCluster {
   }
 
   /** Resolves to the number of objects that the file lacks. `problems` has the causes, as far as they are known. */
-  async readObjects(problems: ReadonlyMap<string, string> = new Map()): Promise<number> {
+  async readObjects(problems: ReadonlyMap<string, Problem> = new Map()): Promise<number> {
     if (this.ledger === undefined) return 0
     const named = await namedObjects(this.ledger, name => this.#find(name))
-    const lost = new Map<string, string>()
+    const lost = new Map<string, Problem>()
     for (const name of named.names) {
       this.#signal?.throwIfAborted()
       const found = await this.#find(name)
-      if ('problem' in found) lost.set(name, problems.get(name) ?? found.problem)
+      if ('problem' in found) lost.set(name, problems.get(name) ?? found)
       // Few bundles have a reference, and parsing all outcomes would take longer than the rest of the backup.
       else if (named.bundles.has(name) && found.data.includes('\t {'))
         await this.#unlessNewer(async () =>
@@ -89,7 +89,7 @@ export class SavedCluster {
       const problem = await problemOf(reader.read(path), data =>
         this.values.addOutcomes(readOutcomes(data, path).outcomes),
       )
-      if (problem !== undefined) this.damage.push({ path, problem, lost: LOST.outcomes })
+      if (problem !== undefined) this.damage.push({ path, problem, ...LOST.outcomes })
     }
     for (const name of (await this.#znodes.getChildren(queues.inbox)).children) {
       if (parseInboxName(name) === undefined) continue
@@ -97,7 +97,7 @@ export class SavedCluster {
       const problem = await problemOf(reader.read(path), data => {
         for (const line of decodeFrame(data, path).lines) this.values.addLine(line)
       })
-      if (problem !== undefined) this.damage.push({ path, problem, lost: LOST.inbox })
+      if (problem !== undefined) this.damage.push({ path, problem, ...LOST.inbox })
     }
   }
 

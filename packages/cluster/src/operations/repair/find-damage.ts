@@ -9,7 +9,14 @@ import { checkInbox } from '../../queues/leader/records/missing-frames.ts'
 import { RecordReader } from '../../queues/leader/records/record-reader.ts'
 import { readOutcomes } from '../../queues/ledger/outcomes/outcome.ts'
 import { decodeFrame, parseInboxName } from '../../queues/model/inbox-frame.ts'
-import { decodeDamage, MISSING, type Damage } from '../../base/znodes/damage.ts'
+import {
+  damageOf,
+  decodeLosses,
+  MISSING,
+  type Cost,
+  type Damage,
+  type Loss,
+} from '../../base/znodes/damage.ts'
 import { identityDamage } from '../../base/znodes/cluster-id.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
@@ -20,23 +27,39 @@ import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
 import { isLost, lossOf, readRoster } from '../../base/znodes/roster.ts'
 
+/** Only an object that the store may still have gets the further field. */
+export type Finding = Damage & { readonly isUnreadable?: true }
+
+export function findingOf(loss: Loss): Finding {
+  return { ...damageOf(loss), ...(loss.isUnreadable === true && { isUnreadable: true }) }
+}
+
 /** Reads all records of a cluster while it works, and returns those that are damaged or missing. @internal */
 export async function findDamage(
   zk: ZooKeeper,
   cluster: string,
   signal?: AbortSignal,
   options: DamageOptions = {},
-): Promise<Damage[]> {
+): Promise<Finding[]> {
+  return (await findLosses(zk, cluster, signal, options)).map(findingOf)
+}
+
+export async function findLosses(
+  zk: ZooKeeper,
+  cluster: string,
+  signal: AbortSignal | undefined,
+  options: DamageOptions,
+): Promise<Loss[]> {
   const layout = new ClusterLayout(cluster)
   await using store = await StoreCheck.open({ zk, layout }, options, signal)
   const reader = new RecordReader(zk, layout.queues, signal)
   const namesIn = async (path: string): Promise<string[]> =>
     [...((await reader.list(path))?.children ?? [])].sort()
-  const check = async (path: string, judge: typeof fleetDamage): Promise<Damage[]> => {
+  const check = async (path: string, judge: typeof fleetDamage): Promise<Loss[]> => {
     const znode = await zk.getData(path, { signal }).catch(ignoring('NO_NODE'))
     return znode === undefined ? [] : judge(path, znode.data)
   }
-  const found = await check(layout.damage, (_, data) => decodeDamage(data))
+  const found = await check(layout.damage, (_, data) => decodeLosses(data))
   const published = new Set(found.map(({ path }) => path))
   found.push(...(await checkQueues(reader, store)).filter(({ path }) => !published.has(path)))
   for (const jobId of await namesIn(layout.jobs)) {
@@ -53,30 +76,30 @@ export async function findDamage(
   return [...found, ...(await secretDamage({ zk, layout })), ...(await identityDamage({ zk, layout }))]
 }
 
-async function checkQueues(reader: RecordReader, store: StoreCheck): Promise<Damage[]> {
+async function checkQueues(reader: RecordReader, store: StoreCheck): Promise<Loss[]> {
   const { root, head, inbox } = reader.layout
   if ((await reader.list(root)) === undefined) return []
   const versionOfHead = async (): Promise<bigint | undefined> =>
     (await reader.read(head).catch(() => undefined))?.stat.mzxid
   const before = await versionOfHead()
-  const found: Damage[] = []
+  const found: Loss[] = []
   const check = async (
     paths: string[],
-    lost: string,
+    cost: Cost,
     decode: (data: Buffer, path: string) => unknown,
   ): Promise<void> => {
     for (const [path, read] of reader.readAhead(paths, PAGES_AHEAD)) {
       const problem = await problemOf(read, data => decode(data, path))
       // The leader deletes the frames that it has taken, and old notes.
-      if (problem !== undefined && (problem !== MISSING || lost === LOST.outcomes))
-        found.push({ path, problem, lost })
+      if (problem !== undefined && (problem !== MISSING || cost === LOST.outcomes))
+        found.push({ path, problem, ...cost })
     }
   }
   let loaded: Ledger | undefined
   try {
     const { ledger, damage, pageNames } = await loadLedger(reader, {})
     loaded = ledger
-    found.push(...damage.map(({ path, problem, lost }) => ({ path, problem, lost })))
+    found.push(...damage)
     const pages = ledger.outcomePages.map(({ number }) => reader.layout.page(number))
     await check(pages, LOST.outcomes, (data, path) => readOutcomes(data, path))
     const notes = pageNames.filter(name => parseNoteName(name) !== undefined)
@@ -87,7 +110,7 @@ async function checkQueues(reader: RecordReader, store: StoreCheck): Promise<Dam
     )
     found.push(...(await checkInbox(reader)).damage)
     const frames = (await reader.list(inbox))?.children.filter(name => parseInboxName(name) !== undefined)
-    if (frames === undefined) found.push({ path: inbox, problem: MISSING, lost: LOST.inbox })
+    if (frames === undefined) found.push({ path: inbox, problem: MISSING, ...LOST.inbox })
     await check(
       (frames ?? []).map(name => `${inbox}/${name}`),
       LOST.inbox,
@@ -103,8 +126,8 @@ async function checkQueues(reader: RecordReader, store: StoreCheck): Promise<Dam
   // A fold has deleted records meanwhile, and has replaced the head and the log.
   return found
     .filter(
-      ({ path, problem, lost }) =>
-        problem !== MISSING && lost !== LOST.nothing && path !== head && !path.startsWith(reader.layout.log),
+      ({ path, problem, isHarmless }) =>
+        problem !== MISSING && isHarmless !== true && path !== head && !path.startsWith(reader.layout.log),
     )
     .concat(objects)
 }

@@ -3,12 +3,11 @@ import { codeOf, TimeoutError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { AuditTrail } from '../../base/audit/audit-trail.ts'
 import { objectAt, termOfObject } from '../../storage/store/object-names.ts'
-import { LOST } from '../../queues/model/lost.ts'
 import { decodeRepair, type RepairRequest } from '../../queues/leader/repair/queue-repair.ts'
-import { isUnreadable, isZnodeOf, keepCopy, type Damage } from '../../base/znodes/damage.ts'
+import { damageOf, isZnodeOf, keepCopy, type Damage, type Loss } from '../../base/znodes/damage.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
 import { untilFound } from '../../base/znodes/until-answered.ts'
-import { findDamage } from './find-damage.ts'
+import { findingOf, findLosses, type Finding } from './find-damage.ts'
 import { giveUp } from './give-up.ts'
 import { repairFailed, takeRepairRight, type RepairRight } from './repair-right.ts'
 import { StoreCheck, type DamageOptions } from './store-check.ts'
@@ -19,7 +18,6 @@ const NOTHING = 'nothing, because the leader has written it again from its memor
 const BACK = 'nothing, because the object is back'
 /** A request must fit into a znode. */
 const PATHS_PER_REQUEST = 1_000
-const UNHEALED: readonly string[] = [LOST.outcomes, LOST.inbox, LOST.nothing]
 
 /**
  * Copies each damaged record into the cluster's folder `set-aside`, and lets the cluster go on without it. Returns these records.
@@ -32,12 +30,12 @@ export async function repairCluster(
   cluster: string,
   signal?: AbortSignal,
   options: DamageOptions = {},
-): Promise<Damage[]> {
+): Promise<Finding[]> {
   const layout = new ClusterLayout(cluster)
   if ((await zk.exists(layout.root)) === null) return []
   await using right = await takeRepairRight(zk, layout)
-  const all = await findDamage(zk, cluster, signal, options)
-  const found = all.filter(damage => !isUnreadable(damage))
+  const all = await findLosses(zk, cluster, signal, options)
+  const found = all.filter(({ isUnreadable }) => isUnreadable !== true)
   await using store = await StoreCheck.open({ zk, layout }, options, signal)
   const isBelow = (folder: string) => (damage: Damage) => damage.path.startsWith(`${folder}/`)
   const ofQueues = found.filter(damage => isBelow(layout.queues.root)(damage) || isPage(layout, damage))
@@ -61,7 +59,7 @@ export async function repairCluster(
     await new AuditTrail(zk, layout).record('cluster.repair', cluster, { records: found.length })
   if (((await zk.exists(layout.roster))?.dataLength ?? 0) > 0)
     await right.apply([{ op: 'setData', path: layout.roster, data: null }])
-  return [...repaired, ...others, ...all.filter(isUnreadable)]
+  return [...repaired, ...others, ...all.filter(({ isUnreadable }) => isUnreadable)].map(findingOf)
 }
 
 function isPage(layout: ClusterLayout, { path }: Damage): boolean {
@@ -72,7 +70,7 @@ async function repairQueues(
   zk: ZooKeeper,
   layout: ClusterLayout,
   right: RepairRight,
-  found: readonly Damage[],
+  found: readonly Loss[],
   signal: AbortSignal | undefined,
 ): Promise<Damage[]> {
   const request: RepairRequest = { paths: found.map(({ path }) => path) }
@@ -90,15 +88,15 @@ async function repairQueues(
     )
     // The answer may belong to a later repair.
     await right.apply([])
-    // A leader that serves the queues has in its memory what it has loaded. That holds for neither outcomes nor the inbox.
-    const isHealed = ({ path, lost }: Damage): boolean =>
-      !UNHEALED.includes(lost) && !givenUp.some(each => each.path === path)
+    // A leader that serves the queues writes a record again from its memory, unless it has given that record up.
+    const isHealed = ({ path, isHarmless, isNotInMemory }: Loss): boolean =>
+      isHarmless !== true && isNotInMemory !== true && !givenUp.some(each => each.path === path)
     const unknown = givenUp.filter(({ path }) => !request.paths.includes(path))
-    const lostWith = (damage: Damage): string => {
+    const lostWith = (damage: Loss): string => {
       if (isPage(layout, damage)) return intact.includes(damage.path) ? BACK : damage.lost
       return isHealed(damage) ? NOTHING : damage.lost
     }
-    return [...found.map(damage => ({ ...damage, lost: lostWith(damage) })), ...unknown]
+    return [...found.map(damage => ({ ...damageOf(damage), lost: lostWith(damage) })), ...unknown]
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') await right.apply([])
     throw error instanceof TimeoutError

@@ -7,7 +7,7 @@ import { PlaceHistory } from '../../storage/store/place-history.ts'
 import type { PresentSetting } from '../../storage/store/store-setting.ts'
 import { lossesOfObjects, namedObjects } from '../../queues/leader/repair/named-objects.ts'
 import type { Ledger } from '../../queues/ledger/ledger.ts'
-import { CHANGED, MISSING, type Damage } from '../../base/znodes/damage.ts'
+import { CHANGED, MISSING, type Loss, type Problem } from '../../base/znodes/damage.ts'
 import { readAhead, READS_IN_FLIGHT } from '../../base/znodes/in-parallel.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 
@@ -50,7 +50,7 @@ export class StoreCheck implements AsyncDisposable {
   }
 
   /** Checks the objects that the queues name. `loadAgain` tells the lost ones from those that the leader has removed meanwhile. */
-  pages(ledger: Ledger, loadAgain: () => Promise<Ledger>): Promise<Damage[]> {
+  pages(ledger: Ledger, loadAgain: () => Promise<Ledger>): Promise<Loss[]> {
     return this.#attempt(async objects => {
       const names = [...(await namedObjects(ledger, name => objects.find(name))).names]
       if (names.length === 0) return []
@@ -58,31 +58,31 @@ export class StoreCheck implements AsyncDisposable {
       const present = names.filter(name => listed.has(name))
       const problems = await this.#problemsOf(present, READS_IN_FLIGHT, async name => {
         const found = await objects.find(name)
-        return 'problem' in found ? found.problem : undefined
+        return 'problem' in found ? found : undefined
       })
-      for (const name of names) if (!listed.has(name)) problems.set(name, MISSING)
+      for (const name of names) if (!listed.has(name)) problems.set(name, { problem: MISSING })
       if (problems.size === 0) return []
       const now = await loadAgain()
       const named = await namedObjects(now, name => objects.find(name))
-      return lossesOfObjects(now, named, problems).map(({ path, problem, lost }) => ({
-        path: objects.describe(path),
-        problem,
-        lost,
+      return lossesOfObjects(now, named, problems).map(loss => ({
+        ...loss,
+        path: objects.describe(loss.path),
       }))
     })
   }
 
   /** Nothing lists the large values, so only a reader notices one that is missing. */
-  values(): Promise<Damage[]> {
+  values(): Promise<Loss[]> {
     const { zk, layout } = this.#source
     return this.#attempt(async objects => {
       if ((await zk.exists(layout.storedValues)) === null) return []
       const names = (await objects.list(VALUES)).filter(name => valueOfObject(name) !== undefined)
-      const found: Damage[] = []
-      for (const [name, problem] of await this.#problemsOf(names, 1, name => objects.problemOfValue(name))) {
+      const found: Loss[] = []
+      for (const [name, each] of await this.#problemsOf(names, 1, name => objects.problemOfValue(name))) {
+        const { problem } = each
         if (problem === MISSING || (problem === CHANGED && (await isSetAside(objects, name)))) continue
         const lost = `a large value of ${valueOfObject(name)!.owner}, unless a node has a copy`
-        found.push({ path: objects.describe(name), problem, lost })
+        found.push({ path: objects.describe(name), ...each, lost })
       }
       return found
     })
@@ -110,10 +110,10 @@ export class StoreCheck implements AsyncDisposable {
   async #problemsOf(
     names: readonly string[],
     inFlight: number,
-    check: (name: string) => Promise<string | undefined>,
-  ): Promise<Map<string, string>> {
+    check: (name: string) => Promise<Problem | undefined>,
+  ): Promise<Map<string, Problem>> {
     const { maxReads = Infinity, onUnchecked } = this.#options
-    const problems = new Map<string, string>()
+    const problems = new Map<string, Problem>()
     for (const [name, checking] of readAhead(names.slice(0, maxReads), inFlight, check)) {
       const problem = await checking
       if (problem !== undefined) problems.set(name, problem)
@@ -126,7 +126,7 @@ export class StoreCheck implements AsyncDisposable {
   }
 
   /** A store that is down must not keep anybody from repairing the znodes. */
-  async #attempt(use: (objects: CommandObjects) => Promise<Damage[]>): Promise<Damage[]> {
+  async #attempt(use: (objects: CommandObjects) => Promise<Loss[]>): Promise<Loss[]> {
     const { onUnchecked } = this.#options
     try {
       return this.#objects === undefined ? [] : await use(this.#objects)

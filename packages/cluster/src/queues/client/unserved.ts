@@ -2,9 +2,8 @@ import { LeaderElection } from '@conclave/recipes'
 import { cannotReach } from '../../base/link/service-link.ts'
 import { candidateOf } from '../../base/members/observe-leader.ts'
 import { isBefore, releaseOf } from '../../base/members/releases.ts'
-import { decodeDamage } from '../../base/znodes/damage.ts'
+import { decodeLosses } from '../../base/znodes/damage.ts'
 import { within } from '../../base/znodes/within.ts'
-import { stopsAllQueues } from '../model/lost.ts'
 import { FORMAT_2_RELEASE } from '../model/old-nodes.ts'
 import type { QueueSource } from './leader-connection.ts'
 import type { LeaderState } from './queue-route.ts'
@@ -24,7 +23,7 @@ export async function whyUnserved(
       zk.getData(layout.damage).catch(() => undefined),
     ]),
   ).catch(() => [])
-  const cause = decodeDamage(damage?.data ?? null).find(stopsAllQueues)
+  const cause = decodeLosses(damage?.data ?? null).find(({ stops }) => stops === 'all')
   if (cause !== undefined)
     return `the queues wait for 'conclave repair', because ${cause.path} ${cause.problem}`
   const failure = connection.failure

@@ -184,7 +184,7 @@ export class InboxReader {
       this.#hasNewerFrames ||= error instanceof NewerFormatError
       logger.log('error', 'tasks stay in the inbox', { reason: messageOf(error) })
       if (error instanceof CorruptQueueError)
-        this.#options.onDamage?.({ path, problem: CHANGED, lost: LOST.inbox })
+        this.#options.onDamage?.({ path, problem: CHANGED, ...LOST.inbox })
       return undefined
     }
   }

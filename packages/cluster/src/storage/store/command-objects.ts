@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
-import { messageOf } from '@conclave/core'
-import { CHANGED, MISSING, UNREADABLE } from '../../base/znodes/damage.ts'
+import { CHANGED, MISSING, unreadable, type Problem } from '../../base/znodes/damage.ts'
 import { readAhead } from '../../base/znodes/in-parallel.ts'
 import { listAll } from './checked-store.ts'
 import { ANSWER_MS, LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
@@ -66,11 +65,11 @@ export class CommandObjects {
   }
 
   /** Checks a large value like `read`, but keeps none of its bytes. */
-  async problemOfValue(name: string): Promise<string | undefined> {
+  async problemOfValue(name: string): Promise<Problem | undefined> {
     try {
       const found = await scan(this.#parts(name))
-      if (found === undefined) return MISSING
-      return found.hash === valueOfObject(name)!.hash ? undefined : CHANGED
+      if (found === undefined) return { problem: MISSING }
+      return found.hash === valueOfObject(name)!.hash ? undefined : { problem: CHANGED }
     } catch (error) {
       return this.#whyUnreadable(error)
     }
@@ -90,7 +89,7 @@ export class CommandObjects {
         hash === undefined ? REQUEST_MS : LIST_MS,
       )
     } catch (error) {
-      return { name, bytes, found: { problem: await this.#whyUnreadable(error) } }
+      return { name, bytes, found: await this.#whyUnreadable(error) }
     }
     if (bytes === undefined) return { name, bytes, found: { problem: MISSING } }
     const data = hash === undefined ? await decodeObject(name, bytes) : valueWith(hash, bytes)
@@ -112,9 +111,9 @@ export class CommandObjects {
   }
 
   /** Throws if the whole store fails. */
-  async #whyUnreadable(error: unknown): Promise<string> {
+  async #whyUnreadable(error: unknown): Promise<Problem> {
     await this.#send((_, limit) => this.#store.at(this.#setting.place!).check(limit), ANSWER_MS)
-    return `${UNREADABLE}: ${messageOf((error as Error).cause ?? error)}`
+    return unreadable((error as Error).cause ?? error)
   }
 
   /** A large value can take as long as a list. */

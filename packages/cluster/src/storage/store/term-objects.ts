@@ -1,5 +1,7 @@
+import type { Problem } from '../../base/znodes/damage.ts'
+
 /** What a read has found. `problem` is `MISSING` or `CHANGED`. */
-export type Found = { readonly data: Buffer } | { readonly problem: string }
+export type Found = { readonly data: Buffer } | Problem
 
 /**
  * The leader's use of the cluster's store for the cold pages of queues. Reads and writes repeat until the store answers, and reject

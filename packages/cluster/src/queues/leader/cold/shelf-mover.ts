@@ -100,7 +100,7 @@ export class ShelfMover {
 /** Describes the tasks that are lost with the object of a loan. */
 export function describeLoan(tasks: TaskTable, loan: Loan): Cost {
   const rows = tasks.loans.rowsOf(loan)
-  if (rows.length === 0) return { lost: LOST.nothing, isHarmless: true }
+  if (rows.length === 0) return LOST.nothing
   const lost = `${describeIds(rows.map(row => tasks.ids[row]!))} in ${tasks.kinds[rows[0]!]!.queue.name}`
   return { lost, tasks: rows.length }
 }

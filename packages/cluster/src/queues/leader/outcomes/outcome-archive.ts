@@ -166,7 +166,7 @@ export class OutcomeArchive {
     )
     // A fold may have removed the page meanwhile.
     if (problem !== undefined && this.#pages.has(number))
-      this.#onDamage?.({ path, problem, lost: LOST.outcomes })
+      this.#onDamage?.({ path, problem, ...LOST.outcomes })
     return result
   }
 

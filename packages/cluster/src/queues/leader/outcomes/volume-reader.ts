@@ -37,7 +37,7 @@ export class VolumeReader {
   }
 
   block(volume: Volume, { copies }: BlockEntry): Promise<IndexBlock | undefined> {
-    return this.#get(copies, IndexBlock.decode, { volume, part: 'block', lost: LOST.outcomes })
+    return this.#get(copies, IndexBlock.decode, { volume, part: 'block', lost: LOST.outcomes.lost })
   }
 
   bundle(volume: Volume, { object, tallies }: BundleEntry): Promise<LoosePage[] | undefined> {
@@ -79,7 +79,7 @@ export class VolumeReader {
         continue
       }
       this.#keep(copies[0]!, decoded.bytes)
-      for (const each of problems) this.#onDamage({ ...loss, ...each, part: 'copy', lost: LOST.nothing })
+      for (const each of problems) this.#onDamage({ ...loss, ...each, part: 'copy', lost: LOST.nothing.lost })
       return decoded.value
     }
     // Somebody may put the object back.

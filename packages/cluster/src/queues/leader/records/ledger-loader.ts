@@ -114,8 +114,7 @@ class LedgerLoader {
     const ledger = this.#ledger
     ledger.minRetentionMs = this.#options.minRetentionMs ?? 0
     if (manifest !== undefined) await this.#restorePages(manifest)
-    if ((await log) === undefined)
-      this.#lose({ path: layout.log, problem: MISSING, lost: LOST.log, stops: 'all' }).skip()
+    if ((await log) === undefined) this.#lose({ path: layout.log, problem: MISSING, ...LOST.log }).skip()
 
     const first = manifest?.generation ?? 0
     // In a copy of a working cluster, the notes may be ahead of the log.
@@ -179,19 +178,18 @@ class LedgerLoader {
       this.#damage.push({
         path: layout.head,
         problem,
-        lost: LOST.nothing,
-        isHarmless: true,
+        ...LOST.nothing,
         stops: [],
         needsFold: true,
       })
-    else this.#lose({ path: layout.head, problem, lost: LOST.head, stops: 'all' }).skip()
+    else this.#lose({ path: layout.head, problem, ...LOST.head }).skip()
     return manifest
   }
 
   async #checkSpare(path: string): Promise<void> {
     const problem = await problemOf(this.#reader.read(path), data => joinManifest(this.#reader, data, path))
     if (problem !== undefined)
-      this.#damage.push({ path, problem, lost: LOST.nothing, isHarmless: true, stops: [], needsFold: true })
+      this.#damage.push({ path, problem, ...LOST.nothing, stops: [], needsFold: true })
   }
 
   async #restorePages({ pages, taskCount }: Manifest): Promise<void> {
@@ -268,7 +266,7 @@ class LedgerLoader {
       problem === FORBIDDEN
         ? undefined
         : await queuesChangedBy(this.#reader, this.#pageNames, { generation, index })
-    const lost = stops === undefined ? LOST.log : describeLostCommits(stops)
+    const lost = stops === undefined ? LOST.log.lost : describeLostCommits(stops)
     this.#lose({
       path,
       problem,

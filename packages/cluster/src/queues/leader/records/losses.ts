@@ -176,7 +176,7 @@ export function describePage(
 export function describeLostCommits(queues: readonly string[]): string {
   if (queues.length === 0) return 'nothing, because it has changed no queue'
   const names = someOf(queues, MAX_NAMED_QUEUES)
-  return `${LOST.log}; ${queues.length === 1 ? `the queue ${names} is` : `the queues ${names} are`} paused`
+  return `${LOST.log.lost}; ${queues.length === 1 ? `the queue ${names} is` : `the queues ${names} are`} paused`
 }
 
 export function describeIds(ids: readonly TaskId[]): string {

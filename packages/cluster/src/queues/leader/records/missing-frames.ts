@@ -33,7 +33,7 @@ export async function checkInbox(
       ? log?.children.length === 0 && (await reader.read(headPath).catch(ignore))?.stat.dataLength === 0
       : !isRecord(address) || address['publishesUsage'] === true
   const problem = `lacks ${missing === 1 ? '1 batch' : `${missing} batches`}`
-  return { serial, damage: isUsageCurrent ? [{ path: inbox, problem, lost: LOST.inbox }] : [] }
+  return { serial, damage: isUsageCurrent ? [{ path: inbox, problem, ...LOST.inbox }] : [] }
 }
 
 /** The code that needs the znode reports a refused read. */

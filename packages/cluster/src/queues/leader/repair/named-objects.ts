@@ -1,5 +1,5 @@
 import type { Found } from '../../../storage/store/term-objects.ts'
-import type { Loss } from '../../../base/znodes/damage.ts'
+import type { Loss, Problem } from '../../../base/znodes/damage.ts'
 import { decodeContents, objectsOf, type Contents } from '../../archive/contents.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { LOST } from '../../model/lost.ts'
@@ -37,7 +37,7 @@ export async function namedObjects(
 export function lossesOfObjects(
   ledger: Ledger,
   named: Pick<NamedObjects, 'names' | 'isComplete'>,
-  problems: ReadonlyMap<string, string>,
+  problems: ReadonlyMap<string, Problem>,
 ): Loss[] {
   const shelves = new Map(Array.from(ledger.shelves.values(), shelf => [shelf.summary.object, shelf]))
   const hasCopy = (name: string): boolean =>
@@ -47,8 +47,7 @@ export function lossesOfObjects(
     if (problem === undefined) return []
     const loan = ledger.tasks.loans.named(name)
     const ofTasks = shelf ? describeShelf(shelf) : loan && describeLoan(ledger.tasks, loan)
-    const cost =
-      ofTasks ?? (hasCopy(name) ? { lost: LOST.nothing, isHarmless: true } : { lost: LOST.outcomes })
-    return { path: name, problem, ...cost }
+    const cost = ofTasks ?? (hasCopy(name) ? LOST.nothing : LOST.outcomes)
+    return { path: name, ...problem, ...cost }
   })
 }

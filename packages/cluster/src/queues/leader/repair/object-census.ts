@@ -1,6 +1,6 @@
 import { deferred, orAborted, sleep, type Clock } from '@conclave/core'
 import { FIRST_SWEEP_MS, type TermStore } from '../../../storage/store/term-store.ts'
-import { MISSING, UNREADABLE } from '../../../base/znodes/damage.ts'
+import { MISSING, unreadable } from '../../../base/znodes/damage.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { lossesOfObjects } from './named-objects.ts'
 import type { QueueRepair } from './queue-repair.ts'
@@ -63,7 +63,7 @@ export class ObjectCensus {
     const [listed, missing] = [new Set(names), new Set<string>()]
     for (const shelf of shelves) {
       const path = objects.describe(shelf.summary.object)
-      if (listed.has(shelf.summary.object)) repair.withdraw(path, MISSING)
+      if (listed.has(shelf.summary.object)) repair.withdraw(path, ({ problem }) => problem === MISSING)
       else if (ledger.shelves.has(shelf)) {
         missing.add(path)
         repair.report({ path, problem: MISSING, ...describeShelf(shelf) })
@@ -78,17 +78,14 @@ export class ObjectCensus {
     for (const name of this.#unreadable) {
       if (objects.unreadable.has(name)) continue
       this.#unreadable.delete(name)
-      repair.withdraw(objects.describe(name), UNREADABLE)
+      repair.withdraw(objects.describe(name), ({ isUnreadable }) => isUnreadable === true)
     }
     const names = new Set([...objects.unreadable.keys()].filter(name => !this.#unreadable.has(name)))
     if (names.size === 0) return
-    for (const { path, problem, ...cost } of lossesOfObjects(
-      ledger,
-      { names, isComplete: false },
-      objects.unreadable,
-    )) {
-      this.#unreadable.add(path)
-      repair.report({ path: objects.describe(path), problem: `${UNREADABLE}: ${problem}`, ...cost })
+    const problems = new Map([...names].map(name => [name, unreadable(objects.unreadable.get(name))]))
+    for (const loss of lossesOfObjects(ledger, { names, isComplete: false }, problems)) {
+      this.#unreadable.add(loss.path)
+      repair.report({ ...loss, path: objects.describe(loss.path) })
     }
   }
 }

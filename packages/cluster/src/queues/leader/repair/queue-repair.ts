@@ -8,7 +8,6 @@ import {
   damageOf,
   decodeLosses,
   encodeDamage,
-  isUnreadable,
   isZnodeOf,
   keepCopy,
   MAX_LISTED,
@@ -19,7 +18,7 @@ import {
 import type { Term } from '../../../base/znodes/duty.ts'
 import { ignoring } from '../../../base/znodes/ignoring.ts'
 import { untilAnswered } from '../../../base/znodes/until-answered.ts'
-import { LOST, stopsAllQueues } from '../../model/lost.ts'
+import { LOST } from '../../model/lost.ts'
 
 /** The content of the znode `repair`. A command writes the paths, and the leader adds its answer. */
 export interface RepairRequest {
@@ -66,7 +65,7 @@ export class QueueRepair {
     for (const path of [keeper, producers, pages, inbox, ...(isBeforeFold ? [head, log] : [])]) {
       if (children.includes(path.slice(root.length + 1))) continue
       await applyFenced(zk, lease.check, [{ op: 'create', path }]).catch(ignoring('NODE_EXISTS'))
-      if (path === inbox) this.report({ path, problem: MISSING, lost: LOST.inbox })
+      if (path === inbox) this.report({ path, problem: MISSING, ...LOST.inbox })
       else logger.log('warn', 'a missing znode of the queues is created again', { path })
     }
   }
@@ -82,7 +81,8 @@ export class QueueRepair {
       const earlier = decodeLosses((await this.#read(layout.damage)) ?? null)
       const listed = new Set(listedPages.map(number => layout.queues.page(number)))
       for (const damage of earlier)
-        if (!listed.has(damage.path) && !stopsAllQueues(damage) && !isUnreadable(damage)) this.#note(damage)
+        if (!listed.has(damage.path) && damage.stops !== 'all' && damage.isUnreadable !== true)
+          this.#note(damage)
       this.#hasAnnounced = true
       if (earlier.length + this.#known.size > 0) await this.#publish()
     })
@@ -99,9 +99,10 @@ export class QueueRepair {
     if (!this.#signal.aborted && this.#note(damage)) this.#publishSoon()
   }
 
-  /** Withdraws the report about an object that is readable or unused. `problem` limits it to one cause. */
-  withdraw(path: string, problem = ''): void {
-    if (this.#known.get(path)?.problem.startsWith(problem) !== true) return
+  /** Withdraws the report about an object that is readable or unused. `isOutdated` limits it to one cause. */
+  withdraw(path: string, isOutdated: (loss: Loss) => boolean = () => true): void {
+    const known = this.#known.get(path)
+    if (known === undefined || !isOutdated(known)) return
     this.#known.delete(path)
     this.#publishSoon()
   }
@@ -112,12 +113,14 @@ export class QueueRepair {
     return decodeLosses((await this.#read(layout.damage)) ?? null).some(({ path }) => isZnodeOf(layout, path))
   }
 
-  #note({ path, problem, lost, isHarmless, tasks }: Loss): boolean {
+  #note(loss: Loss): boolean {
+    const { path, problem, lost } = loss
     if (this.#known.has(path)) return false
-    this.#known.set(path, { path, problem, lost, isHarmless, tasks })
-    const message = isUnreadable({ path, problem, lost })
-      ? 'an object of the store cannot be read, so its tasks wait'
-      : "a record of the queues is damaged; 'conclave repair' sets it aside"
+    this.#known.set(path, loss)
+    const message =
+      loss.isUnreadable === true
+        ? 'an object of the store cannot be read, so its tasks wait'
+        : "a record of the queues is damaged; 'conclave repair' sets it aside"
     this.#term.logger.log('error', message, { path, problem, lost })
     // The next fold deletes the record.
     this.#enqueue(() => keepCopy(this.#term, path, this.#signal))
@@ -149,7 +152,7 @@ export class QueueRepair {
     )
     const request = stat === null ? undefined : decodeRepair((await this.#read(layout.repair)) ?? null)
     if (request === undefined || request.givenUp !== undefined) return
-    const known = [...this.#known.values()].filter(damage => !isUnreadable(damage))
+    const known = [...this.#known.values()].filter(({ isUnreadable }) => isUnreadable !== true)
     const paths = [...request.paths, ...known.map(({ path }) => path)]
     const intact = await this.#setAside(paths)
     for (const { path } of known) this.#known.delete(path)

@@ -31,7 +31,7 @@ Example:
 
 async function repair(options: RepairValues, command: Command): Promise<void> {
   const { cluster: name, dryRun = false, json = false } = options
-  const { findDamage, isUnreadable, repairCluster } = await import('@conclave/cluster')
+  const { findDamage, repairCluster } = await import('@conclave/cluster')
   const { resolveTarget, storeOptionsOf } = await import('../../../api/connect.ts')
   await withCluster(options, command, async ({ zk }, signal) => {
     const damage = await (dryRun ? findDamage : repairCluster)(zk, name, signal, {
@@ -39,16 +39,16 @@ async function repair(options: RepairValues, command: Command): Promise<void> {
       onUnchecked: what => warn(`not checked: ${what}`),
     })
     const output = await LineWriter.open(undefined)
-    if (json) await output.write(toJson(damage))
+    if (json) await output.write(toJson(damage.map(({ path, problem, lost }) => ({ path, problem, lost }))))
     else {
       for (const each of damage)
         await output.write(
-          shown`${paint(each.path, 'bad')} ${each.problem}\n  ${dryRun || isUnreadable(each) ? 'At risk' : 'Lost'}: ${each.lost}.`,
+          shown`${paint(each.path, 'bad')} ${each.problem}\n  ${dryRun || each.isUnreadable === true ? 'At risk' : 'Lost'}: ${each.lost}.`,
         )
     }
     await output.end()
     if (json) return
-    const waiting = damage.filter(isUnreadable).length
+    const waiting = damage.filter(({ isUnreadable }) => isUnreadable).length
     const records = count(damage.length - waiting, 'damaged record')
     if (damage.length > waiting && !dryRun)
       say(`Set aside ${records}. The copies are below /conclave/${name}/set-aside.`)
