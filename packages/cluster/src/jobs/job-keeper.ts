@@ -15,10 +15,12 @@ import type { JobInputs } from './job-inputs.ts'
 import { loadJob } from './job-loading.ts'
 import {
   decodeJobRecord,
+  failureOf,
   isAboutJob,
   isActive,
   isOver,
   type ActiveJobState,
+  type JobFailure,
   type JobRecord,
 } from './job-record.ts'
 import { JobRemoval } from './job-removal.ts'
@@ -216,7 +218,8 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     const { nodeId } = this.#term
     const leader = await this.#writer.claimJob(jobId, active.czxid, nodeId)
     if (leader === undefined || leader === nodeId) return leader !== undefined
-    this.#failJob(jobId, active, `its leader ${leader} leads no more, and no other node may lead this job`)
+    const reason = `its leader ${leader} leads no more, and no other node may lead this job`
+    this.#failJob(jobId, active, { reason, isDamaged: false })
     return false
   }
 
@@ -230,7 +233,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
   #onJobError(jobId: string, active: ActiveJob, error: unknown): void {
     if (isAboutJob(error) && this.#active.get(jobId) !== active) return
     if (error instanceof NewerFormatError) this.#leaveAlone(jobId, error.message)
-    else if (isAboutJob(error)) this.#failJob(jobId, active, error.message)
+    else if (isAboutJob(error)) this.#failJob(jobId, active, failureOf(error, this.#term.layout.job(jobId)))
     else this.#term.onFailure(error)
   }
 
@@ -239,11 +242,11 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     this.#term.logger.log('error', 'a job needs a newer leader', { jobId, reason })
   }
 
-  #failJob(jobId: string, active: ActiveJob, reason: string): void {
+  #failJob(jobId: string, active: ActiveJob, failure: JobFailure): void {
     const { logger, onFailure } = this.#term
     if (this.#active.get(jobId) === active) this.#forget(jobId)
-    this.#writer.failJob(jobId, active.czxid, reason).then(hasFailed => {
-      if (hasFailed) logger.log('error', 'a job has failed', { jobId, reason })
+    this.#writer.failJob(jobId, active.czxid, failure).then(hasFailed => {
+      if (hasFailed) logger.log('error', 'a job has failed', { jobId, reason: failure.reason })
     }, onFailure)
   }
 

@@ -1,4 +1,4 @@
-import { MultiError, NoAuthError, NoNodeError } from '@conclave/client'
+import { MultiError, NoAuthError, NoNodeError, ZooKeeperError } from '@conclave/client'
 import { ConclaveError, isCount, isRecord, NewerFormatError } from '@conclave/core'
 import { decodeRecord, encodeRecord, RecordFormat } from '../base/znodes/record-format.ts'
 import { fromStored, hasJobOptions, toStored, type JobOptions } from './job-options.ts'
@@ -69,13 +69,35 @@ export class CorruptJobError extends ConclaveError {
   }
 }
 
-export function encodeJobRecord(record: Omit<JobRecord, 'maxAttempts'>): Buffer {
+/** Why a job has failed, as its record stores it. */
+export interface JobFailure {
+  readonly reason: string
+  /** Whether the job's own znodes are the cause. Users do not see this field. */
+  readonly isDamaged: boolean
+}
+
+type StoredRecord = JobRecord & Partial<Pick<JobFailure, 'isDamaged'>>
+
+export function encodeJobRecord(record: Omit<StoredRecord, 'maxAttempts'>): Buffer {
   const format = record.encoding === 'rich' ? RecordFormat.richValues : RecordFormat.plain
   return encodeRecord({ ...toStored(record), maxAttempts: undefined }, format)
 }
 
 /** Throws `CorruptJobError` and `NewerFormatError`, whose messages contain `path`. */
 export function decodeJobRecord(data: Uint8Array | null, path: string): JobRecord {
+  const { isDamaged: _, ...record } = decodeStored(data, path)
+  return record
+}
+
+/** Returns `undefined` unless the job has failed. Throws like `decodeJobRecord`. */
+export function decodeJobFailure(data: Uint8Array | null, path: string): JobFailure | undefined {
+  const { state, reason, isDamaged } = decodeStored(data, path)
+  if (state !== 'failed' || reason === undefined) return undefined
+  // Leaders up to 0.5.0 store only the reason, which then names the damaged znode.
+  return { reason, isDamaged: isDamaged ?? reason.includes(path) }
+}
+
+function decodeStored(data: Uint8Array | null, path: string): StoredRecord {
   const value = fromFormat1(decodeRecord(data, path))
   if (value === undefined) throw new CorruptJobError(path, 'its record is not JSON, or has been changed')
   if (!isJobRecord(value)) throw new CorruptJobError(path, "its record is another program's")
@@ -142,6 +164,12 @@ export function isAboutJob(error: unknown): error is ConclaveError {
     error instanceof NoNodeError ||
     error instanceof NoAuthError
   )
+}
+
+/** `error` must be about the job with this znode. See `isAboutJob`. */
+export function failureOf(error: ConclaveError, path: string): JobFailure {
+  const isDamaged = !(error instanceof ZooKeeperError) || `${error.path}/`.startsWith(`${path}/`)
+  return { reason: error.message, isDamaged }
 }
 
 /** Whether the job is over. All of its results are recorded then. */

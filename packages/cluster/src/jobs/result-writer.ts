@@ -5,7 +5,14 @@ import { encodePage } from './failed-attempts.ts'
 import { applyFenced } from '../base/znodes/apply-fenced.ts'
 import { replaceOps, withTree, type Examined } from '../base/znodes/deletion.ts'
 import { encodeCheckpoint } from './checkpoint.ts'
-import { decodeJobRecord, encodeJobRecord, isAboutJob, isActive, type JobRecord } from './job-record.ts'
+import {
+  decodeJobRecord,
+  encodeJobRecord,
+  isAboutJob,
+  isActive,
+  type JobFailure,
+  type JobRecord,
+} from './job-record.ts'
 import { encodeBegun, joinLines, type Begun } from '../base/znodes/segment.ts'
 
 /** A job that the leader has loaded. */
@@ -65,8 +72,12 @@ export class ResultWriter {
    * Marks a job as failed because no leader can continue it, so that readers learn why. Returns `false` if the job was
    * already over, or does not exist. Throws `DeposedError`.
    */
-  async failJob(jobId: string, czxid: bigint, reason: string): Promise<boolean> {
-    const failed = await this.#changeRecord(jobId, czxid, record => ({ ...record, state: 'failed', reason }))
+  async failJob(jobId: string, czxid: bigint, failure: JobFailure): Promise<boolean> {
+    const failed = await this.#changeRecord(jobId, czxid, record => ({
+      ...record,
+      state: 'failed',
+      ...failure,
+    }))
     return failed !== undefined
   }
 

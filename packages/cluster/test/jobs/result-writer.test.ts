@@ -61,7 +61,9 @@ test('result writer - a deposed leader with a living session changes nothing', a
   await expect(writer.write([resultOf('j', true)], recordOf)).rejects.toThrow(DeposedError)
   await expect(writer.writeBegun('j', job, [begun])).rejects.toThrow(DeposedError)
   const { czxid } = (await zk.getData(coordination.layout.job('j'))).stat
-  await expect(writer.failJob('j', czxid, 'no reason')).rejects.toThrow(DeposedError)
+  await expect(writer.failJob('j', czxid, { reason: 'no reason', isDamaged: false })).rejects.toThrow(
+    DeposedError,
+  )
   expect(await stored(coordination, zk, 'j')).toEqual({ results: 0, state: 'submitted', begun: 'null' })
 })
 
@@ -133,7 +135,7 @@ test('result writer - marks a job as failed despite concurrent changes, unless i
   await storeJob(zk, layout, 'j')
   const { czxid } = (await examineTree(zk, layout.job('j'), () => true))!.stat
   process.delay(100)
-  const failing = writer.failJob('j', czxid, 'a reason')
+  const failing = writer.failJob('j', czxid, { reason: 'a reason', isDamaged: false })
   // The leader has read the record, and its write is on its way.
   await coordination.advance(250)
   await other.zk.setData(layout.job('j'), encodeJobRecord(jobRecord({ state: 'cancelling' })))
@@ -142,6 +144,10 @@ test('result writer - marks a job as failed despite concurrent changes, unless i
     state: 'failed',
     reason: 'a reason',
   })
-  expect(await coordination.passing(writer.failJob('j', czxid, 'another reason'))).toBe(false)
-  expect(await coordination.passing(writer.failJob('none', czxid, 'a reason'))).toBe(false)
+  expect(
+    await coordination.passing(writer.failJob('j', czxid, { reason: 'another reason', isDamaged: false })),
+  ).toBe(false)
+  expect(
+    await coordination.passing(writer.failJob('none', czxid, { reason: 'a reason', isDamaged: false })),
+  ).toBe(false)
 })

@@ -171,7 +171,7 @@ export function statusOf(
       .flatMap(znode => {
         try {
           const record = decodeJobRecord(znode.data, znode.path)
-          damage.push(...failedJobDamage(znode.path, record))
+          damage.push(...failedJobDamage(znode.path, znode.data, record))
           const id = baseName(znode.path)
           const absence = isActive(record.state) ? unreachable.jobs.get(id) : undefined
           return [{ ...record, id, ...(absence && { absence }) }]

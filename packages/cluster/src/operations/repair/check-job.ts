@@ -27,7 +27,8 @@ export async function checkJob(
     (await zk.getChildren((path = next))).children
   const before = await zk.exists(root).catch(() => undefined)
   try {
-    record = decodeJobRecord(await read(root), root)
+    const data = await read(root)
+    record = decodeJobRecord(data, root)
     if (record.state === 'uploading' || record.state === 'removing') return []
     await list(layout.inputs(jobId))
     for (let index = 0; index < record.taskCount;) {
@@ -57,7 +58,7 @@ export async function checkJob(
     // A removal changes the record before it deletes anything.
     if (stat.mzxid === before?.mzxid && (await hasLostAttempts({ zk, layout }, jobId, stat)))
       return [jobDamage(jobId, root, 'has lost a list of its failed attempts', record)]
-    return failedJobDamage(root, record)
+    return failedJobDamage(root, data, record)
   } catch (error) {
     if (error instanceof NewerFormatError) return []
     if (!isAboutJob(error) && !(error instanceof SyntaxError)) throw error

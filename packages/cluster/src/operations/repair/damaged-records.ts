@@ -2,7 +2,7 @@
 
 import { isRecord, NewerFormatError } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
-import type { JobRecord } from '../../jobs/job-record.ts'
+import { decodeJobFailure, type JobRecord } from '../../jobs/job-record.ts'
 import { CorruptScheduleError, decodeSchedule } from '../../schedules/schedule-record.ts'
 import { CHANGED, LOST_SETTINGS, type Damage } from '../../base/znodes/damage.ts'
 import { decodeRecord } from '../../base/znodes/record-format.ts'
@@ -14,10 +14,11 @@ export function jobDamage(jobId: string, path: string, problem: string, record?:
   return { path, problem, lost: `the job ${jobId}${tasks}` }
 }
 
-/** The leader fails a job that it cannot read, and names the znode in the reason. */
-export function failedJobDamage(path: string, record: JobRecord): Damage[] {
-  if (record.state !== 'failed' || record.reason?.includes(path) !== true) return []
-  return [jobDamage(baseName(path), path, `has failed: ${record.reason}`, record)]
+/** The leader fails a job that it cannot read. `record` is the decoded form of `data`. */
+export function failedJobDamage(path: string, data: Uint8Array | null, record: JobRecord): Damage[] {
+  const failure = record.state === 'failed' ? decodeJobFailure(data, path) : undefined
+  if (failure?.isDamaged !== true) return []
+  return [jobDamage(baseName(path), path, `has failed: ${failure.reason}`, record)]
 }
 
 export function scheduleDamage(path: string, data: Uint8Array | null): Damage[] {
