@@ -200,11 +200,8 @@ function tellOfNodes(agent: Agent, hasProgram: boolean, interrupted: AbortSignal
         'warn',
         `The node with pid ${pid} was killed, because it froze: its event loop stood still for ${duration(frozenForMs)}`,
       )
-    const node = pid === undefined ? 'A node' : `The node with pid ${pid}`
-    sayAt(
-      'warn',
-      problem.startsWith('it ') ? `${node} ${problem.slice('it '.length)}` : `${node} has ended: ${problem}`,
-    )
+    const news = pid === undefined ? 'A node has failed' : `The node with pid ${pid} has ended`
+    sayAt('warn', `${news}: ${problem}`)
   })
   agent.on('unusable', ({ message }) =>
     sayAt('error', `A node cannot work and is not started again: ${message}`),
