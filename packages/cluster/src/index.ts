@@ -55,7 +55,8 @@ export type { JoinOptions } from './node/worker/options.ts'
 export type { EventsOptions } from './jobs/job-events.ts'
 export type { TaskEvent, TaskPlace } from './base/tasks/task-event.ts'
 export type { HostProcess } from './base/members/member-process.ts'
-export type { CandidateData, LeaderInfo } from './base/members/observe-leader.ts'
+export type { CandidateData } from './base/members/candidate-data.ts'
+export type { LeaderInfo } from './base/members/observe-leader.ts'
 export type { PartitionContext, PartitionOptions } from './partitions/node-partitions.ts'
 export type {
   JobProgress,

@@ -17,9 +17,8 @@ export interface LinkedWorker {
   /** The tasks that the worker does not take while its health checks fail. They are not in `tasks`. */
   readonly withheldTasks?: readonly string[] | undefined
   readonly labels: readonly string[]
-  /** Absent for nodes of release 0.2.0. */
   readonly runsQueues?: boolean | undefined
-  /** Absent for nodes before 0.5.0. The leader must guess which of their tasks run. */
+  /** The worker sends `begun`. Without that, the leader must guess which of its tasks run. */
   readonly reportsStarts?: true | undefined
   readonly codeVersion?: string | undefined
   /** The only queues that the worker serves. Absent: all queues. */

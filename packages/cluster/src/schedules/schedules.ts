@@ -1,6 +1,7 @@
 import { MultiError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, UsageError, type Logger } from '@conclave/core'
 import { pathProblem, baseName } from '@conclave/protocol'
+import { FIRST_RELEASE_WITH } from '../base/members/releases.ts'
 import { AuditTrail } from '../base/audit/audit-trail.ts'
 import { JOB_RULES, resolveJobOptions, type JobOptions, type Optional } from '../jobs/job-options.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
@@ -8,7 +9,7 @@ import type { Queue } from '../queues/client/queue.ts'
 import { encodeInput } from '../base/tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
 import { Candidates } from '../base/members/candidates.ts'
-import { FORMAT_3_RELEASE, whileRuns } from '../queues/model/old-nodes.ts'
+import { whileRuns } from '../queues/model/old-nodes.ts'
 import { QUEUED_TASK_RULES } from '../base/tasks/queue-options.ts'
 import { ignoring } from '../base/znodes/ignoring.ts'
 import { inParallel } from '../base/znodes/in-parallel.ts'
@@ -200,7 +201,7 @@ export class Schedules {
   }
 
   async #refuseOldNodes(): Promise<void> {
-    const node = await new Candidates(this.#zk, this.#layout).oldestBefore(FORMAT_3_RELEASE)
+    const node = await new Candidates(this.#zk, this.#layout).oldestBefore(FIRST_RELEASE_WITH.queueFormat3)
     if (node !== undefined) throw new UsageError(`expiresInMs cannot be used ${whileRuns(node)}`)
   }
 

@@ -1,4 +1,5 @@
 import { formatEndpoint, type Clock, type Endpoint, type Network, type Timer } from '@conclave/core'
+import { LAST_UNNAMED_RELEASE } from '../members/releases.ts'
 import { Link, LinkError } from './link.ts'
 import type { Greeting, GreetingAnswer, NodeService } from './messages.ts'
 
@@ -17,7 +18,7 @@ export interface ServiceLinkOptions {
 
 export interface ServiceLinkHandler {
   /** `tasks` are the full names of the tasks that the node can run. */
-  onOpen(tasks: readonly string[], linkId: string | undefined, release: string | undefined): void
+  onOpen(tasks: readonly string[], linkId: string | undefined, release: string): void
   onMessage(message: unknown, lines: readonly string[]): void
   /** Called once, even if the link never opened. */
   onClose(error?: Error): void
@@ -47,7 +48,7 @@ export class ServiceLink {
       if (answer.type !== 'ready') throw new LinkError(`node ${nodeId} answered '${answer.type}'`)
       isOpen = true
       this.#opening.cancel()
-      handler.onOpen(answer.tasks, answer.linkId, answer.release)
+      handler.onOpen(answer.tasks, answer.linkId, answer.release ?? LAST_UNNAMED_RELEASE)
     }
     this.#link = new Link(network.connect(endpoint), clock, {
       onConnect: () => {

@@ -4,15 +4,15 @@ import { isInOffice } from '@conclave/recipes'
 import { ignoring } from '../znodes/ignoring.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken } from '../znodes/term-tokens.ts'
-import { candidateOf, type CandidateData } from './observe-leader.ts'
-import { isBefore, releaseOf, type NodeRelease } from './releases.ts'
+import { candidateOf, type Candidate } from './candidate-data.ts'
+import { FIRST_RELEASE_WITH, isBefore, type NodeRelease } from './releases.ts'
 
 /** A candidate in the election of a cluster. */
 export interface ListedCandidate {
   readonly path: string
   readonly czxid: bigint
   /** `undefined` if another program has created the candidate. */
-  readonly node: CandidateData | undefined
+  readonly node: Candidate | undefined
 }
 
 /** Reads the candidates of a cluster. Their data never change, so it reads each of them once. */
@@ -42,14 +42,14 @@ export class Candidates {
     if ((await this.#zk.exists(this.#path)) === null) return undefined
     let oldest: NodeRelease | undefined
     for (const { node } of await this.read())
-      if (node !== undefined && isBefore(releaseOf(node), oldest?.release ?? release))
-        oldest = { nodeId: node.nodeId, release: releaseOf(node) }
+      if (node !== undefined && isBefore(node.release, oldest?.release ?? release))
+        oldest = { nodeId: node.nodeId, release: node.release }
     return oldest
   }
 
   /** Whether a candidate knows no store, and uses zxids as fencing tokens. */
   async hasOldNode(): Promise<boolean> {
-    return (await this.oldestBefore('0.4.0')) !== undefined
+    return (await this.oldestBefore(FIRST_RELEASE_WITH.store)) !== undefined
   }
 
   /** Returns the fencing token of the present leader or its stand-in, as of this call or later. */

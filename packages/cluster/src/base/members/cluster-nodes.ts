@@ -4,7 +4,7 @@ import { LeaderElection, type Leader } from '@conclave/recipes'
 import { WORKERS_SERVICE, type ClusterZnodes } from '../znodes/layout.ts'
 import type { HandlerNames } from '../tasks/task-names.ts'
 import { registeredWorkerOf } from './presence.ts'
-import { candidateOf, type CandidateData } from './observe-leader.ts'
+import { candidateOf, type Candidate } from './candidate-data.ts'
 import { isWorkerPayload } from './worker-payload.ts'
 
 /** A pool of handlers. */
@@ -33,7 +33,7 @@ export interface ReachableNode extends CallableNode {
   readonly endpoint: Endpoint
 }
 
-type LeaderInfo = CandidateData & Pick<Leader, 'fencingToken'>
+type LeaderInfo = Candidate & Pick<Leader, 'fencingToken'>
 
 export interface ClusterSource extends ClusterZnodes {
   readonly logger: Logger
@@ -64,7 +64,7 @@ export class ClusterNodes {
     if (this.#leader !== undefined) {
       const { nodeId, endpoint, worksWhileLeading } = this.#leader
       const tasks = nodes.get(nodeId)?.tasks
-      nodes.set(nodeId, { nodeId, endpoint, isLeader: worksWhileLeading !== true, ...(tasks && { tasks }) })
+      nodes.set(nodeId, { nodeId, endpoint, isLeader: !worksWhileLeading, ...(tasks && { tasks }) })
     }
     return [...nodes.values()]
   }

@@ -1,34 +1,9 @@
 import type { ZooKeeper } from '@conclave/client'
-import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import { LeaderElection, type Leader } from '@conclave/recipes'
 import type { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken, type PublishedToken } from '../znodes/term-tokens.ts'
 import { untilFound } from '../znodes/until-answered.ts'
-import type { HostProcess } from './member-process.ts'
-
-/** The data of a candidate in the election, for other processes. @internal */
-export interface CandidateData {
-  readonly nodeId: string
-  readonly pid: number
-  /** Absent up to release 0.4.0. See `releaseOf`. */
-  readonly version?: string | undefined
-  /** The address of the node's worker. */
-  readonly endpoint: Endpoint
-  /** Distinguishes this process from a later one with the same node id. */
-  readonly incarnation: string
-  /** The process as witnesses on its host can look it up. Absent if no witness can prove its death. */
-  readonly hostProcess?: HostProcess | undefined
-  /** Whether a write to the candidate's znode fences its work as the leader. Absent for nodes of release 0.2.0. */
-  readonly allowsStandIn?: boolean | undefined
-  /** Absent for nodes of release 0.2.0. */
-  readonly runsQueues?: boolean | undefined
-  /** Whether the node publishes its fencing token when it leads. Absent for nodes up to release 0.3.0, which use zxids. */
-  readonly countsTokens?: boolean | undefined
-  /** Whether the node takes its share of the work while it leads. Absent up to release 0.3.0. */
-  readonly worksWhileLeading?: boolean | undefined
-  /** @deprecated Always 0, which keeps nodes of release 0.2.0 from expelling a candidate that they never reached. */
-  readonly entries: number
-}
+import { candidateOf, type CandidateData } from './candidate-data.ts'
 
 /** The node that leads a cluster. */
 export interface LeaderInfo extends Pick<CandidateData, 'nodeId' | 'pid' | 'endpoint'> {
@@ -103,14 +78,4 @@ export function infoOf(leader: Pick<Leader, 'data' | 'fencingToken'> | null): Le
   if (leader === null || candidate === undefined) return null
   const { nodeId, pid, endpoint } = candidate
   return { nodeId, pid, endpoint, fencingToken: leader.fencingToken }
-}
-
-/** Decodes the data of a candidate's znode. Returns `undefined` if another program created it. */
-export function candidateOf(data: Uint8Array | null): CandidateData | undefined {
-  const value = parseJson(data)
-  if (!isRecord(value)) return undefined
-  const { nodeId, pid, endpoint } = value
-  const isPlace = isRecord(endpoint) && typeof endpoint['host'] === 'string' && isCount(endpoint['port'])
-  const isCandidate = typeof nodeId === 'string' && isCount(pid) && isPlace
-  return isCandidate ? (value as unknown as CandidateData) : undefined
 }

@@ -1,16 +1,17 @@
-import type { CandidateData } from './observe-leader.ts'
+/** The first release with each capability that no field of a candidate or a greeting announces. */
+export const FIRST_RELEASE_WITH = {
+  store: '0.4.0',
+  queueFormat2: '0.4.0',
+  queueFormat3: '0.6.0',
+} as const
+
+/** A service that names no release in its `ready` has at most this release. */
+export const LAST_UNNAMED_RELEASE = '0.5.0'
 
 /** A node and its release of Conclave, such as `0.4.0`. */
 export interface NodeRelease {
   readonly nodeId: string
   readonly release: string
-}
-
-/** Candidates name their release from 0.5.0 on. Each earlier release has added a field. 0.1.0 counts as 0.2.0. */
-export function releaseOf({ version, countsTokens, runsQueues }: CandidateData): string {
-  if (typeof version === 'string') return version
-  if (countsTokens === true) return '0.4.0'
-  return runsQueues === true ? '0.3.0' : '0.2.0'
 }
 
 export function isBefore(release: string, other: string): boolean {

@@ -11,7 +11,7 @@ import type { Cluster } from '../../connect/cluster.ts'
 import type { ConnectedCluster } from '../../connect/connected-cluster.ts'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import type { HubsHealth } from '../../base/members/hub-health.ts'
-import type { LeaderAddress } from '../../queues/model/leader-address.ts'
+import type { NodeAddress } from '../../queues/model/leader-address.ts'
 import { DirectRoute } from '../../queues/client/direct-route.ts'
 import { isS3 } from '../../storage/store/store-url.ts'
 import type { AnyTaskModule } from '../../base/tasks/task.ts'
@@ -106,7 +106,7 @@ export class HubService {
     return this.#leader !== undefined
   }
 
-  get #leader(): LeaderAddress | undefined {
+  get #leader(): NodeAddress | undefined {
     return this.cluster.zk.state === 'connected' ? this.#links.target : undefined
   }
 

@@ -5,7 +5,7 @@ import { passingTo, type LinkEnd, type UnstartedLink } from '../../base/link/lin
 import { startLink } from '../../base/link/own-link.ts'
 import { observeLeader, type LeaderInfo } from '../../base/members/observe-leader.ts'
 import type { QueueSource } from '../../queues/client/leader-connection.ts'
-import { actingLeaderOf, type LeaderAddress } from '../../queues/model/leader-address.ts'
+import { actingLeaderOf, type NodeAddress } from '../../queues/model/leader-address.ts'
 import { LinkGuard } from './link-guard.ts'
 import type { HubVisitor } from './seats.ts'
 
@@ -24,7 +24,7 @@ export class LeaderLinks {
   readonly #links = new Map<LinkEnd, string>()
   readonly #keeper: NodeCache
   #leader: LeaderInfo | null = null
-  #target: LeaderAddress | null = null
+  #target: NodeAddress | null = null
 
   constructor(node: LeadingNode, source: QueueSource, network: Network) {
     this.#node = node
@@ -35,7 +35,7 @@ export class LeaderLinks {
   }
 
   /** The node that gets the links. */
-  get target(): LeaderAddress | undefined {
+  get target(): NodeAddress | undefined {
     return this.#target ?? undefined
   }
 

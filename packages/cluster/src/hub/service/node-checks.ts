@@ -1,7 +1,7 @@
 import { formatEndpoint, messageOf, sleep, type Endpoint } from '@conclave/core'
 import { probe, type ProbeAnswer, type ProbeContext } from '../../base/link/probe.ts'
 import { Candidates } from '../../base/members/candidates.ts'
-import type { LeaderAddress } from '../../queues/model/leader-address.ts'
+import type { NodeAddress } from '../../queues/model/leader-address.ts'
 import type { ClusterStore } from '../../storage/store/cluster-store.ts'
 import { probeStore } from '../../storage/store/store-probe.ts'
 import { HUB_NODE_ID, type ClusterZnodes } from '../../base/znodes/layout.ts'
@@ -44,7 +44,7 @@ export interface NodeChecksOptions extends ClusterZnodes, ProbeContext {
   readonly nodeId: string
   readonly store: ClusterStore
   readonly hasPeers: boolean
-  readonly leader: () => LeaderAddress | undefined
+  readonly leader: () => NodeAddress | undefined
 }
 
 /** Tries what applications need from this hub. An idle hub would otherwise notice a fault only when it has to take over. */

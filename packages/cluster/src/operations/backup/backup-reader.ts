@@ -26,8 +26,10 @@ import {
   type Moment,
   type RecordHead,
   type SavedZnode,
+  type StoredMoment,
 } from './backup-records.ts'
 import { gapsOf } from './gaps.ts'
+import { oldIdsIn } from './old-ids.ts'
 import { SavedCluster } from './saved-cluster.ts'
 import { isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
@@ -71,8 +73,9 @@ export class BackupReader implements BackupFile, AsyncDisposable {
     try {
       file = await disk.open(path, 'read')
       const reader = new BackupReader(name, file)
-      await reader.#scan(signal)
-      reader.#moment = { ...reader.#moment, gaps: reader.#moment.gaps ?? (await reader.#findGaps(signal)) }
+      const stored = await reader.#scan(signal)
+      const gaps = stored.gaps ?? (await reader.#findGaps(stored, signal))
+      reader.#moment = { lostObjects: 0, ...stored, ...oldIdsIn(stored), gaps }
       return reader
     } catch (error) {
       await file?.close()
@@ -121,7 +124,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
     return this.#file.close()
   }
 
-  async #scan(signal: AbortSignal | undefined): Promise<void> {
+  async #scan(signal: AbortSignal | undefined): Promise<StoredMoment> {
     const hash = createHash('sha256')
     const next = async (bytes: number): Promise<Buffer> => {
       if (bytes > MAX_RECORD_BYTES) throw this.#corrupt(`it is damaged before byte ${this.#bytes}`)
@@ -132,6 +135,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
     await this.#checkStart()
     hash.update(await next(MAGIC.length))
     let chunks: Extent[] = []
+    let moment: StoredMoment | undefined
     /** A newer format may have other records, so only the end of the file tells whether they are damage. */
     let strangeAt: number | undefined
     for (;;) {
@@ -153,7 +157,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       else if (head.type === 'drop') this.znodes.delete(head.path)
       else if (head.type === 'value') this.values.set(head.name, chunks.splice(0))
       else if (head.type === 'object') this.objects.set(head.name, extent)
-      else if (head.type === 'end') this.#moment = head
+      else if (head.type === 'end') moment = head
       else if (head.znode !== undefined) this.trees.set(head.znode.path, { ...head.znode, ...extent })
       else if (head.isFirst) chunks = [extent]
       else chunks.push(extent)
@@ -162,11 +166,14 @@ export class BackupReader implements BackupFile, AsyncDisposable {
     if (strangeAt !== undefined) throw this.#corrupt(`the record at byte ${strangeAt} is not Conclave's`)
     if ((await this.#file.sizeBytes()) > this.#bytes)
       throw this.#corrupt(`other data follow its end at byte ${this.#bytes}`)
+    return moment!
   }
 
   /** Release 0.4.0 has noted neither damaged records nor missing values. */
-  async #findGaps(signal: AbortSignal | undefined): Promise<Gaps> {
-    const { cluster, takenAtMs, damagedValues } = this.#moment
+  async #findGaps(
+    { cluster, takenAtMs, damagedValues }: StoredMoment,
+    signal: AbortSignal | undefined,
+  ): Promise<Gaps> {
     const saved = new SavedCluster(this, new ClusterLayout(cluster), takenAtMs, signal)
     await saved.readZnodes()
     const isDamaged = (await saved.readObjects()) + damagedValues > 0

@@ -50,9 +50,10 @@ export interface Moment {
   readonly takenAtMs: number
   /** Above all ids and fencing tokens until then. */
   readonly nextNumber: number
-  /** The version of the znode `producers`, and whether nodes up to 0.3.0 ran. Both are absent in backups of 0.4.0. */
-  readonly producers?: number | undefined
-  readonly hasOldNodes?: boolean | undefined
+  /** The version of the znode `producers`. */
+  readonly producers: number
+  /** Whether nodes ran that take their ids from that version. See `old-ids.ts`. */
+  readonly hasOldNodes: boolean
   /** The highest fencing token of the locks and elections outside of clusters until then, in decimal. */
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
@@ -66,10 +67,14 @@ export interface Moment {
   /** The hosts whose large values are missing. */
   readonly missingHosts: readonly string[]
   readonly damagedValues: number
-  readonly lostObjects?: number | undefined
-  /** Absent in release 0.4.0. */
-  readonly gaps?: Gaps | undefined
+  readonly lostObjects: number
+  readonly gaps: Gaps
 }
+
+type LaterField = 'producers' | 'hasOldNodes' | 'lostObjects' | 'gaps'
+
+/** A backup of 0.4.0 may lack these fields. `BackupReader` derives them. */
+export type StoredMoment = Omit<Moment, LaterField> & Partial<Pick<Moment, LaterField>>
 
 export type RecordHead =
   | ZnodeHead
@@ -81,7 +86,7 @@ export type RecordHead =
   | { readonly type: 'value'; readonly name: string }
   /** A page in the cluster's store. */
   | { readonly type: 'object'; readonly name: string }
-  | (Moment & { readonly type: 'end'; readonly format: number })
+  | (StoredMoment & { readonly type: 'end'; readonly format: number })
 
 /** What a backup contains. */
 export interface BackupInfo {
@@ -122,7 +127,7 @@ export function backupInfoOf(
   file: BackupFile & { readonly values: { readonly size: number } },
   bytes: number,
 ): BackupInfo {
-  const { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects = 0, gaps } = moment
+  const { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects, gaps } = moment
   const { znodes, hiddenZnodes } = moment
   const paths = [...file.znodes.keys()]
   const count = (pattern: RegExp): number => paths.filter(path => pattern.test(path)).length
@@ -139,7 +144,7 @@ export function backupInfoOf(
     missingHosts,
     damagedValues,
     lostObjects,
-    ...gaps!,
+    ...gaps,
     ...(znodes !== undefined && { znodes, hiddenZnodes }),
   }
 }

@@ -12,7 +12,7 @@ import { numberAt } from '../../base/znodes/counter.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import type { Ticket } from '../../base/tasks/task-id.ts'
-import type { Moment } from './backup-records.ts'
+import type { Moment, StoredMoment } from './backup-records.ts'
 
 /** Only a write raises a version, by one. One transaction has at most this many bytes of such writes. */
 const RAISE_BYTES = 512 * 1024
@@ -22,30 +22,31 @@ const LATER_PRODUCERS = 10_000
 /** Bounds the time of a restore if nothing shows that programs of 0.3.0 have used the cluster. */
 const MAX_PRECAUTION = 2 ** 18
 
-export async function readOldIds(
-  zk: ZooKeeper,
-  layout: ClusterLayout,
-): Promise<Pick<Moment, 'producers' | 'hasOldNodes'>> {
+type OldIds = Pick<Moment, 'producers' | 'hasOldNodes'>
+
+export async function readOldIds(zk: ZooKeeper, layout: ClusterLayout): Promise<OldIds> {
   const [producers, keeper, hasOldNode] = await Promise.all([
     zk.exists(layout.queues.producers),
     zk.getData(layout.queues.keeper).catch(ignoring('NO_NODE')),
     new Candidates(zk, layout).hasOldNode(),
   ])
-  const address = decodeLeaderAddress(keeper)
-  const hadOldLeader = address !== undefined && address.queueFormat === undefined
+  const hadOldLeader = decodeLeaderAddress(keeper)?.queueFormat === 1
   return { producers: producers?.version ?? 0, hasOldNodes: hasOldNode || hadOldLeader }
 }
 
-/** A backup of 0.4.0 does not say, but only 0.3.0 leaves the counter unused. */
-export function hadOldNodes({ hasOldNodes, nextNumber }: Moment): boolean {
-  return hasOldNodes ?? nextNumber < numberAt(0)
+/** Estimates the fields that a backup of 0.4.0 lacks. */
+export function oldIdsIn(stored: StoredMoment): OldIds {
+  return {
+    // Each write has a zxid of its own, so no version is above the last zxid.
+    producers: stored.producers ?? Math.min(Number(stored.lockToken ?? 0), MAX_PRECAUTION),
+    // Only 0.3.0 leaves the counter unused.
+    hasOldNodes: stored.hasOldNodes ?? stored.nextNumber < numberAt(0),
+  }
 }
 
 /** Returns the version that `producers` needs after a restore. `present` is its version before. */
-export function producersAfter(moment: Moment, present: number): number {
-  // Each write has a zxid of its own.
-  const { producers = Math.min(Number(moment.lockToken ?? 0), MAX_PRECAUTION) } = moment
-  if (hadOldNodes(moment)) return Math.max(present, producers + LATER_PRODUCERS)
+export function producersAfter({ producers, hasOldNodes }: OldIds, present: number): number {
+  if (hasOldNodes) return Math.max(present, producers + LATER_PRODUCERS)
   return Math.min(Math.max(present, producers), MAX_PRECAUTION)
 }
 

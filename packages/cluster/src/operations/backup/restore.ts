@@ -15,7 +15,7 @@ import { BackupReader } from './backup-reader.ts'
 import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
-import { hadOldNodes, producersAfter, raiseTickets } from './old-ids.ts'
+import { producersAfter, raiseTickets } from './old-ids.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
 import { hasMark } from './trees/backup-marks.ts'
@@ -110,7 +110,7 @@ export async function restore(
   if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
   await restoreZnodes(backup, rewrite, { root: layout.root, existing })
   rewrite.producers = producersAfter(backup.moment, rewrite.producers)
-  if (backup.info.hasQueues && hadOldNodes(backup.moment)) {
+  if (backup.info.hasQueues && backup.moment.hasOldNodes) {
     const lease = { check: rewrite.fence, signal: signal ?? new AbortController().signal }
     await raiseTickets({ zk, layout, platform: zk.platform, lease }, floor)
   }

@@ -8,7 +8,7 @@ import { spread, type FleetAgent } from './spread.ts'
 type PlannedCopy = Pick<CopyInfo, 'name' | 'place' | 'state' | 'isNode'>
 
 export interface PlannedAgent extends FleetAgent {
-  readonly copies?: readonly PlannedCopy[] | undefined
+  readonly copies: readonly PlannedCopy[]
 }
 
 export type FleetEvent =
@@ -100,7 +100,7 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
     const contested = contestedNames(this.#agents)
     const retiring = new Set<string>()
     const agents: Record<string, number> = {}
-    for (const { agentId, host, nodes, copies = [] } of this.#size === undefined ? [] : this.#agents) {
+    for (const { agentId, host, nodes, copies } of this.#size === undefined ? [] : this.#agents) {
       if (drained.includes(host)) {
         // The nodes of a drained host end after their last task.
         agents[agentId] = empty.includes(host) ? 0 : nodes
@@ -152,7 +152,7 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
 function contestedNames(agents: readonly PlannedAgent[]): ReadonlySet<string> {
   const owners = new Map<string, string>()
   const contested = new Set<string>()
-  for (const { agentId, copies = [] } of agents)
+  for (const { agentId, copies } of agents)
     for (const { name, isNode } of copies) {
       if (!isNode) continue
       if ((owners.get(name) ?? agentId) !== agentId) contested.add(name)

@@ -145,7 +145,7 @@ export class Fleet {
     const agents = this.#readAgents()
     this.#members = new Map([
       ...agents.flatMap(({ furtherNodes = [] }) => furtherNodes),
-      ...agents.flatMap(({ copies = [] }) => copies.map(({ name }) => [name, name] as const)),
+      ...agents.flatMap(({ copies }) => copies.map(({ name }) => [name, name] as const)),
     ])
     this.#runner.step({ type: 'agents', agents })
     // A retiring copy may have got a further node.

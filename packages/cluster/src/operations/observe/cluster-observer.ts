@@ -13,7 +13,7 @@ import {
 } from '@conclave/core'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { mergeHubs, type HubsHealth } from '../../base/members/hub-health.ts'
-import { candidateOf } from '../../base/members/observe-leader.ts'
+import { candidateOf } from '../../base/members/candidate-data.ts'
 import type { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import { StatusCache } from './status-cache.ts'
 import { statusOf, type ClusterStatus } from './status.ts'

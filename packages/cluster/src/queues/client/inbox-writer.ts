@@ -1,12 +1,12 @@
 import { isTransient, MultiError, type TransactionOp } from '@conclave/client'
 import { sleep } from '@conclave/core'
+import { FIRST_RELEASE_WITH } from '../../base/members/releases.ts'
 import { Candidates } from '../../base/members/candidates.ts'
 import type { NodeRelease } from '../../base/members/releases.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { inboxNameOf } from '../model/inbox-frame.ts'
 import { decodeUsage, encodeUsage, NO_TALLY, NO_USAGE } from '../model/inbox-usage.ts'
-import { FORMAT_3_RELEASE } from '../model/old-nodes.ts'
 import { encodeLines } from '../model/stored-lines.ts'
 import { InboxRoom } from './inbox-room.ts'
 import type { QueueSource } from './leader-connection.ts'
@@ -42,7 +42,7 @@ export class InboxWriter {
   findOldNode(): Promise<NodeRelease | undefined> {
     const { zk, layout } = this.#source
     const candidates = (this.#candidates ??= new Candidates(zk, layout))
-    return untilAnswered(zk, () => candidates.oldestBefore(FORMAT_3_RELEASE), this.#signal)
+    return untilAnswered(zk, () => candidates.oldestBefore(FIRST_RELEASE_WITH.queueFormat3), this.#signal)
   }
 
   /** Tries until a server answers. */

@@ -128,10 +128,10 @@ export class LeaderConnection {
     const link: ServiceLink = new ServiceLink(
       { network: this.#network, clock: platform.clock, ...address, service: 'queues' },
       {
-        onOpen: (_tasks, _linkId, release = '0.5.0') => {
+        onOpen: (_tasks, _linkId, release) => {
           if (this.#link !== link) return
           // A hub may pass the link on to an older node.
-          this.#queueFormat = Math.min(address.queueFormat ?? 1, queueFormatOf(release))
+          this.#queueFormat = Math.min(address.queueFormat, queueFormatOf(release))
           this.#isOpen = true
           this.failure = undefined
           this.#backoff.reset()

@@ -1,3 +1,4 @@
+import { FIRST_RELEASE_WITH } from '../../base/members/releases.ts'
 import { hasDeadline, type TaskKind, type TaskPlacing } from '../../base/tasks/step-request.ts'
 import type { Command } from '../model/messages.ts'
 
@@ -17,9 +18,17 @@ export interface NewFeature {
   readonly name: string
 }
 
-export const OWN_IDS: NewFeature = { format: 2, release: '0.4.0', name: 'own ids' }
-export const DEADLINES: NewFeature = { format: 3, release: '0.6.0', name: 'expiresInMs and expiresAt' }
-const FAILURE_TASKS: NewFeature = { format: 3, release: '0.6.0', name: 'failure tasks' }
+export const OWN_IDS: NewFeature = { format: 2, release: FIRST_RELEASE_WITH.queueFormat2, name: 'own ids' }
+export const DEADLINES: NewFeature = {
+  format: 3,
+  release: FIRST_RELEASE_WITH.queueFormat3,
+  name: 'expiresInMs and expiresAt',
+}
+const FAILURE_TASKS: NewFeature = {
+  format: 3,
+  release: FIRST_RELEASE_WITH.queueFormat3,
+  name: 'failure tasks',
+}
 
 /** Returns the newest feature that the entry uses. */
 export function featureOf({ what }: Entry): NewFeature | undefined {

@@ -1,5 +1,6 @@
 import type { Watcher } from '@conclave/client'
 import { isRecord, parseJson } from '@conclave/core'
+import { FIRST_RELEASE_WITH } from '../../base/members/releases.ts'
 import { Candidates } from '../../base/members/candidates.ts'
 import { applyFenced } from '../../base/znodes/apply-fenced.ts'
 import type { Term } from '../../base/znodes/duty.ts'
@@ -7,7 +8,7 @@ import { ignoring } from '../../base/znodes/ignoring.ts'
 import { type Znode, putOp, isWritten } from '../../base/znodes/requests.ts'
 import { untilFound } from '../../base/znodes/until-answered.ts'
 import { decodeLeaderAddress } from '../model/leader-address.ts'
-import { DOWNGRADING, FORMAT_3_RELEASE, queueFormatOf, whileRuns, type OldNodes } from '../model/old-nodes.ts'
+import { DOWNGRADING, queueFormatOf, whileRuns, type OldNodes } from '../model/old-nodes.ts'
 
 /**
  * Follows the nodes that read only older versions of the queues. It touches `layout.oldNodes` when a node of version 1
@@ -47,16 +48,13 @@ export class OldNodeWatch {
     const [, , oldest, record, leader] = await Promise.all([
       zk.getChildren(layout.election, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
       zk.exists(layout.oldNodes, { watch }).catch(ignoring('NO_NODE', 'NO_AUTH')),
-      this.#candidates.oldestBefore(FORMAT_3_RELEASE),
+      this.#candidates.oldestBefore(FIRST_RELEASE_WITH.queueFormat3),
       zk.getData(layout.oldNodes).catch(ignoring('NO_NODE', 'NO_AUTH')),
       zk.getData(layout.queues.keeper).catch(ignoring('NO_NODE', 'NO_AUTH')),
     ])
     const isPresent = oldest !== undefined && queueFormatOf(oldest.release) === 1
     const address = decodeLeaderAddress(leader)
-    const hasLed =
-      address !== undefined &&
-      address.queueFormat === undefined &&
-      leader!.stat.mzxid > (record?.stat.mzxid ?? 0n)
+    const hasLed = address?.queueFormat === 1 && leader!.stat.mzxid > (record?.stat.mzxid ?? 0n)
     const value = parseJson(record?.data ?? null)
     const isAnnounced = isRecord(value) && value['isAnnounced'] === true
     const isNews = hasLed || isPresent !== this.#wasPresent

@@ -17,7 +17,7 @@ import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { parseTaskId, type Ticket } from '../../base/tasks/task-id.ts'
 import type { FoldLimits } from '../machine/queue-machine.ts'
 import { foldLedger } from '../ledger/fold.ts'
-import type { LeaderAddress } from '../model/leader-address.ts'
+import { encodeLeaderAddress } from '../model/leader-address.ts'
 import { CAPACITY } from '../model/limits.ts'
 import { NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredQueues } from './records/ledger-loader.ts'
@@ -203,12 +203,11 @@ export class QueueLeader implements Duty {
       })
     for (const [jobId, parentId] of this.#parents) this.adoptJob(jobId, parentId)
     this.#parents.clear()
-    const data = JSON.stringify({
+    const data = encodeLeaderAddress({
       nodeId,
       endpoint: advertised,
-      publishesUsage: true,
       queueFormat: NEWEST_QUEUE_FORMAT,
-    } satisfies LeaderAddress)
+    })
     applyFenced(zk, lease.check, [{ op: 'setData', path: keeper, data }]).catch(this.#options.onFailure)
     return { ...loaded, damage }
   }

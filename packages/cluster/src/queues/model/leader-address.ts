@@ -1,14 +1,25 @@
 import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import type { CachedZnode } from '@conclave/recipes'
 
-/** The address of the queue leader. It is in the znode `keeper`, whose name all releases rely on. */
-export interface LeaderAddress {
+export interface NodeAddress {
   readonly nodeId: string
   readonly endpoint: Endpoint
-  /** Absent in release 0.3.0. See `checkInbox`. */
-  readonly publishesUsage?: true
-  /** The newest format version of the queues that the node reads. Absent in 0.3.0. */
-  readonly queueFormat?: number | undefined
+}
+
+/** The address of the queue leader. It is in the znode `keeper`, whose name all releases rely on. */
+export interface LeaderAddress extends NodeAddress {
+  /** The newest format version of the queues that the node reads. */
+  readonly queueFormat: number
+}
+
+export function encodeLeaderAddress(address: LeaderAddress): string {
+  return JSON.stringify({ ...address, publishesUsage: true })
+}
+
+/** Whether the leader that has written these data keeps the znode `usage` up to date. Leaders of 0.3.0 do not. */
+export function publishesUsage(data: Uint8Array | null): boolean {
+  const value = parseJson(data)
+  return !isRecord(value) || value['publishesUsage'] === true
 }
 
 /**
@@ -21,18 +32,18 @@ export function decodeLeaderAddress(
   const value = znode === undefined || znode.stat.version === 0 ? undefined : parseJson(znode.data)
   if (!isRecord(value) || typeof value['nodeId'] !== 'string' || !isRecord(value['endpoint']))
     return undefined
-  const { queueFormat } = value
+  const queueFormat = isCount(value['queueFormat']) ? value['queueFormat'] : 1
   const { host, port } = value['endpoint']
   return typeof host === 'string' && isCount(port)
-    ? { nodeId: value['nodeId'], endpoint: { host, port }, ...(isCount(queueFormat) && { queueFormat }) }
+    ? { nodeId: value['nodeId'], endpoint: { host, port }, queueFormat }
     : undefined
 }
 
 /** The node that the workers without a port link to. A node that has taken the queues after the election stands in, or has taken the office back. */
 export function actingLeaderOf(
-  leader: (LeaderAddress & { readonly fencingToken: bigint }) | undefined,
+  leader: (NodeAddress & { readonly fencingToken: bigint }) | undefined,
   keeper: CachedZnode | undefined,
-): LeaderAddress | undefined {
+): NodeAddress | undefined {
   const isNewer = leader !== undefined && keeper !== undefined && keeper.stat.mzxid > leader.fencingToken
   return (isNewer ? decodeLeaderAddress(keeper) : undefined) ?? leader
 }

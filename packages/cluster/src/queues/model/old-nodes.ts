@@ -1,12 +1,9 @@
-import { isBefore, type NodeRelease } from '../../base/members/releases.ts'
-
-/** The first release that reads version 2 of the queues. */
-export const FORMAT_2_RELEASE = '0.4.0'
-export const FORMAT_3_RELEASE = '0.6.0'
+import { FIRST_RELEASE_WITH, isBefore, type NodeRelease } from '../../base/members/releases.ts'
 
 /** Returns the newest version of the queues that this release reads. */
 export function queueFormatOf(release: string): number {
-  return isBefore(release, FORMAT_2_RELEASE) ? 1 : isBefore(release, FORMAT_3_RELEASE) ? 2 : 3
+  if (isBefore(release, FIRST_RELEASE_WITH.queueFormat2)) return 1
+  return isBefore(release, FIRST_RELEASE_WITH.queueFormat3) ? 2 : 3
 }
 
 /** What a leader knows about nodes that read only older versions of the queues. */

@@ -3,7 +3,7 @@
 import { SimulatedDisk } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { BackupWriter } from '../../../src/operations/backup/backup-writer.ts'
-import { producersAfter } from '../../../src/operations/backup/old-ids.ts'
+import { oldIdsIn, producersAfter } from '../../../src/operations/backup/old-ids.ts'
 import { saveJobs } from '../../../src/operations/backup/save-jobs.ts'
 import { QueueSaver } from '../../../src/operations/backup/save-queues.ts'
 import { schedulesAt } from '../../../src/operations/backup/save-schedules.ts'
@@ -145,7 +145,7 @@ test.each([
   [{ lockToken: '50', nextNumber: numberAt(0) }, 3, 50],
   [{ lockToken: '900000', nextNumber: numberAt(0) - 1 }, 3, 2 ** 18 + 10_000],
 ])('restore - of %j over %i producers of release 0.3.0 goes on at %i', (moment, present, expected) => {
-  expect(producersAfter(moment as never, present)).toBe(expected)
+  expect(producersAfter(oldIdsIn(moment as never), present)).toBe(expected)
 })
 
 test('backup - gives each znode its own data, also beyond the reads in flight', async () => {

@@ -13,6 +13,7 @@ const agent = (agentId: string, nodes: number, capacity = 4): PlannedAgent => ({
   host: `host-${agentId}`,
   capacity,
   nodes,
+  copies: [],
 })
 
 const withCopies = (agentId: string, nodes: number): PlannedAgent => ({

@@ -1,7 +1,7 @@
-import { isRecord, parseJson } from '@conclave/core'
 import type { Damage } from '../../../base/znodes/damage.ts'
 import { parseInboxName } from '../../model/inbox-frame.ts'
 import { decodeUsage, NO_TALLY, NO_USAGE } from '../../model/inbox-usage.ts'
+import { publishesUsage } from '../../model/leader-address.ts'
 import { LOST } from '../../model/lost.ts'
 import type { RecordReader } from './record-reader.ts'
 
@@ -26,12 +26,10 @@ export async function checkInbox(
   const present = frames?.children.filter(name => parseInboxName(name) !== undefined).length ?? Infinity
   const missing = decodeUsage(tally?.data, NO_TALLY).serial - serial - present
   if (missing <= 0) return { serial, damage: [] }
-  // Leaders of release 0.3.0 take frames without a usage.
-  const address = parseJson(leader?.data ?? null)
   const isUsageCurrent =
     covered === NO_USAGE
       ? log?.children.length === 0 && (await reader.read(headPath).catch(ignore))?.stat.dataLength === 0
-      : !isRecord(address) || address['publishesUsage'] === true
+      : publishesUsage(leader?.data ?? null)
   const problem = `lacks ${missing === 1 ? '1 batch' : `${missing} batches`}`
   return { serial, damage: isUsageCurrent ? [{ path: inbox, problem, ...LOST.inbox }] : [] }
 }
