@@ -1,4 +1,4 @@
-// An agent keeps copies of one program alive on its host. `HealerMachine` decides when they start, and `Places` runs them. Each
+// An agent keeps copies of one program alive on its host. `HealerMachine` decides when they start, and `Replicas` runs them. Each
 // `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
 
 import { setMaxListeners } from 'node:events'
@@ -39,7 +39,7 @@ import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from '
 import { CopyPorts, isListening } from './copy-ports.ts'
 import type { CopySessions } from './copy-sessions.ts'
 import { isCommand } from './node-process.ts'
-import { Places } from './places.ts'
+import { Replicas } from './replicas.ts'
 import { StartTimeout } from './readiness.ts'
 import { RollingRestart } from './rolling-restart.ts'
 
@@ -66,7 +66,7 @@ export class Agent {
   readonly #platform: Platform
   readonly #logger: Logger
   readonly #layout: ClusterLayout
-  readonly #places: Places
+  readonly #places: Replicas
   readonly #ports: CopyPorts
   readonly #startTimeout: StartTimeout
   readonly #lifecycle = new Lifecycle('the agent')
@@ -101,7 +101,7 @@ export class Agent {
     setMaxListeners(0, this.#closed.signal)
     this.#ports = new CopyPorts(options.ports)
     this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)
-    this.#places = new Places({
+    this.#places = new Replicas({
       options,
       cluster: this.#layout.cluster,
       platform: this.#platform,

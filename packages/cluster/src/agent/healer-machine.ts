@@ -52,7 +52,7 @@ export interface HealerDecision {
   readonly delayMs?: number
 }
 
-type PlaceState =
+type ReplicaState =
   | { readonly state: 'waiting'; readonly sinceMs: number; readonly untilMs: number; readonly reason: string }
   | { readonly state: 'running'; readonly reportedAtMs: number | undefined }
   | { readonly state: 'stopping' }
@@ -75,7 +75,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   #desired = 0
   #vacant: readonly number[] = []
   /** Every wanted place, and the others whose process is still stopping. */
-  readonly #places = new Map<number, PlaceState>()
+  readonly #places = new Map<number, ReplicaState>()
   /** Restarts of each place since it was last stable. */
   readonly #backoffs = new Map<number, Backoff>()
   /** When each process of the last minute was started, oldest first. */

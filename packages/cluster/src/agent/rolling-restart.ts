@@ -1,7 +1,7 @@
 import type { Clock } from '@conclave/core'
 import { restartFailed } from '../operations/fleet/restart-request.ts'
 import type { Copy } from './copy.ts'
-import type { Places } from './places.ts'
+import type { Replicas } from './replicas.ts'
 import { Stage } from './readiness.ts'
 
 export interface RestartContext {
@@ -18,11 +18,11 @@ const TIMEOUT_FACTOR = 2
 
 /** Replaces the present copies one at a time, and stops at the first new copy that fails. */
 export class RollingRestart {
-  readonly #places: Places
+  readonly #places: Replicas
   readonly #options: RestartContext
   readonly #replacements: Copy[] = []
 
-  constructor(places: Places, options: RestartContext) {
+  constructor(places: Replicas, options: RestartContext) {
     this.#places = places
     this.#options = options
   }

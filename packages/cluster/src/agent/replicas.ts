@@ -13,12 +13,13 @@ const MAX_HAND_OVER_MS = 1_000
 /** The agent's znode contains the problem of each copy. */
 const MAX_PROBLEM_CHARS = 500
 
-export interface PlacesOptions extends Omit<CopyContext, 'onChange' | 'onStuck'> {
+export interface ReplicasOptions extends Omit<CopyContext, 'onChange' | 'onStuck'> {
   readonly endSessions: (sessions: CopySessions) => Promise<boolean>
   readonly onChange: () => void
 }
 
-interface Place {
+/** One numbered instance of the program. Its copies follow each other, and users see its number as `place`. */
+interface Replica {
   readonly copy: Copy
   readonly restarts: number
   /** The latest copy here that was up. */
@@ -29,11 +30,11 @@ interface Place {
 }
 
 /** Runs the copies of an agent as the healer decides. During a restart, a further copy can run beside the copy of a place. */
-export class Places {
+export class Replicas {
   readonly events = new TypedEmitter<AgentEvents>()
-  readonly #options: PlacesOptions
+  readonly #options: ReplicasOptions
   readonly #healer: MachineRunner<HealerEvent, HealerEffect>
-  readonly #places = new Map<number, Place>()
+  readonly #places = new Map<number, Replica>()
   /** Each copy from its launch until its `exited` event. */
   readonly #running = new Set<Copy>()
   readonly #namePrefix: string
@@ -42,7 +43,7 @@ export class Places {
   #hasWorked = false
   #changed = deferred()
 
-  constructor(options: PlacesOptions) {
+  constructor(options: ReplicasOptions) {
     const { random, clock } = options.platform
     this.#options = options
     this.#namePrefix = `copy-${uuid(random).slice(0, 6)}-`
@@ -63,7 +64,7 @@ export class Places {
     return [...this.#running]
   }
 
-  get #sorted(): readonly Place[] {
+  get #sorted(): readonly Replica[] {
     return [...this.#places.values()].sort((a, b) => a.copy.place - b.copy.place)
   }
 
@@ -159,7 +160,7 @@ export class Places {
     })
   }
 
-  #nodeOf({ copy, restarts, isUnusable }: Place): AgentNode {
+  #nodeOf({ copy, restarts, isUnusable }: Replica): AgentNode {
     const { place, state, pid, port, problem, member } = copy
     if (state === 'down') return { place, state: isUnusable ? 'unusable' : state, restarts, problem }
     const nodeId = state === 'up' ? this.nameOf(copy) : undefined
@@ -177,7 +178,7 @@ export class Places {
     return sharedStage(this.wanted.filter(({ isHealthy }) => isHealthy).map(({ stage }) => stage))
   }
 
-  #placeOf(copy: Copy): Place | undefined {
+  #placeOf(copy: Copy): Replica | undefined {
     const place = this.#places.get(copy.place)
     return place?.copy === copy ? place : undefined
   }
