@@ -5,7 +5,7 @@ import { adaptLogger, UsageError, type Endpoint, type Logger } from '@conclave/c
 import type { GatewayOptions } from '@conclave/gateway'
 import type { Presets } from './access/access-record.ts'
 import { pinOfKey } from './access/hub-key.ts'
-import type { BucketAccess } from './backups/backup-place.ts'
+import type { BucketAccess } from './backups/backup-destination.ts'
 import type { BackupRules } from './backups/backup-plan.ts'
 import type { HubEnsemble } from './ensemble/hub-ensemble.ts'
 

@@ -36,7 +36,7 @@ import {
 import { writeDashboardTokens } from './access/dashboard-tokens.ts'
 import { newSecret } from './access/secrets.ts'
 import { changeAccess, decodeAccess } from './access/stored-access.ts'
-import { openBackupPlace, type BackupPlace } from './backups/backup-place.ts'
+import { openBackupDestination, type BackupDestination } from './backups/backup-destination.ts'
 import { takeBackups } from './backups/scheduled-backups.ts'
 import { EnsembleServer } from './ensemble/ensemble-server.ts'
 import type { HubEnsemble } from './ensemble/hub-ensemble.ts'
@@ -114,7 +114,7 @@ export class Hub {
   async start(): Promise<void> {
     const { host, port, backups } = this.#settings
     this.#lifecycle.start()
-    const place = backups && (await openBackupPlace(backups.folder, bucketAccessOf(this.#settings)))
+    const place = backups && (await openBackupDestination(backups.folder, bucketAccessOf(this.#settings)))
     this.#ends.push(() => place?.close())
     // The port opens first, so that no supervisor kills a hub that reads a large folder.
     const listener = await openPort({ host, port }, nodeClock, {
@@ -241,7 +241,7 @@ export class Hub {
     this.#ends.push(() => gateway.close())
   }
 
-  #startChores(place: BackupPlace | undefined): void {
+  #startChores(place: BackupDestination | undefined): void {
     const { backups, logger } = this.#settings
     const closing = new AbortController()
     const backingUp =

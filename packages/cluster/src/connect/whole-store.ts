@@ -1,7 +1,7 @@
 import { claimsAmong } from '../storage/store/claims.ts'
 import { CommandObjects } from '../storage/store/command-objects.ts'
 import { PAGES, VALUES } from '../storage/store/object-names.ts'
-import { PlaceHistory } from '../storage/store/place-history.ts'
+import { StoreHistory } from '../storage/store/store-history.ts'
 import type { PresentSetting, StoreSetting } from '../storage/store/store-setting.ts'
 import { loadLedger } from '../queues/leader/records/ledger-loader.ts'
 import { namedObjects } from '../queues/leader/repair/named-objects.ts'
@@ -25,7 +25,7 @@ export async function isWholeStore(
   )
   if (written !== null && written.dataLength > 0) {
     const { data: lastValue } = await untilAnswered(zk, () => zk.getData(layout.storedValues), signal)
-    const { names, claims } = await new PlaceHistory(source, store).look({ ...present, ...moved }, signal)
+    const { names, claims } = await new StoreHistory(source, store).look({ ...present, ...moved }, signal)
     // The leader may have deleted the last value, but only after a later claim.
     const hasLaterClaim =
       (claimed?.mzxid ?? 0n) > written.mzxid &&

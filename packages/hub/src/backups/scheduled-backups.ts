@@ -1,6 +1,6 @@
 import type { BackupInfo, Cluster } from '@conclave/cluster'
 import { messageOf, sleep, type Clock, type Logger } from '@conclave/core'
-import type { BackupPlace } from './backup-place.ts'
+import type { BackupDestination } from './backup-destination.ts'
 import { backupNameOf, planBackup, wholeBackups, type BackupRules } from './backup-plan.ts'
 
 /** The pause after a failure, and between two looks at the wall clock. */
@@ -9,7 +9,7 @@ const LOOK_MS = 300_000
 const CHARGE_MS = 1_000
 
 export interface BackupSchedule extends BackupRules {
-  readonly place: BackupPlace
+  readonly place: BackupDestination
   /** Of several hubs, only the leader takes backups. */
   readonly isInCharge: () => boolean
   readonly hubId: string

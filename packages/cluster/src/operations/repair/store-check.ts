@@ -3,7 +3,7 @@ import { ClusterStore, type ClusterStoreOptions } from '../../storage/store/clus
 import { CommandObjects } from '../../storage/store/command-objects.ts'
 import { objectAt, PAGES, setAsideOf, valueOfObject, VALUES } from '../../storage/store/object-names.ts'
 import { scan } from '../../storage/store/object-parts.ts'
-import { PlaceHistory } from '../../storage/store/place-history.ts'
+import { StoreHistory } from '../../storage/store/store-history.ts'
 import type { PresentSetting } from '../../storage/store/store-setting.ts'
 import { lossesOfObjects, namedObjects } from '../../queues/leader/repair/named-objects.ts'
 import type { Ledger } from '../../queues/ledger/ledger.ts'
@@ -96,7 +96,7 @@ export class StoreCheck implements AsyncDisposable {
       const { bytes, found } = await objects.read(name)
       if (bytes === undefined || 'data' in found) return []
       // The place of a copy belongs to its original.
-      if ((await new PlaceHistory(this.#source, this.#store).look(this.#setting!, undefined)).state !== 'own')
+      if ((await new StoreHistory(this.#source, this.#store).look(this.#setting!, undefined)).state !== 'own')
         return []
       await objects.put(setAsideOf(name), bytes)
       return []

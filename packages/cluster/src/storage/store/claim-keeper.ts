@@ -3,7 +3,7 @@ import type { Term } from '../../base/znodes/duty.ts'
 import { Chore } from './chore.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { Limiter } from './limiter.ts'
-import { PlaceHistory, type Standing } from './place-history.ts'
+import { StoreHistory, type Standing } from './store-history.ts'
 import { LOOK_MS } from './store-keeping.ts'
 import type { PresentSetting } from './store-setting.ts'
 
@@ -16,7 +16,7 @@ export class ClaimKeeper {
   /** When this term first claimed a place. */
   firstAtMs: number = Infinity
   readonly #term: Term
-  readonly #history: PlaceHistory
+  readonly #history: StoreHistory
   readonly #chore: Chore
   /** Calls take turns, so that they share a claim, and prepare only one new place. */
   readonly #limiter = new Limiter(1)
@@ -25,7 +25,7 @@ export class ClaimKeeper {
 
   constructor(term: Term, store: ClusterStore, signal: AbortSignal) {
     this.#term = term
-    this.#history = new PlaceHistory(term, store)
+    this.#history = new StoreHistory(term, store)
     const watch = async (): Promise<void> => {
       try {
         const setting = await store.read(signal)

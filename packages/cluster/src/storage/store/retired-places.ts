@@ -10,7 +10,7 @@ import { claimsAmong, hasRival, objectOfClaim } from './claims.ts'
 import { DELETES_PER_REQUEST, LIST_MS, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { DELETED_EARLY, measure, readRules, SIZES_IN_FLIGHT } from './keeping-rules.ts'
 import { HELD, HISTORY, MARKER, PAGES, VALUES } from './object-names.ts'
-import { PlaceHistory } from './place-history.ts'
+import { StoreHistory } from './store-history.ts'
 import { readersOf } from './place-readers.ts'
 import { isStoreNotFound } from './store-errors.ts'
 import { readStoreHold } from './store-hold.ts'
@@ -35,7 +35,7 @@ export async function retire(
   const sizes = await inParallel(await objectsAt(store, place, signal), sizeOf, SIZES_IN_FLIGHT)
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const hold = await untilAnswered(source.zk, () => readStoreHold(source), signal)
-  const { state, claims } = await new PlaceHistory(source, store).claim(setting, signal)
+  const { state, claims } = await new StoreHistory(source, store).claim(setting, signal)
   if (state !== 'own') return undefined
   return { place, claims, bytes, sinceMs: Math.floor(store.clock.wallMs()), heldUntilMs: hold?.untilMs ?? 0 }
 }

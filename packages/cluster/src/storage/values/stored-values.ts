@@ -14,7 +14,7 @@ import {
   type RangeReader,
 } from '../store/object-parts.ts'
 import type { ObjectStore } from '../store/object-store.ts'
-import { PlaceHistory } from '../store/place-history.ts'
+import { StoreHistory } from '../store/store-history.ts'
 import { storeUnusable } from '../store/store-errors.ts'
 import type { PresentSetting } from '../store/store-setting.ts'
 import { below } from '../store/store-url.ts'
@@ -52,7 +52,7 @@ export class StoredValues {
   readonly #layout: ClusterLayout
   readonly #store: ClusterStore
   readonly #line: Candidates
-  readonly #history: PlaceHistory
+  readonly #history: StoreHistory
   #claim: { readonly untilMs: number; readonly done: Promise<void> } | undefined
   #restsUntilMs = -Infinity
   /** The values of this host that the store has, for one version of the setting. */
@@ -63,7 +63,7 @@ export class StoredValues {
     this.#layout = layout
     this.#store = store
     this.#line = new Candidates(zk, layout)
-    this.#history = new PlaceHistory({ zk, layout }, store)
+    this.#history = new StoreHistory({ zk, layout }, store)
   }
 
   /** Puts a value into the store. Calls `elsewhere` if the cluster has no store, or if this process cannot use it now. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { storeControlOf } from '../../../src/connect/store-control.ts'
-import { PlaceHistory } from '../../../src/storage/store/place-history.ts'
+import { StoreHistory } from '../../../src/storage/store/store-history.ts'
 import { LOOK_MS, NOTICE_MS } from '../../../src/storage/store/store-keeping.ts'
 import { decodeSetting, encodeSetting } from '../../../src/storage/store/store-setting.ts'
 import type { TermStore } from '../../../src/storage/store/term-store.ts'
@@ -164,7 +164,7 @@ test('histories - at most one of two claims wins, however their requests overlap
     scene.memory.delayMs = () => (requests++ === slow ? 300 : 0)
     const claims = rivals.map(async ({ layout }) => {
       const store = scene.connect(layout)
-      return (await new PlaceHistory({ zk: scene.zk, layout }, store).claim((await store.read())!, undefined))
+      return (await new StoreHistory({ zk: scene.zk, layout }, store).claim((await store.read())!, undefined))
         .state
     })
     expect(await scene.passing(Promise.all(claims))).toContain('lost')

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { Chore } from '../../../src/storage/store/chore.ts'
 import { FolderStore } from '../../../src/storage/store/folder-store.ts'
 import { ObjectReads } from '../../../src/storage/store/object-reads.ts'
-import { PlaceHistory } from '../../../src/storage/store/place-history.ts'
+import { StoreHistory } from '../../../src/storage/store/store-history.ts'
 import { readersOf } from '../../../src/storage/store/place-readers.ts'
 import { StoreMeter } from '../../../src/storage/store/store-meter.ts'
 import { probeStore } from '../../../src/storage/store/store-probe.ts'
@@ -191,7 +191,7 @@ test('store - a setting of another place is outdated, although a restored snapsh
   await using scene = await StoreScene.start(MEMORY_URL)
   const store = scene.connect()
   const stale = { ...(await store.read())!, place: await store.prepare(MEMORY_URL) }
-  const history = new PlaceHistory({ zk: scene.zk, layout: scene.coordination.layout }, store)
+  const history = new StoreHistory({ zk: scene.zk, layout: scene.coordination.layout }, store)
   expect(await history.claim(stale, undefined)).toMatchObject({ state: 'outdated' })
 })
 

@@ -7,7 +7,7 @@ import { UsageError } from '@conclave/core'
 const ENDINGS = ['.com', '.exe', '.bat', '.cmd']
 const BATCH_FILE = /\.(bat|cmd)$/i
 
-export interface SearchPlace {
+export interface SearchContext {
   readonly cwd: string
   readonly env: NodeJS.ProcessEnv
   readonly isFile: (path: string) => boolean
@@ -21,7 +21,7 @@ export interface Launch {
 }
 
 /** Returns the path of a program. Like `spawn` of Node.js, it tries the working folder before `PATH`. */
-export function findProgram(command: string, { cwd, env, isFile }: SearchPlace): string | undefined {
+export function findProgram(command: string, { cwd, env, isFile }: SearchContext): string | undefined {
   const path = variable(env, 'PATH') ?? ''
   const folders = /[\\/:]/.test(command) ? [''] : ['', ...path.replaceAll('"', '').split(';')]
   const search = (endings: readonly string[]): string | undefined =>

@@ -49,7 +49,7 @@ export interface SizedTask extends TaskFields {
   readonly inputBytes: number
 }
 
-export type ShelfPlace = Pick<ShelfSummary, 'object' | 'state' | 'rewriteAtMs'>
+export type ShelfDestination = Pick<ShelfSummary, 'object' | 'state' | 'rewriteAtMs'>
 
 export interface ShelfDescription {
   readonly summary: ShelfSummary
@@ -57,7 +57,11 @@ export interface ShelfDescription {
 }
 
 /** Like `describeTasks`, for rows. */
-export function describeShelved(tasks: TaskTable, rows: readonly Row[], place: ShelfPlace): ShelfDescription {
+export function describeShelved(
+  tasks: TaskTable,
+  rows: readonly Row[],
+  place: ShelfDestination,
+): ShelfDescription {
   return describeTasks(
     rows.map(row => Object.assign(tasks.fieldsOf(row), { inputBytes: tasks.inputBytesOf(row) })),
     place,
@@ -65,7 +69,7 @@ export function describeShelved(tasks: TaskTable, rows: readonly Row[], place: S
 }
 
 /** Describes these tasks of one kind, which must be in the order of their places. */
-export function describeTasks(tasks: readonly SizedTask[], where: ShelfPlace): ShelfDescription {
+export function describeTasks(tasks: readonly SizedTask[], where: ShelfDestination): ShelfDescription {
   const [{ kind }, { state }] = [tasks[0]!, where]
   const [orders, keyPlaces] = [new Map<string, Ticket>(), new Map<string | undefined, Ticket>()]
   const names = new Map<Fingerprint, Ticket>()

@@ -5,7 +5,7 @@ import type { Shelf, ShelfState } from '../../ledger/tasks/shelf.ts'
 import {
   describeShelved,
   type ShelfDescription,
-  type ShelfPlace,
+  type ShelfDestination,
 } from '../../ledger/shelves/shelved-tasks.ts'
 import type { TaskId, Ticket } from '../../../base/tasks/task-id.ts'
 import type { Demand } from '../../shelf/demand.ts'
@@ -143,7 +143,7 @@ export class Departures {
   }
 }
 
-function shelve(state: ColdState, rows: readonly Row[], place: ShelfPlace): void {
+function shelve(state: ColdState, rows: readonly Row[], place: ShelfDestination): void {
   const { tasks, ready, ports } = state
   const kind = tasks.kinds[rows[0]!]!
   const description = describeShelved(tasks, rows, place)

@@ -24,7 +24,7 @@ interface NextBackup {
 }
 
 /** Where scheduled backups go. */
-export interface BackupPlace {
+export interface BackupDestination {
   list(signal: AbortSignal): Promise<readonly string[]>
   remove(name: string, signal: AbortSignal): Promise<void>
   /** `file` is what `--restore` takes. */
@@ -39,8 +39,8 @@ export interface BucketAccess {
 }
 
 /** Throws `UsageError`, so that a wrong place shows at the start. */
-export async function openBackupPlace(place: string, bucket: BucketAccess): Promise<BackupPlace> {
-  if (place.startsWith('s3://')) return bucketPlace(place, bucket)
+export async function openBackupDestination(place: string, bucket: BucketAccess): Promise<BackupDestination> {
+  if (place.startsWith('s3://')) return bucketDestination(place, bucket)
   try {
     await mkdir(place, { recursive: true, mode: 0o700 })
     await access(place, constants.W_OK)
@@ -59,7 +59,7 @@ export async function openBackupPlace(place: string, bucket: BucketAccess): Prom
 }
 
 /** The first part of a backup has its name, and is written last. The other parts follow it in the order of their names. */
-function bucketPlace(url: string, { openS3, staging }: BucketAccess): BackupPlace {
+function bucketDestination(url: string, { openS3, staging }: BucketAccess): BackupDestination {
   const store = openPlainStore(url, openS3)
   return {
     async list(signal) {

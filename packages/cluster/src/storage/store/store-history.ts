@@ -36,7 +36,7 @@ export interface Standing {
 }
 
 /** Reads and writes the claims of `claims.ts`. Any process may do that. Each method throws the errors of the store. */
-export class PlaceHistory {
+export class StoreHistory {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #store: ClusterStore
