@@ -16,7 +16,7 @@ import type {
 import { LeaseState } from '../../../run/lease-state.ts'
 import { processMs } from '../../../run/thread/permit.ts'
 import { ROW_CELLS, type SharedState } from './shared-state.ts'
-import type { ClaimedBacklog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'
+import type { BegunBacklog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'
 
 /** Speaks for a worker whose thread is blocked: it keeps the seat and the lease, and shows the leader paused pools with their begun tasks. */
 export class Deputy {
@@ -141,7 +141,7 @@ export class Deputy {
 }
 
 function begunIn(pool: string, { rows, backlogs }: WorkerNotes): { held: HeldBacklogs; begun: BegunItem[] } {
-  const items = new Map<ClaimedBacklog, HeldItem[]>()
+  const items = new Map<BegunBacklog, HeldItem[]>()
   const begun: BegunItem[] = []
   for (let at = 0; at < rows.length; at += ROW_CELLS) {
     const backlog = backlogs.get(rows[at]!)

@@ -16,7 +16,7 @@ export interface WatchdogData {
   readonly port: MessagePort
 }
 
-export interface ClaimedBacklog extends JobName {
+export interface BegunBacklog extends JobName {
   readonly pool: string
 }
 
@@ -28,11 +28,11 @@ export interface WorkerNotes {
   /** By the name of the pool. */
   maxBlockedMs: ReadonlyMap<string, number>
   rows: Float64Array
-  readonly backlogs: Map<number, ClaimedBacklog>
+  readonly backlogs: Map<number, BegunBacklog>
 }
 
 export type ToWatchdog =
   | { readonly type: 'notes'; readonly notes: Partial<WorkerNotes> }
-  | { readonly type: 'backlog'; readonly number: number; readonly backlog?: ClaimedBacklog }
+  | { readonly type: 'backlog'; readonly number: number; readonly backlog?: BegunBacklog }
   /** The answer is the endpoint, or a `SentError`. */
   | { readonly type: 'probes'; readonly endpoint: Endpoint }

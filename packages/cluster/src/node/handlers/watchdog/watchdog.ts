@@ -28,7 +28,7 @@ import type {
 import type { LeaseState } from '../../../run/lease-state.ts'
 import type { StartGate } from '../../../run/thread/attempt-host.ts'
 import { receiveError, type SentError } from '../port-calls.ts'
-import { Claims } from './claims.ts'
+import { BegunAttempts } from './begun-attempts.ts'
 import { SharedState } from './shared-state.ts'
 import type { ToWatchdog, WatchdogData } from './watchdog-messages.ts'
 
@@ -50,7 +50,7 @@ export class Watchdog {
   readonly loaded: Promise<unknown>
   readonly #options: WatchdogOptions
   readonly #state = new SharedState()
-  readonly #claims = new Claims(message => this.#tell(message))
+  readonly #begun = new BegunAttempts(message => this.#tell(message))
   readonly #maxBlockedMs = new Map<string, number>()
   readonly #links = new Set<LinkEnd>()
   readonly #port: MessagePort
@@ -111,7 +111,7 @@ export class Watchdog {
       }
       // The leader knows nothing of a call.
       if (chunk.spec.lane !== 'call')
-        this.#claims.add(pool, chunk.specs?.[at] ?? chunk.spec, chunk.indexes[at]!, chunk.numbers[at]!)
+        this.#begun.add(pool, chunk.specs?.[at] ?? chunk.spec, chunk.indexes[at]!, chunk.numbers[at]!)
       this.#state.open()
       return true
     }
@@ -166,13 +166,13 @@ export class Watchdog {
   }
 
   #onIncoming(message: LeaderMessage): void {
-    if (message.type === 'release') this.#claims.remove(message.pool!, message.jobId, message.indexes)
-    else if (message.type === 'drop') this.#claims.remove(message.pool!, message.jobId)
+    if (message.type === 'release') this.#begun.remove(message.pool!, message.jobId, message.indexes)
+    else if (message.type === 'drop') this.#begun.remove(message.pool!, message.jobId)
   }
 
   #onOutgoing(message: GreetingAnswer | WorkerMessage): void {
     if (message.type === 'welcome') {
-      for (const { name, held } of message.pools ?? []) this.#claims.keepOnly(name, held)
+      for (const { name, held } of message.pools ?? []) this.#begun.keepOnly(name, held)
       this.#introduce(message)
     } else if (message.type === 'poolOpened')
       this.#replacePool(message.introduction.name, message.introduction)
@@ -181,7 +181,7 @@ export class Watchdog {
 
   #replacePool(name: string, pool: PoolIntroduction | undefined): void {
     const others = this.#introduction!.pools!.filter(each => each.name !== name)
-    this.#claims.keepOnly(name, pool?.held ?? [])
+    this.#begun.keepOnly(name, pool?.held ?? [])
     this.#introduce({ ...this.#introduction!, pools: others.concat(pool ?? []) })
   }
 

@@ -16,7 +16,7 @@ interface Backlog {
 }
 
 /** Keeps a row in shared memory for each attempt from its start until the leader releases it. */
-export class Claims {
+export class BegunAttempts {
   readonly #tell: (message: ToWatchdog) => void
   /** By the name of the pool, and the id of the backlog. */
   readonly #pools = new Map<string, Map<string, Backlog>>()
