@@ -1,7 +1,7 @@
 import { isRecord, withFields, type Clock, type Endpoint, type Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
-import { ClaimStore } from '../../dispatch/claim-store.ts'
+import { ModuleClaimWriter } from '../../dispatch/module-claim-writer.ts'
 import { Dispatcher } from '../../dispatch/dispatcher.ts'
 import type { LeaseMemory } from '../../dispatch/lease-machine.ts'
 import { Leases } from '../../dispatch/leases.ts'
@@ -109,7 +109,7 @@ export class Leader {
       },
     })
     const unreachable = new FencedValue({ zk, logger, path: layout.unreachable, fence })
-    const claims = new ClaimStore(options, logger)
+    const claims = new ModuleClaimWriter(options, logger)
     const leases: Leases = new Leases(
       { ...options, logger, onFailure, queueLeases: () => queues.leases() },
       {

@@ -12,7 +12,7 @@ const BUSY_MS = 1_000
 export const IDLE_CLAIM_MS = 300_000
 
 /** Keeps the leader's claim up to date, and moves the cluster to a new place when a rival has claimed the present place. */
-export class ClaimKeeper {
+export class StoreClaimKeeper {
   /** When this term first claimed a place. */
   firstAtMs: number = Infinity
   readonly #term: Term

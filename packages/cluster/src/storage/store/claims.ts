@@ -1,4 +1,4 @@
-// A copy of the servers' data has the same setting as its original. Claims tell the two apart. A claim is an empty object with a
+// A copy of the servers' data has the same setting as its original. StoreClaims tell the two apart. A claim is an empty object with a
 // unique name. The servers record the name first, and the store gets the object afterwards. So a claim that the servers do not know
 // comes from another history. Each writer lists the claims after its own write, so of two rivals at least one sees the other.
 
@@ -8,27 +8,27 @@ import { HISTORY } from './object-names.ts'
 /** A forgotten claim causes a needless copy of the store, but no loss. */
 const MAX_PENDING = 256
 
-export interface Claim {
+export interface StoreClaim {
   readonly number: number
   /** Random for each process. */
   readonly writer: string
 }
 
 /** What the servers know of their history's claims. */
-export interface Claims {
+export interface StoreClaims {
   /** The last claim after which the store has shown no rival. The writer of any other claim up to this number has lost. */
   readonly confirmed: number
   /** The last later claim of each writer. The store may have these claims, or get them at any time. */
-  readonly pending: readonly Claim[]
+  readonly pending: readonly StoreClaim[]
 }
 
-export const NO_CLAIMS: Claims = { confirmed: 0, pending: [] }
+export const NO_CLAIMS: StoreClaims = { confirmed: 0, pending: [] }
 
-export function objectOfClaim({ number, writer }: Claim): string {
+export function objectOfClaim({ number, writer }: StoreClaim): string {
   return `${HISTORY}/claim-${number}-${writer}`
 }
 
-export function claimsAmong(names: readonly string[]): Claim[] {
+export function claimsAmong(names: readonly string[]): StoreClaim[] {
   return names.flatMap(name => {
     const [, digits, writer] = /\/claim-(\d+)-(\w+)$/.exec(name) ?? []
     return writer === undefined ? [] : { number: Number(digits), writer }
@@ -36,7 +36,7 @@ export function claimsAmong(names: readonly string[]): Claim[] {
 }
 
 /** Read `known` after the list, so that it includes the claims of the cluster's other processes. */
-export function hasRival(known: Claims, listed: readonly Claim[]): boolean {
+export function hasRival(known: StoreClaims, listed: readonly StoreClaim[]): boolean {
   return listed.some(
     ({ number, writer }) =>
       number > known.confirmed && !known.pending.some(own => own.writer === writer && own.number >= number),
@@ -44,18 +44,18 @@ export function hasRival(known: Claims, listed: readonly Claim[]): boolean {
 }
 
 /** The new claim is the last of `pending`. */
-export function withNextClaim({ confirmed, pending }: Claims, writer: string): Claims {
+export function withNextClaim({ confirmed, pending }: StoreClaims, writer: string): StoreClaims {
   const number = (pending.at(-1)?.number ?? confirmed) + 1
   const others = pending.filter(claim => claim.writer !== writer)
   return { confirmed, pending: [...others, { number, writer }].slice(-MAX_PENDING) }
 }
 
-export function withConfirmed(known: Claims, { number }: Claim): Claims {
+export function withConfirmed(known: StoreClaims, { number }: StoreClaim): StoreClaims {
   const confirmed = Math.max(known.confirmed, number)
   return { confirmed, pending: known.pending.filter(claim => claim.number > confirmed) }
 }
 
-export function isClaims(value: unknown): value is Claims {
+export function isClaims(value: unknown): value is StoreClaims {
   const isClaim = (claim: unknown): boolean =>
     isRecord(claim) && isCount(claim['number']) && typeof claim['writer'] === 'string'
   const { confirmed, pending } = isRecord(value) ? value : {}

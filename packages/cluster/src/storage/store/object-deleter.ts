@@ -5,7 +5,7 @@ import type { Term } from '../../base/znodes/duty.ts'
 import { inParallel } from '../../base/znodes/in-parallel.ts'
 import { awaitBackups } from '../../base/znodes/restoring.ts'
 import { Chore } from './chore.ts'
-import { ClaimKeeper } from './claim-keeper.ts'
+import { StoreClaimKeeper } from './claim-keeper.ts'
 import { DELETES_PER_REQUEST, REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { DELETED_EARLY, measure, readRules, SIZES_IN_FLIGHT } from './keeping-rules.ts'
 import { HELD, termOfObject } from './object-names.ts'
@@ -47,7 +47,7 @@ interface Book {
 /** Keeps unused objects for snapshots of the servers, and then deletes them if the place still belongs to this history. */
 export class ObjectDeleter {
   readonly #parts: DeleterParts
-  readonly #claims: ClaimKeeper
+  readonly #claims: StoreClaimKeeper
   readonly #chore: Chore
   /** Unused pages, and used objects, that the book does not know yet. */
   readonly #unnamed = new Set<string>()
@@ -58,7 +58,7 @@ export class ObjectDeleter {
   constructor(parts: DeleterParts) {
     const { term, store, retries, signal } = parts
     this.#parts = parts
-    this.#claims = new ClaimKeeper(term, store, signal)
+    this.#claims = new StoreClaimKeeper(term, store, signal)
     this.#chore = new Chore(() => retries.run(() => this.#tidy(), signal), {
       clock: store.clock,
       restMs: store.deletesAtOnce ? 0 : REST_MS,

@@ -13,7 +13,7 @@ import {
   objectOfClaim,
   withConfirmed,
   withNextClaim,
-  type Claims,
+  type StoreClaims,
 } from './claims.ts'
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { HISTORY } from './object-names.ts'
@@ -28,7 +28,7 @@ const MAX_OLD_CLAIMS = 8
 export interface Standing {
   /** `lost`: another history has claimed the place. `outdated`: the cluster has another setting by now. */
   readonly state: 'own' | 'lost' | 'outdated'
-  readonly claims: Claims
+  readonly claims: StoreClaims
   /** The version of the znode with the claims, if it exists. */
   readonly version: number | undefined
   /** The objects in the folder `HISTORY`. */
@@ -90,7 +90,7 @@ export class StoreHistory {
 
   async #update(
     setting: PresentSetting,
-    next: (known: Claims) => Claims,
+    next: (known: StoreClaims) => StoreClaims,
     signal: AbortSignal | undefined,
   ): Promise<Standing> {
     const path = this.#layout.storeClaims

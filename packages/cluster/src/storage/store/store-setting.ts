@@ -1,7 +1,7 @@
 import { ConclaveError, isCount, isRecord } from '@conclave/core'
 import { CHANGED } from '../../base/znodes/damage.ts'
 import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
-import { isClaims, type Claims } from './claims.ts'
+import { isClaims, type StoreClaims } from './claims.ts'
 
 /** The objects of one cluster are in `<url>/<id>`. So clusters can share a URL. */
 export interface StoreLocation {
@@ -14,7 +14,7 @@ export interface StoreLocation {
 /** A place that the cluster has given up: see `retired-places.ts`. */
 export interface RetiredLocation {
   readonly place: StoreLocation
-  readonly claims: Claims
+  readonly claims: StoreClaims
   readonly sinceMs: number
   readonly bytes: number
   readonly heldUntilMs: number

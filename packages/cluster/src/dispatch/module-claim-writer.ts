@@ -9,7 +9,7 @@ import { untilAnswered } from '../base/znodes/until-answered.ts'
 const JOB_DELAY_MS = 200
 
 /** Stores the claims of `ModulePrecedence` for callers and for the next leader. The znode has times by the wall clock. */
-export class ClaimStore {
+export class ModuleClaimWriter {
   readonly #term: Term
   readonly #value: FencedValue
   #delay: Timer | undefined
