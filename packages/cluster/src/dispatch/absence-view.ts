@@ -10,7 +10,9 @@ import { supposedTenure, type Holdings, type Tenure } from './holdings.ts'
 import type { Leases } from './leases.ts'
 import type { WorkerLinks } from './worker-links.ts'
 
-/** A thousand workers may go and return one by one, so the changes of this time are published together. */
+/**
+ * Changes within this time share one publication, because a thousand workers may go and return one by one.
+ */
 const PUBLISH_MS = 50
 /** The absences of all jobs and workers must fit into one znode. */
 const MAX_PUBLISHED_JOBS = 1_000
@@ -41,7 +43,7 @@ export class AbsenceView {
   #listed: readonly UnreachableWorker[] | undefined = []
   #logged: ReadonlySet<string> = new Set()
   #timer: Timer | undefined
-  /** A list asks for each of its tasks, so one look at the workers serves the whole callback. */
+  /** Cached until the present callback ends, because a list asks about each of its tasks. */
   #tenures: ReadonlyMap<string, readonly Tenure[]> | undefined
 
   constructor(sources: AbsenceSources) {
@@ -56,7 +58,7 @@ export class AbsenceView {
 
   ofTask(backlogId: string, ticket: number): Absence | undefined {
     const { holdings } = this.#sources
-    // Finding the worker of a task costs time in a large cluster.
+    // Skip the search while all workers are reachable, because it is slow in a large cluster.
     const holder = this.#unreachable.length === 0 ? undefined : holdings.holderOf(backlogId, ticket)
     return holder && this.#absenceOf(nodeIdOf(holder.workerId), [holdings.tenureOf(backlogId, ticket)])
   }
@@ -138,7 +140,8 @@ export class AbsenceView {
     for (const { queue, isExclusive, outlastsLease, isKnown } of tenures) {
       const hasGrace = isKnown && leases.holders.hasGrace(nodeId)
       const leaseEndsAtMs = leases.endsAtMsOf(nodeId, queue) ?? Infinity
-      // Other tasks move as soon as the link has ended and a worker can take them.
+      // A task that is not exclusive waits for no lease. It moves once the link has ended and another worker
+      // can take it.
       if (!isExclusive && (leaseEndsAtMs <= nowMs || leaseEndsAtMs === Infinity)) continue
       const atMs = outlastsLease || (hasGrace && isExclusive) ? Infinity : leaseEndsAtMs
       movesAtMs = Math.max(movesAtMs, Math.min(atMs, sessionEndsAtMs))

@@ -16,7 +16,7 @@ const MISSING_MS = 2_000
 /** A node that was in the registry at the start of the term, and has not linked since. */
 export interface Absentee {
   readonly payload: WorkerPayload
-  /** It is probably dead, so only exclusive tasks wait for it. */
+  /** The node is probably dead, so only exclusive tasks wait for it. */
   isSuspected: boolean
   /** Set once its lease has ended: the queues whose longer leases still run. */
   onlyQueues?: readonly string[]
@@ -31,7 +31,10 @@ export function mayHaveTasksOf({ payload, onlyQueues }: Absentee, queue: string 
 export interface AbsencePorts {
   /** Replaces the reservations. This may change any backlog. */
   readonly reserveFor: (absentees: readonly Absentee[]) => void
-  /** The former leader may live. Leaders leave the registry, so a missing entry then proves no death. */
+  /**
+   * Whether this leader stands in for a leader that may be alive. Leaders leave the registry, so a missing
+   * entry then proves no death.
+   */
   readonly isStandIn: boolean
   /** The worker has lost attempts that did not count. */
   readonly onSpared: (worker: WorkerLoad, backlog: Backlog) => void
@@ -45,9 +48,15 @@ export class Absences {
   readonly #registered = new Set<string>()
   readonly #absentees = new Map<string, Absentee>()
   readonly #reservedJobs = new Set<string>()
-  /** Decided once for each worker, because the remaining tasks would otherwise seem to have run alone. */
+  /**
+   * How each task of an absent worker counts as lost. This is decided once, or the tasks that move last would
+   * seem to have run alone.
+   */
   readonly #losses = new WeakMap<WorkerLoad, readonly [HeldTask, Loss][]>()
-  /** A thousand workers may return one by one, so most changes wait for the next check. */
+  /**
+   * Most changes of the reservations wait for the next check, because a thousand workers may return one by
+   * one.
+   */
   #reservations: 'current' | 'outdated' | 'due' = 'current'
 
   constructor(agenda: Agenda, table: WorkerTable, ports: AbsencePorts) {
@@ -93,7 +102,7 @@ export class Absences {
     this.#reservations = 'due'
   }
 
-  /** The leader knows the tasks of this node, or that it has none. */
+  /** The leader has learned which tasks this node has, or that it has none. */
   onKnown(nodeId: string): void {
     if (!this.#absentees.delete(nodeId) || this.#reservations === 'due') return
     this.#reservations = this.#absentees.size === 0 ? 'due' : 'outdated'
@@ -121,7 +130,7 @@ export class Absences {
     this.onAbsent(nodeId, false, nowMs)
   }
 
-  /** The pools of a node go with it. */
+  /** Removes a worker. The pools of a node go with it. */
   onGone(workerId: string): void {
     const gone = this.#table
       .neighboursOf(workerId)
@@ -154,7 +163,7 @@ export class Absences {
     this.#agenda.update(nowMs)
   }
 
-  /** The workers belong to one node. */
+  /** Gives up the tasks of these workers, which must all belong to one node. */
   lose(
     workers: readonly WorkerLoad[],
     isLost: (task: HeldTask) => boolean = () => true,
@@ -176,10 +185,12 @@ export class Absences {
         if (entry?.backlog.isAssigned(item[0]) !== true || this.#table.isInFlight(spec.id, item[0])) continue
         if (loss !== 'lostAlone' && !isAtMostOnce(task)) spared.add(entry.backlog)
         entry.backlog.lose(item, worker.workerId, loss, worker.codeVersion, isLapse)
-        // The lost tasks come first, but other tasks may start while the loss is being recorded.
+        // Give the next starts only idle slots. The lost tasks come first, but other tasks may start while
+        // their loss is being recorded.
         entry.cautiousStarts += 2
       }
-      // An attempt that has not counted would be lost again under the next leader.
+      // Remove the attempts that did not count from the worker's record, or the next leader would count them
+      // as lost.
       for (const backlog of spared) this.#ports.onSpared(worker, backlog)
     }
   }
@@ -202,7 +213,10 @@ export class Absences {
     for (const { workerId, inFlightCount } of workers) if (inFlightCount === 0) this.#table.remove(workerId)
   }
 
-  /** After a common outage, the first worker that returns must not take the tasks of all others. */
+  /**
+   * Whether a worker is ready to take over tasks of this backlog. After a common outage, the first worker
+   * that returns must not take the tasks of all others.
+   */
   #hasTaker(spec: BacklogSpec, nowMs: number): boolean {
     for (const worker of this.#table.workers.values())
       if (worker.canRun(spec) && nowMs - worker.linkedAtMs >= FIRST_LINKS_MS) return true

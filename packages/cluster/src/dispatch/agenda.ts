@@ -13,11 +13,17 @@ export interface Entry {
   stalled: string | undefined
   /** New tasks whose commit records that they begin on this worker of the leader's own node. Set until the next step. */
   foreseen?: { readonly workerId: string; readonly indexes: readonly number[] } | undefined
-  /** How many more tasks get only idle slots, because a task that nobody saw begin may have killed a worker. */
+  /**
+   * How many further starts may use only idle slots. A task may have killed its worker before that reported
+   * the start.
+   */
   cautiousStarts: number
   /** The name of the task in another deployment. */
   otherName?: string
-  /** Set while the task may have been renamed: since when, and when the leader asks for the name again. */
+  /**
+   * Present while the task may have been renamed. It has the time of the first question for the new name, and
+   * that of the next.
+   */
   asking?: { readonly sinceMs: number; readonly nextAtMs: number } | undefined
   /** The backlog's `priority` and `turn` when it was last ranked. */
   priority: number
@@ -105,7 +111,8 @@ export class Agenda {
     const { queue = '' } = entry.backlog.spec
     if (this.#byQueue.get(queue)?.delete(entry) === true && this.ofQueue(queue).size === 0)
       this.#byQueue.delete(queue)
-    // A deadline can be days away, so the times of removed backlogs would accumulate.
+    // Rebuild the heap when most of its entries belong to removed backlogs. Those would pile up, because a
+    // deadline can be days away.
     if (this.#times.size <= 4 * this.#entries.size + 64) return
     this.#times = new TimeQueue()
     for (const [each, { wakeAtMs }] of this.#entries)

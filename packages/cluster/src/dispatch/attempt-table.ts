@@ -8,8 +8,8 @@ export const BEGUN = -2
 export const IN_SLOT = -1
 
 /**
- * The attempt and the rank of each task. This is a hash table with linear probing. A `Map` whose entries come and go copies
- * itself again and again, and these copies would fill the old generation of the heap.
+ * A hash table with linear probing, which has the attempt and the rank of each task. A `Map` would copy
+ * itself again and again as entries come and go, and those copies would fill the old generation of the heap.
  */
 export class AttemptTable {
   size = 0

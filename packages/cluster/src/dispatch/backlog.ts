@@ -19,7 +19,7 @@ export interface BacklogSpec {
   readonly id: string
   /** Names the backlog for the reader of a log. */
   readonly logFields: Readonly<Record<string, string>>
-  /** The queue that the tasks see in their context. Old workers cannot run such tasks. */
+  /** The queue that the tasks see in their context. Only a worker with `runsQueues` gets such tasks. */
   readonly queue?: string | undefined
   readonly task: string
   /** See `JobRecord.handlerQueue`. */
@@ -31,8 +31,8 @@ export interface BacklogSpec {
   /** See `Backlog.isAtMostOnce`. */
   readonly hasOneAttempt: boolean
   /**
-   * Among backlogs of one priority, the lowest comes first. It is absent for a backlog without an end. That takes turns with the
-   * others, because it would starve them.
+   * Among backlogs of one priority, the lowest `order` comes first. A backlog without an end has no `order`.
+   * It takes turns with the others, because it would otherwise starve them.
    */
   readonly order: bigint | undefined
 }
@@ -55,7 +55,10 @@ export interface Supply {
   readonly isPaced: boolean
   /** How many tasks may start now. */
   readyCount(nowMs: number): number
-  /** The next task that may have killed a worker. `doubts`: how often it was lost beside other tasks in its last attempt. */
+  /**
+   * The next task that may have killed a worker. `doubts` counts how often its last attempt was lost together
+   * with other tasks.
+   */
   readonly suspect: { readonly index: number; readonly doubts: number } | undefined
   /** Returns the next task, except for suspects. The caller must start or fail it. */
   next(): number | undefined
@@ -92,7 +95,7 @@ export interface Placement {
 export interface Rank {
   readonly index: number
   readonly priority: number
-  /** That of its key. */
+  /** The turn of the task's key. */
   readonly turn: number
   readonly position: number
   /** A counter of 32 bits, which wraps around. */
@@ -106,7 +109,7 @@ export interface Runner {
 
 /** A backlog whose tasks have a common order with those of the other backlogs of its queue. */
 export interface Sibling {
-  /** That of the next task, except for suspects. */
+  /** The rank of the next task that is no suspect. */
   nextRank(): Rank | undefined
   /** Whether the queue has tasks that no backlog offers yet, because they are in the store. */
   readonly hasStored: boolean
@@ -121,14 +124,19 @@ export interface Sibling {
  */
 export interface Backlog extends Supply {
   readonly state: BacklogState
-  /** That of the next task. A higher priority comes first. */
+  /** The priority of the next task. A higher priority comes first. */
   readonly priority: number
   /** Orders the backlogs of one priority that have no `order`. The lowest has waited for longest. */
   readonly turn: number
   readonly sibling?: Sibling | undefined
-  /** Whether other backlogs need the same limits. Then each task waits for its `turn`. */
+  /**
+   * Whether other backlogs compete for the same limits. If so, each task waits for the `turn` of its backlog.
+   */
   readonly sharesLimits: boolean
-  /** No task may start before the next `backlogsAdvanced`, which names the backlogs that compete with this one. */
+  /**
+   * Whether the backlog must wait for the backlogs that compete with it. No task starts until the next
+   * `backlogsAdvanced` names them.
+   */
   readonly awaitsRivals: boolean
   optionsOf(index: number): AttemptOptions
   /** Whether the tasks count towards a limit of concurrency. */
@@ -139,9 +147,12 @@ export interface Backlog extends Supply {
   endReservation?(): void
   /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
   isExclusive(item: Item): boolean
-  /** Whether the task must not begin twice. It gets an idle slot, and only when a record of that is durable. */
+  /**
+   * Whether the task must not begin twice. Such a task gets only an idle slot, and only after its assignment
+   * is durable.
+   */
   isAtMostOnce(index: number): boolean
-  /** Whether such a task is ready. */
+  /** Whether a ready task is `isAtMostOnce`. */
   readonly hasAtMostOnce: boolean
   /** Whether some tasks must not begin after a certain time. Workers do not know that time, so they must not fetch them ahead. */
   readonly hasDeadlines?: boolean
@@ -152,7 +163,10 @@ export interface Backlog extends Supply {
   restoreStart?(index: number, atMs: number): void
   /** Whether something may wait for the end of this task. Absent: always. */
   isAwaited?(index: number): boolean
-  /** Higher than the token of each attempt that has failed. Absent: the leader's token is high enough. */
+  /**
+   * The fencing token for new attempts. It is higher than that of each failed attempt. Absent: the leader's
+   * token is high enough.
+   */
   readonly fencingToken: bigint | undefined
   /** Lets time pass, and returns the next time at which the backlog changes by itself. */
   advance(nowMs: number): number
@@ -175,7 +189,10 @@ export interface Backlog extends Supply {
   lose(item: Item, workerId: string, loss: Loss, codeVersion?: string, isLapse?: boolean): void
   /** Fails all tasks that have no result. */
   refuse(error: TaskError): void
-  /** The tasks that workers have, plus those that lack only a slot. A queue counts its backlogs together, so they lack this. */
+  /**
+   * How many slots the backlog could use: its tasks on workers, plus those that wait only for a slot. The
+   * backlogs of a queue lack this method, because the queue counts them together.
+   */
   usableSlots?(nowMs: number): number
   progress(): { readonly pending: number; readonly recorded: number; readonly failed: number }
   validate(isInFlight: (index: number) => boolean): void

@@ -6,8 +6,8 @@ import type { Assignment } from './dispatch-events.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
 /**
- * Tasks that take less than this together may share a priority, because a message for each would cost more. They may also
- * share a message out of order, if the worker cannot interleave its messages.
+ * Tasks that together take less than this time may share one message and one priority, because separate
+ * messages would cost more. If the worker cannot interleave messages, they may also lose their order.
  */
 const SMALL_BATCH_MS = 10
 
@@ -42,7 +42,9 @@ export class Batches {
   /** The workers that get a task of each backlog which must not begin twice. */
   readonly #recorded = new Map<Entry, Set<WorkerLoad>>()
   readonly #nowMs: number
-  /** The backlog of the last start, and the first batch that it has made since another backlog had a start. */
+  /**
+   * The backlog of the last start. `fromIndex` is its first batch since another backlog last started a task.
+   */
   #current: { readonly entry: Entry; readonly fromIndex: number } | undefined
 
   constructor(nowMs: number) {
@@ -76,7 +78,8 @@ export class Batches {
     return mapPacked(this.#batches, ({ entry, worker, priority, timeoutMs, items, sequence, isFirst }) => {
       const { spec, fencingToken } = entry.backlog
       const { workerId } = worker
-      // A worker gets its messages in order, so its later batches wait for the same record.
+      // Only the first batch carries the record. The later batches wait for it too, because a worker gets its
+      // messages in order.
       const isRecorded = worker.isSelf || this.#recorded.get(entry)?.has(worker) === true
       const needsRecord = isFirst && isRecorded && !this.#isForeseen(entry, worker)
       const begun = needsRecord ? worker.begunOf(spec.id) : undefined
@@ -141,17 +144,23 @@ export class Batches {
   }
 }
 
-/** After one large assignment, V8 would put each further array literal straight into the old generation of the heap. */
+/**
+ * Creates an item without an array literal. After one large assignment, V8 would allocate each further array
+ * of that literal in the old generation of the heap.
+ */
 function itemOf(...item: Item): Item {
   return item
 }
 
-/** The nodes that report starts also know `Interleaving`. */
+/** Each worker that reports starts also understands `Interleaving`. */
 function canInterleave({ backlog }: Entry, { reportsStarts }: WorkerLoad): boolean {
   return reportsStarts && backlog.spec.queue !== undefined
 }
 
-/** A task keeps its slot until it is reported, so the worker must have slots to spare. Longer tasks would gain nothing. */
+/**
+ * Whether the worker may delay these results. A task keeps its slot until it is reported, so the worker needs
+ * spare slots. Only short tasks gain from the delay.
+ */
 function mayReportLazily(backlog: Backlog, worker: WorkerLoad, items: readonly Item[]): boolean {
   if (2 * worker.inFlightCount > worker.slots || backlog.averageRunMs >= LAZY_RESULTS_MS) return false
   return items.every(([index]) => backlog.isAwaited?.(index) === false)

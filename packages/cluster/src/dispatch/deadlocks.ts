@@ -7,8 +7,8 @@ import type { WorkerLoad } from './worker-load.ts'
 export const DEADLOCK_MS = 5_000
 
 /**
- * Returns the largest set of waits in which everything that each one needs is held by waits of the set. One need that may be met
- * is enough to spare a wait, because its task may race several promises.
+ * Returns the largest set of waits that need only what other waits of the set hold. A wait is not stuck if
+ * even one of its needs can be met, because its task may race several promises.
  */
 export function findDeadlocks(
   agenda: Agenda,

@@ -129,8 +129,9 @@ export interface Assignment {
   readonly fencingToken: bigint | undefined
   readonly items: readonly Item[]
   /**
-   * All tasks of the backlog that the worker will have. Record them before they begin. It is set for the leader's own node, or a
-   * task that kills that process would be started again by every later leader. It is also set for tasks that run at most once.
+   * Present if the leader must record the worker's tasks of this backlog before they begin. It lists them
+   * all. Tasks that run at most once need this record. So do the tasks on the leader's own node: every later
+   * leader would otherwise restart a task that kills its process.
    */
   readonly begun: Begun | undefined
   /** The tasks use the slots of waiting attempts. */
@@ -169,7 +170,10 @@ export type DispatchEffect<Write> =
       readonly backlogIds: readonly string[]
       readonly isStrict?: true
     }
-  /** The worker's tasks of this backlog count towards a limit of concurrency, although their assignments may not have said so. */
+  /**
+   * Tell the worker that its tasks of this backlog count towards a limit of concurrency. The limit may be
+   * newer than their assignments.
+   */
   | { readonly type: 'limit'; readonly workerId: string; readonly backlogId: string }
   /** The node must say when it has aborted the attempts that the leader has released so far. */
   | { readonly type: 'confirmReleases'; readonly workerId: string }

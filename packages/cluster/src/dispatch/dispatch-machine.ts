@@ -25,7 +25,10 @@ import { WorkerLoad } from './worker-load.ts'
 const WAKE_MS = SELF_AFTER_MS / 2
 /** Up to this many workers, each event is followed by its own round of assignments. */
 const MAX_EAGER_WORKERS = 64
-/** In a larger cluster, the pause between two rounds. It keeps the rounds' share of the leader's time the same for any size. */
+/**
+ * The pause between two rounds in a larger cluster. It grows with the workers, so that rounds take the same
+ * share of the leader's time at any size.
+ */
 const ROUND_PAUSE_MS_PER_WORKER = 0.01
 
 export interface DispatchPorts extends Partial<Pick<AbsencePorts, 'reserveFor' | 'isStandIn'>> {
@@ -140,8 +143,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   }
 
   /**
-   * The next step will bring these new tasks, in their first attempt. If the leader's own node should get them, this returns the
-   * record that their commit must contain.
+   * Announces new tasks that the next step will bring. If the leader's own node should run them, this returns
+   * the record of that assignment, which the commit of their add must contain.
    */
   foresee(backlogId: string, indexes: readonly number[], nowMs: number): Begun | undefined {
     const entry = this.#agenda.peek(backlogId)
@@ -155,7 +158,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return { workerId, incarnation, slots, items: items.concat(indexes.map(index => [index, 1])) }
   }
 
-  /** Corrects the record if a task has gone elsewhere, or waits. */
+  /** Corrects the record from `foresee` if one of its tasks has gone to another worker, or still waits. */
   #checkForeseen(): void {
     if (this.#foreseen === undefined) return
     const { entry, worker } = this.#foreseen
@@ -268,7 +271,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #awaitWorker(backlog: Backlog, begun: Begun): void {
     const { workers } = this.#table
     const items = begun.items.filter(item => backlog.isUnknown(item))
-    // A worker that links before the backlog is added drops its tasks. So the list is left from an earlier run.
+    // Ignore the record of a linked worker. That worker has dropped its tasks, because it linked before this
+    // backlog was added.
     if (items.length === 0 || workers.get(begun.workerId)?.linked === true) return
     const known = workers.get(begun.workerId)
     const worker = known?.incarnation === begun.incarnation ? known : WorkerLoad.missing(begun, this.#nowMs)
@@ -289,7 +293,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (state === 'paused' && placement.isMovable) this.#effects.push(...recallStrictly(workers, [spec.id]))
   }
 
-  /** A queue can get its limit while tasks run. */
+  /** Tells the workers that the backlog has a limit. A queue can get its limit while its tasks run. */
   #tellLimit(backlogId: string, workers: Iterable<WorkerLoad>): void {
     if (this.#agenda.peek(backlogId)?.backlog.isLimited !== true) return
     for (const worker of workers)
@@ -338,7 +342,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (workers.some(worker => worker.canRun(entry.backlog.spec))) entry.stalled = undefined
   }
 
-  /** An absentee may bring attempts that an earlier leader has ended. Their queues stay reserved until those attempts abort. */
+  /**
+   * Adds a node and its pools. An absentee may bring attempts that an earlier leader has ended, so their
+   * queues stay reserved until those attempts abort.
+   */
   #nodeLinked(node: LinkedWorker): void {
     const { workerId, pools } = node
     const usesLimits = [node, ...(pools ?? [])].map(each => this.#workerLinked(each)).includes(true)
@@ -394,7 +401,11 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     return usesLimits
   }
 
-  /** Two attempts at one task would repeat each other's steps, or break an order or a limit. In other jobs, the first result wins. */
+  /**
+   * Whether the worker must drop this attempt, because another worker may run the task. Two attempts would
+   * repeat each other's steps, or break an order or a limit. A job without a limit allows both, and the first
+   * result wins.
+   */
   #mayBeElsewhere(backlog: Backlog, item: Item, wasGivenUp: boolean): boolean {
     const { id, queue } = backlog.spec
     if (queue === undefined && backlog.isLimited !== true) return false
@@ -441,7 +452,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const unneeded: number[] = []
     let awaitsCommit: true | undefined
     const hasReturned = results.some(({ end }) => end === 'returned')
-    // A backlog puts each returned task near its front, so the last must go first.
+    // Settle returned tasks in reverse. A backlog puts each one near its front, so this keeps their order.
     for (const result of hasReturned ? results.toReversed() : results) {
       const { index, attempt, end } = result
       const isOwn = worker?.remove(backlogId, index) === true
@@ -466,13 +477,18 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#release(workerId, backlogId, unneeded, { awaitsCommit })
   }
 
-  /** A late result must free no key or limit while another worker may run the task. */
+  /**
+   * Whether to ignore a late result. It must not free a key or a limit while another worker may run the task.
+   */
   #ignoresLate(backlog: Backlog, item: Item): boolean {
     if (isQueued(backlog)) return backlog.isExclusive(item)
     return this.#mayBeElsewhere(backlog, item, true)
   }
 
-  /** Otherwise the next leader could count tasks as lost that the worker no longer has. */
+  /**
+   * Records the tasks that the worker still has. With the old record, the next leader would count the other
+   * tasks as lost.
+   */
   #shortenBegun(worker: WorkerLoad, { spec }: Backlog): void {
     if (worker.isSelf || spec.hasOneAttempt || this.#agenda.peek(spec.id)!.begunBy.has(worker.workerId))
       this.#effects.push({ type: 'keepBegun', backlogId: spec.id, begun: worker.begunOf(spec.id) })
@@ -523,7 +539,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
     for (const [workerId, indexes] of byWorker)
       if (workers.get(workerId)?.linked === true) this.#release(workerId, backlogId, indexes)
-    // The answer proves that the worker has dropped the cancelled tasks.
+    // Ask these workers for an answer, which proves that they have dropped the cancelled tasks.
     for (const workerId of cancelling)
       this.#effects.push({ type: 'recall', workerId, backlogIds: [], isStrict: true })
   }
@@ -570,7 +586,7 @@ function isQueued({ spec }: Backlog): true | undefined {
   return spec.queue !== undefined || undefined
 }
 
-/** The worker has this attempt, although this step has not assigned it. */
+/** Notes an attempt that the worker already has, without a new assignment. */
 function hold(worker: WorkerLoad, backlog: Backlog, item: Item): void {
   worker.put(backlog.spec, item, backlog.optionsOf(item[0]).priority ?? 0)
 }

@@ -25,7 +25,7 @@ import { OpenRecalls } from './open-recalls.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
 import { WorkerOutbox } from './worker-outbox.ts'
 
-/** A frozen worker delays one read by this long. Later reads do not wait for it. */
+/** How long a read waits for a worker's report of its starts. A frozen worker delays only the first read. */
 const REPORT_MS = 1_000
 /** A read that would have to ask more workers relies on their own reports of starts, which come within 200 ms. */
 const MAX_ASKED_WORKERS = 64
@@ -34,7 +34,10 @@ const MAX_ASKED_WORKERS = 64
 export interface BacklogStore<Write> {
   /** Returns the inputs of these tasks as JSON texts. */
   inputsOf(backlogId: string, indexes: readonly number[]): readonly string[] | Promise<readonly string[]>
-  /** When a job was submitted. Its id alone may also name an earlier job, or one that a restore has removed. */
+  /**
+   * When a job was submitted. The id alone is ambiguous: an earlier job may have had it, or a job that a
+   * restore has removed.
+   */
   submittedAtMsOf(backlogId: string): number | undefined
   /** Records the tasks that a worker has. The lists of other workers remain. */
   keepBegun(backlogId: string, begun: Begun): Promise<void>
@@ -68,7 +71,7 @@ export class Dispatcher<Write> {
   readonly #links: WorkerLinks
   readonly #recalls: OpenRecalls
   readonly #outbox = new WorkerOutbox()
-  /** Another object for each link of a worker. */
+  /** Identifies the present link of each worker. Each new link gets a new object. */
   readonly #linkIds = new Map<string, object>()
   readonly #news = new JournalMail((workerId, message, lines) =>
     this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
@@ -145,7 +148,7 @@ export class Dispatcher<Write> {
     this.#links.add(workerId, endpoint, registered?.presence)
   }
 
-  /** The workers of the registry are added. Until now, no task was assigned. */
+  /** Call this after `addWorker` for each worker in the registry. No task is assigned before this call. */
   foundAllWorkers(): void {
     this.#inherited.foundAll()
     this.#options.leases.step({ type: 'allFound' })
@@ -173,8 +176,8 @@ export class Dispatcher<Write> {
   }
 
   /**
-   * Stops assigning, and records the `guardedTasks` of each worker. Resolves to the linked nodes that have such tasks and no
-   * unrecorded ones, and to whether the records are complete.
+   * Stops assigning, and records the `guardedTasks` of each worker. `nodeIds` are the linked nodes that have
+   * such tasks, and no unrecorded ones. `isComplete` says whether the records cover all workers.
    */
   async recordWorkers(): Promise<{ readonly nodeIds: string[]; readonly isComplete: boolean }> {
     this.step({ type: 'stopping' })
@@ -260,7 +263,10 @@ export class Dispatcher<Write> {
     this.#options.leases.close()
   }
 
-  /** On a slow link, a recall waits behind large inputs. So does the news that a task has ended without its worker. */
+  /**
+   * Whether the worker may still run a task that has ended without it. On a slow link, that news waits behind
+   * large inputs, and an open recall shows such a delay.
+   */
   #mayHaveEndedTasks(workerId: string): boolean {
     if (!this.#recalls.isOpen(workerId)) return false
     return !this.#aborts.isEmpty || this.#machine.holdings.isAbsentee(nodeIdOf(workerId))
@@ -281,7 +287,10 @@ export class Dispatcher<Write> {
     this.#aborts.onChange(nodeId)
   }
 
-  /** A node handles its messages in order, so its answer to the recall proves the abort. */
+  /**
+   * Tells the node of an abort, and sends a recall behind it. A node handles its messages in order, so its
+   * answer to the recall proves the abort.
+   */
   #tellAbort(nodeId: string, holder: AbortedAttempt['holder']): Promise<unknown> {
     const workerIds = [...this.#linkIds.keys()].filter(
       id => id === holder?.workerId || (holder === undefined && nodeIdOf(id) === nodeId),
@@ -299,7 +308,8 @@ export class Dispatcher<Write> {
   #standingOf(nodeId: string): Standing {
     const { leaderId, workWhileLeading, leases } = this.#options
     const isSelf = nodeId === leaderId
-    // A node that has registered during this term had lost its session, if it has tasks.
+    // A node that has registered during this term counts as given up. If it brings tasks, it had lost its
+    // session.
     const wasGivenUp = !isSelf && (!this.#inherited.isMissing(nodeId) || leases.holders.wasGivenUp(nodeId))
     return { isSelf, isReserve: isSelf && workWhileLeading !== true, wasGivenUp }
   }
@@ -331,7 +341,7 @@ export class Dispatcher<Write> {
     this.step({ type: 'workerLinked', ...worker })
   }
 
-  /** Whether a worker speaks of another job with the id of a present one. */
+  /** Whether a worker means an earlier job that had the same id as a present job. */
   #isNamesake({ jobId, submittedAtMs }: JobName): boolean {
     return (
       submittedAtMs !== undefined &&
@@ -377,7 +387,7 @@ export class Dispatcher<Write> {
     this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore: message.hasMore })
   }
 
-  /** A worker repeats its pings on each new link, so the answer must not go to a later link. */
+  /** Answers a ping only on the link that brought it. A worker repeats its pings on each new link. */
   #answerPing(workerId: string): void {
     const link = this.#linkIds.get(workerId)
     void this.#options.queuesCommitted().then(() => {
@@ -392,7 +402,8 @@ export class Dispatcher<Write> {
       case 'assign':
         return this.#assign(effect)
       case 'keepBegun':
-        // A leaving worker waits for its next release. If it left earlier, the next leader could count returned tasks as lost.
+        // Delay the worker's next messages until the record is durable. A leaving worker waits for its next
+        // release, so it cannot leave while the record still lists returned tasks.
         return this.#outbox.postWhen(
           effect.begun.workerId,
           store.keepBegun(effect.backlogId, effect.begun),
@@ -406,7 +417,8 @@ export class Dispatcher<Write> {
         )
       }
       case 'drop':
-        // An unknown backlog may be a kind whose last task has just ended.
+        // Wait for the commit first. The backlog may be unknown only because its last task has just ended,
+        // and that end is not durable yet.
         if (effect.isLost) this.#awaitCommit(effect.workerId)
         return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId, isLost: effect.isLost })
       case 'recall':

@@ -1,14 +1,18 @@
 import type { Placement, Supply, Taker } from './backlog.ts'
 
 /**
- * A suspect waits up to this long for its place. A suspect that must run alone has its node for this long, because
- * it may never end. That period doubles whenever the suspect is lost together with other tasks.
+ * How long a suspect waits for a suitable worker. A suspect that must run alone also has its node for only
+ * this long, because it may never end. That period doubles whenever the suspect is lost together with other
+ * tasks.
  */
 const TRIAL_MS = 10_000
 /** Each further loss divides the number of suspects that share a worker by this. */
 const NARROWING = 8
 
-/** A handful takes at most this part of a worker's idle slots, and this long if its tasks compute in one thread. */
+/**
+ * The limits of `#handfulOf`: a handful fills at most this fraction of a worker's idle slots, and its tasks
+ * take at most `HANDFUL_MS` in one thread.
+ */
 const HANDFULS_PER_WORKER = 16
 const HANDFUL_MS = 25
 
@@ -49,7 +53,10 @@ export class EvenPlacement implements Placement {
     }
   }
 
-  /** A worker with many idle slots begins a few brief tasks at once, so waking a second worker would gain nothing. */
+  /**
+   * How many brief tasks one worker gets in a row. With many idle slots it begins them at once, so waking a
+   * second worker would gain nothing.
+   */
   #handfulOf({ averageRunMs }: Supply, { idleSlots }: Taker): number {
     return this.#minShareMs === 0
       ? 0
@@ -74,7 +81,8 @@ export class EvenPlacement implements Placement {
           : taker.suspects + taken < share / NARROWING
         if (!hasPlace && !isLate && !mustBeAlone) break
         if (taken >= taker.idleSlots || (!hasPlace && !isLate)) {
-          // The worker with the least load gets no other tasks, so it makes room even if there is much other work.
+          // Give the worker with the least load no other tasks. It then has room for the suspect soon, even
+          // if much other work waits.
           isDraining = true
           taker.reserve(0)
           return []

@@ -2,7 +2,10 @@ import type { Entry } from './agenda.ts'
 import { isSuitable } from './assignment.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
-/** Tasks wait for a commit before they begin on the leader's own node. Shorter tasks prefer the idle slots of other nodes. */
+/**
+ * About the time of a commit. A task waits for a commit before it begins on the leader's own node, so shorter
+ * tasks prefer the idle slots of other nodes.
+ */
 export const COMMIT_MS = 2
 
 /**
@@ -16,7 +19,7 @@ export function ownWorkerFor(
   nowMs: number,
 ): WorkerLoad | undefined {
   const { spec, averageRunMs } = entry.backlog
-  // A wrong record would cost such a task its only attempt.
+  // Never foresee a task with one attempt. A wrong record would use that attempt up.
   if (spec.hasOneAttempt) return undefined
   const able = usable.filter(worker => worker.canRun(spec))
   const own = able.find(({ isSelf }) => isSelf)

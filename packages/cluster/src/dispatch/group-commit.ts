@@ -2,13 +2,16 @@ import { assert } from '@conclave/core'
 import { MAX_SEGMENT_BYTES } from '../base/znodes/segment.ts'
 import type { Confirmed } from './backlog.ts'
 
-/** Workers get no tasks while more than this waits to be written. They could be faster than the servers. */
+/**
+ * Workers get no tasks while more than this many bytes wait to be written. Workers can produce results faster
+ * than the servers store them.
+ */
 const MAX_UNWRITTEN_BYTES = 8 * MAX_SEGMENT_BYTES
 
 /** What a write has made durable. */
 export interface Confirmation {
   readonly results: readonly Confirmed[]
-  /** Failed attempts at tasks that go on. */
+  /** The failed attempts of tasks that will be retried. */
   readonly failures: readonly Confirmed[]
   readonly isOver: boolean
 }
@@ -34,7 +37,10 @@ interface Member<Write> {
   unwrittenBytes: number
 }
 
-/** Joins the writes of backlogs into transactions, without a timer: while one is in flight, the next gathers. */
+/**
+ * Joins the writes of backlogs into transactions. It needs no timer: new writes gather while a transaction is
+ * in flight.
+ */
 export class GroupCommit<Write> {
   readonly #members = new Map<string, Member<Write>>()
   /** In the order in which they got something to write. */
@@ -85,7 +91,7 @@ export class GroupCommit<Write> {
       const next = member.writer.nextWrite(room, writes.length === 0, nowMs)
       this.#onChange(member.backlogId)
       if (next === undefined) continue
-      // The other backlogs write first the next time.
+      // Remove the backlog from the line, so that the other backlogs write first in the next transaction.
       this.#unwritten.delete(member)
       room -= next.bytes
       writes.push(next.write)

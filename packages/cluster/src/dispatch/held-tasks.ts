@@ -1,5 +1,5 @@
-// A worker may hold more tasks than it has slots. It reports the starts late, or never if it dies or is old.
-// These functions conclude which of its tasks have begun.
+// These functions infer which tasks of a worker have begun. A worker may hold more tasks than it has slots.
+// It reports their starts late, and never if it dies or lacks `reportsStarts`.
 
 import type { Loss } from '../base/tasks/retry-rules.ts'
 import { IN_SLOT } from './attempt-table.ts'

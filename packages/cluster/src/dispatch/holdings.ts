@@ -7,7 +7,10 @@ import { holdsQueued } from './held-tasks.ts'
 import type { WorkerLoad } from './worker-load.ts'
 import type { WorkerTable } from './worker-table.ts'
 
-/** What decides how long a task stays with an absent worker. Without a queue, the task belongs to a job. */
+/**
+ * The facts that decide how long a task stays with an absent worker. Without a queue, the task belongs to a
+ * job.
+ */
 export interface Tenure {
   readonly queue: string | undefined
   readonly jobId?: string | undefined
@@ -89,12 +92,12 @@ export class Holdings {
     )
   }
 
-  /** For a task of a queue that a worker has. */
+  /** Returns the tenure of a queued task that a worker has. */
   tenureOf(backlogId: string, ticket: number): Tenure {
     return tenureOf(this.#agenda.peek(backlogId)!.backlog, [ticket, 1])
   }
 
-  /** For all tasks of each of these nodes. */
+  /** Returns the tenures of all tasks on each of these nodes. */
   tenuresOf(nodeIds: Iterable<string>): Map<string, Tenure[]> {
     const byNode = new Map<string, Tenure[]>()
     const ofJobs = [undefined, ...this.#absences.reservedJobs].map(jobId => ({
@@ -118,7 +121,10 @@ export class Holdings {
   }
 }
 
-/** For the reserved tasks of a queue. Without a queue, for those with the shortest lease. */
+/**
+ * Returns the tenure of a queue's reserved tasks. Without a queue, it is that of the tasks with the shortest
+ * lease.
+ */
 export function supposedTenure(queue: string | undefined): Tenure {
   return { queue, isExclusive: true, outlastsLease: false, isKnown: false }
 }

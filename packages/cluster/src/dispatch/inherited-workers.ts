@@ -6,7 +6,10 @@ import { servesQueue } from '../base/members/worker-payload.ts'
 export class InheritedWorkers {
   /** Set until the leader has read the registry. */
   isFinding = true
-  /** The inherited nodes that have not linked yet. Nodes before 0.5.0 publish too little to wait for them. */
+  /**
+   * The inherited nodes that have not linked yet. The value is `undefined` for a node without a `Presence`,
+   * for which the leader cannot wait.
+   */
   readonly #missing = new Map<string, RegisteredWorker | undefined>()
   readonly #found = deferred<void>()
 

@@ -39,7 +39,7 @@ function linkedWorkerOf(
   standing: Standing,
 ): LinkedWorker {
   const { incarnation, slots, tasks, withheldTasks, labels, reportsStarts } = introduction
-  // The version goes into each recorded result as it is.
+  // Drop a version that would need escapes, because each recorded result contains it unescaped.
   const codeVersion = CODE_VERSION.exec(introduction.codeVersion ?? '')?.[0]
   const held = introduction.held.map(({ jobId, items }) => ({ backlogId: jobId, items }))
   return {

@@ -1,5 +1,6 @@
-// The leader's side of the leases of a hub's workers. A fenced write precedes each answer to a renewal, and each move of a
-// task. So a deposed leader can do neither, and the next leader may count every lease from taking office.
+// The leader's side of the leases of a hub's workers. The leader makes a fenced write before it answers a
+// renewal, and before it moves a task. A deposed leader can therefore do neither. So the next leader may
+// count each lease from the moment at which it took office.
 
 import { assert, type Machine } from '@conclave/core'
 import { leaseMsOf, type LeaseRequest, type LeaseTerms, type Moment } from '../base/link/lease-messages.ts'
@@ -7,12 +8,15 @@ import type { Lapse } from './dispatch-events.ts'
 import type { LeaseRecord } from './lease-record.ts'
 
 const CHECK_MS = 250
-/** One write serves all renewals of this time. */
+/** All renewals within this time share one write. */
 const WRITE_MS = 100
 /** After this silence, users see the worker as absent. */
 export const SILENT_MS = 3_000
 
-/** What a process keeps between its terms, so that the election of a stand-in does not start all leases again. */
+/**
+ * What a process keeps between its terms. Without it, all leases would start again when a stand-in is
+ * elected.
+ */
 export interface LeaseMemory {
   readonly id: string
   /** When this process last heard each worker. It counts only while no other leader has written the record. */
@@ -81,9 +85,12 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
   readonly #options: LeaseMachineOptions
   readonly #holders = new Map<string, Holder>()
   readonly #graced: Set<string>
-  /** The workers that a record names as given up. Each needs a further write before its next answer. */
+  /**
+   * The workers that the record names as given up. Such a worker gets its next answer only after a further
+   * write.
+   */
   readonly #lapsed: Set<string>
-  /** The terms of earlier answers, with the time after the last such answer. */
+  /** The terms that earlier answers have granted. No answer has granted them since `sinceMs`. */
   #former: { readonly terms: LeaseTerms; readonly sinceMs: number }[] = []
   #wanted: LeaseTerms
   /** The wanted terms, once this leader has written them. */
@@ -140,7 +147,10 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     return this.#lapsed.has(nodeId)
   }
 
-  /** The longest leases that a worker may have. A lowered lease counts only after the former has passed. */
+  /**
+   * The longest leases that a worker may have now. A shortened lease applies only after the longer leases
+   * have run out.
+   */
   termsAt(nowMs: number): LeaseTerms {
     const queues = new Map(this.#wanted.queues)
     let { leaseMs } = this.#wanted
@@ -152,12 +162,14 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     return { leaseMs, queues: [...queues].map(([queue, ms]) => [queue, Math.max(ms, leaseMs)]) }
   }
 
-  /** The lease of a worker that has followed only its seat so far. It has no answer yet. */
+  /**
+   * The lease for a worker that has had none so far. It applies until the worker's first renewal is answered.
+   */
   get offeredMs(): number {
     return Math.min(this.#wanted.leaseMs, this.#options.record?.terms.leaseMs ?? Infinity)
   }
 
-  /** The term ends. */
+  /** Updates the `LeaseMemory`. Call this when the term ends. */
   remember(): void {
     const { memory, record } = this.#options
     const isValid = this.#granted !== undefined || record?.by === memory.id
@@ -186,7 +198,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
           for (const nodeId of ids) if (!this.#holders.has(nodeId)) ids.delete(nodeId)
         return
       case 'linked':
-        // A new link should not wait for its first lease.
+        // Write at once, so that a new link does not wait for its first lease.
         this.#writeAtMs = 0
         return void this.#hear(event.nodeId, event.nowMs)
       case 'asked':
@@ -230,7 +242,8 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
 
   #asked(nodeId: string, { sentAt, hasGrace }: LeaseRequest, nowMs: number): void {
     const holder = this.#hear(nodeId, nowMs)
-    // While the hub stops, the request may have crossed the grace.
+    // A request without a grace ends the worker's grace, except while the hub stops. The worker may then have
+    // sent it before the grace arrived.
     if (!hasGrace && this.#stop === undefined && this.#graced.delete(nodeId)) this.#isOutdated = true
     const terms = this.#granted
     if (terms !== undefined && !this.#lapsed.has(nodeId) && this.#options.isInOffice()) {

@@ -25,14 +25,17 @@ import {
 } from './lease-machine.ts'
 import { decodeLeaseRecord, type LeaseRecord } from './lease-record.ts'
 
-/** A worker that has not confirmed its grace after this time may still get it. */
+/**
+ * How long a stopping hub waits for a worker to confirm its grace. The worker may still receive the grace
+ * later.
+ */
 const CONFIRM_MS = SILENT_MS
 
 export interface LeasesOptions extends Term {
   readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
   /** Default: the earlier leader's lease. Only a hub has this setting. */
   readonly leaseMs?: number | undefined
-  /** No lease outlasts the seat of its worker. */
+  /** The upper limit of each lease, because no lease outlasts the seat of its worker. */
   readonly seatTimeoutMs?: number | undefined
   readonly leaseMemory?: LeaseMemory | undefined
   /** The queues whose settings have a lease. */
@@ -122,7 +125,10 @@ export class Leases {
     return heardAtMs + leaseMsOf(this.#machine.termsAt(this.#options.platform.clock.nowMs()), queue)
   }
 
-  /** For the next link to a worker without a port. Call `withdraw` when that link ends. */
+  /**
+   * Returns the offer of a lease for the next link to a worker without a port. Call `withdraw` when that link
+   * ends.
+   */
   offer(nodeId: string): LeaseOffer | undefined {
     const { offers } = this.#options
     this.withdraw(nodeId)
@@ -195,7 +201,7 @@ export class Leases {
       this.#unconfirmed.get(nodeId)?.resolve()
       this.#unconfirmed.delete(nodeId)
     }
-    // The announcement may have been lost with an earlier link.
+    // Announce the grace again, because the first announcement may have been lost with an earlier link.
     if (this.#unconfirmed.has(nodeId)) this.#send(nodeId, { type: 'grace' })
     this.#runner!.step({ type: 'asked', nodeId, request })
   }

@@ -6,7 +6,10 @@ import type { Assignment } from './dispatch-events.ts'
 import type { Need, NeedsOf, Wait } from './waits.ts'
 import type { WorkerLoad } from './worker-load.ts'
 
-/** How long lent slots are kept for what their own attempts wait for. After that, other workers' needs may use them. */
+/**
+ * For this long, a lent slot serves only the tasks that the attempts on its own worker wait for. After that,
+ * it also serves the waits on other workers.
+ */
 const PATIENCE_MS = 1_000
 
 /**
@@ -56,7 +59,10 @@ export function lendSlots(
   return batches.toAssignments().map(assignment => ({ ...assignment, isLent: true }))
 }
 
-/** Each slot is lent once. Beyond that, one more task starts whenever all others wait, up to `depth` times. */
+/**
+ * How many more awaited tasks the worker can start. Each slot is lent once. Beyond that, one more task starts
+ * whenever all others wait, up to `depth` times.
+ */
 function roomOf({ slots, inFlightCount, waitCount }: WorkerLoad, depth: number): number {
   const active = inFlightCount - waitCount
   if (inFlightCount < 2 * slots) return Math.min(slots - active, 2 * slots - inFlightCount)

@@ -17,7 +17,10 @@ export interface MergeRound {
 
 interface Member {
   readonly entry: Entry
-  /** It may have fallen since, because its key has had a turn in another backlog. */
+  /**
+   * The last known rank of its next task. The real rank may be worse, if the task's key has had a turn in
+   * another backlog.
+   */
   rank: Rank
   /** For each of its workers, how many tasks that worker may have in all. */
   limits: Map<WorkerLoad, number> | undefined
@@ -69,7 +72,7 @@ export class Merge {
         this.#forgetLimits()
         continue
       }
-      // The backlog may have set its first task aside instead.
+      // Look again if the next task has changed. The backlog may have set the ranked task aside.
       if (entry.backlog.next() !== rank.index) continue
       batches.start(entry, worker, rank.index)
       this.#left--
@@ -98,7 +101,7 @@ export class Merge {
     if (this.#left > 0 && takes(last!, member)) return last
     const takers = [...limits.keys()].filter(worker => takes(worker, member))
     if (takers.length === 0) return undefined
-    // The first choice follows the preferences of the round.
+    // The first task goes to the worker that the round prefers. Later tasks go to the least used worker.
     if (last !== undefined) takers.sort((a, b) => a.usage - b.usage)
     this.#left = shareOf(this.#readyCount, limits.size, MIN_QUEUE_SHARE_MS, member.entry.backlog.averageRunMs)
     return (this.#worker = takers[0])
@@ -121,7 +124,10 @@ function takes(worker: WorkerLoad, { entry, limits }: Member): boolean {
   return worker.inFlightCount < (limits!.get(worker) ?? 0) && !entry.backlog.sibling!.awaitsStored(worker)
 }
 
-/** The node of a leader that only leads will not get a task that other workers can run. */
+/**
+ * Whether the backlog's next task may wait for this worker. The node of a leader that only leads gets no task
+ * that other workers can run.
+ */
 function waitsFor({ backlog, unableSinceMs }: Entry, worker: WorkerLoad): boolean {
   return worker.canRun(backlog.spec) && (!worker.isReserve || unableSinceMs !== undefined)
 }

@@ -5,7 +5,7 @@ import { FencedValue } from '../base/znodes/fenced-value.ts'
 import { ignoring } from '../base/znodes/ignoring.ts'
 import { untilAnswered } from '../base/znodes/until-answered.ts'
 
-/** A job that ends within this time costs no write. */
+/** The claim on a new job is written after this delay, so a shorter job costs no write. */
 const JOB_DELAY_MS = 200
 
 /** Stores the claims of `ModulePrecedence` for callers and for the next leader. The znode has times by the wall clock. */
@@ -27,7 +27,7 @@ export class ModuleClaimWriter {
       ignoring('NO_NODE', 'NO_AUTH'),
     )
     const { names, jobs } = shiftClaims(decodeClaims(znode?.data), -this.#wallLeadMs())
-    // An import may have brought the zxids of other servers.
+    // Drop the zxids from the future. An import may have brought them from other servers.
     return { names, jobs: jobs.filter(([, zxid]) => BigInt(zxid) < znode!.stat.mzxid) }
   }
 

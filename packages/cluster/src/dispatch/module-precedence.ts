@@ -4,9 +4,15 @@ import type { BacklogSpec } from './backlog.ts'
 import type { DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import type { Demand, WorkerLoad } from './worker-load.ts'
 
-/** A restart looks like the removal of a task module. Only after this time does the name pass to its handler. */
+/**
+ * How long a name stays with a task module that has left, before it passes to a handler. The leader cannot
+ * tell a restart from a removal.
+ */
 export const CLAIM_MS = 600_000
-/** A handler that first appears after the module has left probably replaces it. So that name waits only for a usual restart. */
+/**
+ * The shorter claim, for a name whose handler first appears after the module has left. That handler probably
+ * replaces the module.
+ */
 export const SHORT_CLAIM_MS = 60_000
 /** Keeps the stored claims far below the size limit of a znode. */
 const MAX_STORED_CLAIMS = 1_000
@@ -22,7 +28,7 @@ type ModuleFunction = Pick<ModuleClaim, 'task' | 'labels'>
  */
 export class ModulePrecedence {
   readonly #workers: ReadonlyMap<string, WorkerLoad>
-  /** Each worker of a round asks about the same backlog. */
+  /** A cache, because a round asks the same question for each worker. */
   readonly #answers = new Map<Demand, boolean>()
   /** By `keyOf`. */
   #names = new Map<string, ModuleClaim>()

@@ -18,7 +18,10 @@ export interface AbortedAttempt {
   }
 }
 
-/** `lapsed`: the attempt has had time to stop, because its worker has lost it. `told`: its signal has just aborted. */
+/**
+ * `lapsed`: the worker has lost the attempt, which has had time to stop. `told`: the attempt's signal has
+ * just aborted.
+ */
 export type AbortProof = 'lapsed' | 'told'
 
 export interface OpenAbortsPorts {
@@ -26,7 +29,7 @@ export interface OpenAbortsPorts {
   /** Whether an earlier leader has recorded tasks of this node and queue that may outlast the lease. */
   readonly mayOutlastLease: (nodeId: string, queue: string) => boolean
   readonly isGone: (nodeId: string) => boolean
-  /** Another object for each link. */
+  /** Identifies the node's present link. Each new link gets a new object. */
   readonly linkOf: (nodeId: string) => object | undefined
   /** Tells the node of the abort. Resolves when it has answered, or when its link or its pool has ended. */
   readonly ask: (nodeId: string, holder: AbortedAttempt['holder']) => Promise<unknown>
@@ -36,7 +39,10 @@ export interface OpenAbortsPorts {
 export class OpenAborts {
   readonly #ports: OpenAbortsPorts
   readonly #lapses = new Map<string, Lapse>()
-  /** A bulk action may cancel the first task of each of a million keys, so they share the wait of their queue. */
+  /**
+   * One shared wait per queue for the attempts without a known holder. A bulk action may cancel the first
+   * task of each of a million keys.
+   */
   readonly #withoutHolder = new Map<string, Promise<AbortProof>>()
   #changed = deferred<void>()
   #count = 0
@@ -69,7 +75,7 @@ export class OpenAborts {
     const { inherited } = this.#ports
     const { holder, queue } = attempt
     this.#count++
-    // Until then, a living worker would count as gone.
+    // Wait until the leader has read the registry. Before that, a living worker would count as gone.
     await inherited.found
     const nodeIds = holder === undefined ? inherited.missingOf(queue) : [nodeIdOf(holder.workerId)]
     let last: AbortProof = 'told'

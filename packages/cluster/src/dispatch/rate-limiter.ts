@@ -1,7 +1,10 @@
 import type { RateLimit } from '../base/tasks/task-options.ts'
 import { Fifo } from './fifo.ts'
 
-/** A new leader waits out a period of up to this length. That is cheaper than a record of each start. */
+/**
+ * A new leader waits for one whole period if the period is at most this long. That is cheaper than recording
+ * each start.
+ */
 const MAX_INHERITED_PERIOD_MS = 60_000
 
 /** This many tasks have started at this time, or earlier. */
@@ -42,7 +45,7 @@ export class RateLimiter {
     return Math.max(this.#exhaustedUntilMs, (this.#starts.first ?? Infinity) + this.limit.durationMs)
   }
 
-  /** `isPast`: the start is among those that the constructor has got. */
+  /** Counts a start. With `isPast`, the constructor's `past` already contains it. */
   start(nowMs: number, isPast = false): void {
     if (!isPast || !isLongLimit(this.limit)) this.#starts.push(nowMs)
   }

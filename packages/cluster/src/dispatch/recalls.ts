@@ -7,14 +7,20 @@ import type { WorkerTable } from './worker-table.ts'
 
 /** How often the leader checks the workers on which tasks wait. Short tasks end by themselves meanwhile. */
 const CHECK_MS = 50
-/** In a large cluster, one message to each worker and back takes longer. Earlier recalls would only move tasks around. */
+/**
+ * The checks are rarer in a large cluster, because a round trip to all workers takes longer there. Earlier
+ * recalls would only move tasks around.
+ */
 const CHECK_MS_PER_WORKER = 0.25
 /**
  * After this many checks without a result, a worker returns the tasks that wait there. Counting checks, and not
  * time, keeps a pause of the leader from looking like a stall of all workers.
  */
 const STALLED_CHECKS = { queues: 3, jobs: 20 }
-/** If many workers seem stalled at once, they or the leader are overloaded. Recalls from all of them would add to that load. */
+/**
+ * One check recalls from at most this many stalled workers. Many stalls at once mean overload, and more
+ * recalls would add to it.
+ */
 const MAX_STALLS_PER_CHECK = 8
 /** A worker also returns its queued tasks if they have turned out to fill this many windows. */
 const MAX_WINDOWS = 8
@@ -95,7 +101,7 @@ export function recallStrictly(workers: Iterable<WorkerLoad>, ids: readonly stri
     const backlogIds = worker.linked ? ids.filter(id => worker.hasTasksOf(id)) : []
     if (backlogIds.length === 0) return []
     worker.isCongested = true
-    // Nodes of 0.2.0 never answer.
+    // Count the recall only if the worker will answer it. A worker without `reportsStarts` may not.
     if (worker.reportsStarts) worker.openRecalls++
     return { type: 'recall', workerId: worker.workerId, backlogIds, isStrict: true }
   })

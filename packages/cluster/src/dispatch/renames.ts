@@ -15,8 +15,9 @@ export function followRename(entry: Entry, workers: readonly WorkerLoad[]): void
 }
 
 /**
- * Returns whether to ask now for the name of a stalled task whose function is in another file. A parent may still run on an old
- * node at first. Each question costs replays, so the pauses double.
+ * Returns whether to ask now for the new name of a stalled task, whose function is in another file. The
+ * question repeats, because the parent may still run on a node with the old code. Each question costs
+ * replays, so the pauses double.
  */
 export function asksForName(entry: Entry, workers: readonly WorkerLoad[], nowMs: number): boolean {
   const { spec } = entry.backlog

@@ -84,7 +84,8 @@ class Round implements MergeRound {
       if (worker.isSelf && averageRunMs < COMMIT_MS) return worker.usage + 1
       return worker.seemsIdle(averageRunMs, this.nowMs) ? 0 : worker.usage
     }
-    // Workers with the same load take turns. Short tasks stay with the first, whose warm caches save a fifth of their cost.
+    // Workers with the same load take turns. Short tasks stay with the first worker, because its warm caches
+    // save a fifth of their cost.
     const turnOf = ({ assignedAtMs }: WorkerLoad): number => (averageRunMs < COMMIT_MS ? 0 : assignedAtMs)
     return this.#able
       .get(entry)!
@@ -134,7 +135,10 @@ class Round implements MergeRound {
     return turn
   }
 
-  /** Unless names take turns for shared limits, turns count only between rounds. The windows then give each backlog its share. */
+  /**
+   * Whether another backlog must interrupt this one. Turns count within a round only for backlogs that share
+   * limits. For the others, the windows of the workers give each backlog its share.
+   */
   #isOutranked(entry: Entry, priority?: number): boolean {
     const rival = this.#waiting.at(-1)
     if (rival === undefined) return false
@@ -191,7 +195,10 @@ class Round implements MergeRound {
     }
   }
 
-  /** A rival that needs idle slots gets one task per slot in each turn. So a turn of this backlog takes no longer. */
+  /**
+   * How many tasks this backlog gives the worker in one turn. A rival that needs idle slots gets one task per
+   * slot in a turn, and this share takes no longer.
+   */
   #fairShareOf({ backlog }: Entry, worker: WorkerLoad): number {
     const rival = this.#unbuffered.find(other => {
       const { spec, priority } = other.backlog
@@ -206,7 +213,10 @@ class Round implements MergeRound {
     return Math.max(1, ratio) * worker.idleSlots
   }
 
-  /** A slot becomes idle only if the backlogs behind this one stop filling the worker's window. */
+  /**
+   * Keeps the backlogs behind this one from filling the worker's window. Otherwise no slot would become idle
+   * for this backlog.
+   */
   #awaitSlot(worker: WorkerLoad, { backlog }: Entry): void {
     if (worker.idleSlots > 0) return
     this.#free.delete(worker)
@@ -238,7 +248,10 @@ class Round implements MergeRound {
   }
 }
 
-/** Whether no worker may fetch these tasks ahead. Long tasks would gain nothing from it. */
+/**
+ * Whether these tasks may go only to idle slots. That includes long tasks, which gain nothing from being
+ * fetched ahead.
+ */
 function needsIdleSlot({ backlog, cautiousStarts }: Entry): boolean {
   const { spec, isPaced, averageRunMs } = backlog
   const isLong = spec.queue !== undefined && averageRunMs > QUEUE_WINDOW_MS

@@ -40,7 +40,7 @@ export class WaitKeeper {
   step(usable: readonly WorkerLoad[], nowMs: number): DispatchEffect<never>[] {
     const all = [...this.#table.workers.values()]
     const isDue = nowMs >= this.#checkAtMs
-    // A thread gives up the tasks behind a waiting attempt only after a while, so the recall repeats.
+    // Repeat the recall, because a thread gives up the tasks behind a waiting attempt only after a while.
     const effects = (isDue ? all : [...this.#fresh]).flatMap(worker => this.#recall(worker))
     this.#fresh.clear()
     this.isNeeded = all.some(({ waitCount }) => waitCount > 0)
@@ -58,7 +58,10 @@ export class WaitKeeper {
     return effects
   }
 
-  /** The tasks in the queue of a lending worker would never start, and an attempt may wait for one of them. */
+  /**
+   * Recalls the tasks that wait for a slot on a lending worker. They would never start there, and an attempt
+   * may wait for one of them.
+   */
   #recall(worker: WorkerLoad): DispatchEffect<never>[] {
     if (!worker.isLending || !worker.linked || worker.inFlightCount === worker.waitCount) return []
     const backlogIds = movableIdsOf(this.#agenda, worker)

@@ -35,7 +35,10 @@ export type Need =
   /** Something that no task decides, such as a time. */
   | { readonly type: 'outside' }
 
-/** Yields what a queued task needs. Each need is true when it is yielded, although the caller starts tasks in between. */
+/**
+ * Yields what a queued task needs. It computes each need only when asked, because the caller starts tasks
+ * between two needs.
+ */
 export type NeedsOfTask = (task: number) => Iterable<Need>
 
 export type NeedsOf = (wait: Wait) => Iterable<Need>

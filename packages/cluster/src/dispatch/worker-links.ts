@@ -65,7 +65,7 @@ interface WorkerPeer {
   readonly sessionTimeoutMs: number
   /** When its last link has ended, or when the leader has found it. */
   unlinkedAtMs: number
-  /** After this time without a link, the worker is gone. See `CutOffWatch`. */
+  /** After this time without a link, the worker counts as gone. See `CutOffWatch`. */
   readonly patienceMs: number
   /** The process at the other end of the last link, or else the process in the registry. */
   process: MemberProcess | undefined
@@ -77,7 +77,10 @@ interface WorkerPeer {
   /** Settles with the verdict on the present outage. */
   examined: Promise<void> | undefined
   reconnect: Timer | undefined
-  /** Runs while there is no link, until the worker counts as unreachable, and then until it is gone. */
+  /**
+   * Runs while the worker has no link. It fires when the worker counts as unreachable, and again when it
+   * counts as gone.
+   */
   grace: Timer | undefined
   isUnreachable: boolean
   /** Why the last attempt to connect failed. */
@@ -249,7 +252,8 @@ export class WorkerLinks {
     logger.log('info', 'no link to a worker', { workerId, reason: error?.message })
     peer.failure = error?.message
     this.#unlink(workerId, peer)
-    // A new leader waits for the verdict, so that it reserves no task for a dead worker.
+    // Report the failure of a worker with a port only after the verdict. A new leader then reserves no task
+    // for a dead worker.
     if (peer.endpoint.port === 0) this.#handler.onConnectFailed(workerId)
     else
       void (peer.examined ??= this.#examine(workerId, peer)).then(() => {
@@ -285,7 +289,8 @@ export class WorkerLinks {
       peer.isUnreachable = true
       peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
       peer.examined ??= this.#examine(workerId, peer)
-      // After a restart of their hub, workers return one by one. The first must not take the recorded tasks of the others.
+      // Give a worker of a hub more time for its first link. After a restart of the hub they return one by
+      // one, and the first must not take the recorded tasks of the others.
       const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
       if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
       this.#handler.onUnreachable()

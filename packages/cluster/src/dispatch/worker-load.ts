@@ -11,26 +11,41 @@ import type { TaskHolders } from './task-holders.ts'
 import type { Wait } from './waits.ts'
 
 /**
- * How much work each worker has beyond its running tasks. It covers several chunks of a thread, so that no thread waits for
- * the network, and messages are few.
+ * How much work a worker holds beyond its running tasks. That is several chunks for each thread, so no thread
+ * waits for the network, and few messages are needed.
  */
 const WINDOW_TARGET_MS = 250
-/** The window of queues is shorter, because a new task or key may have to come first. Longer tasks get no window. */
+/**
+ * The window for queued tasks. It is shorter, because a new task or key may have to come first. Tasks that
+ * take longer than this get no window.
+ */
 export const QUEUE_WINDOW_MS = 50
 const MAX_WINDOW_TASKS = 2048
-/** The results of a whole window reach the leader's memory, even while the servers take no writes. */
+/**
+ * Limits a window by the size of its results. All of them reach the leader's memory, even while the servers
+ * take no writes.
+ */
 const MAX_WINDOW_RESULT_CHARS = 8 * 1024 * 1024
-/** The windows of queues on all workers together. In a large cluster, long windows would only be recalled for idle workers. */
+/**
+ * Limits the windows of queued tasks on all workers together. In a large cluster, the leader would only
+ * recall long windows again for idle workers.
+ */
 const MAX_CLUSTER_WINDOW_TASKS = 16_384
-/** Each assignment to the leader's own node writes the list of all its tasks. So it adds at least this share of the waiting tasks. */
+/**
+ * An assignment to the leader's own node adds at least this share of the tasks that wait there. Each such
+ * assignment writes the list of all the node's tasks.
+ */
 const MIN_OWN_REFILL = 1 / 8
-/** This much work on a worker is no reason to wake another worker. */
+/** A worker with at most this much work counts as idle, so the leader wakes no other worker. */
 const NEGLIGIBLE_MS = 2
 
 /** What decides whether a worker can run the tasks of a backlog. */
 export type Demand = WantedTask & Pick<BacklogSpec, 'needs'> & Partial<Pick<BacklogSpec, 'order'>>
 
-/** What the workers of one node share. A task that kills their process takes the tasks of all of them along. */
+/**
+ * The load that the workers of one node share. A task that kills their process loses the tasks of all these
+ * workers.
+ */
 export class NodeLoad {
   inFlightCount = 0
   /** The node runs a suspect, and gets no other task until this time. */
@@ -41,7 +56,7 @@ export class NodeLoad {
 export interface InFlight {
   readonly spec: BacklogSpec
   readonly attempts: AttemptTable
-  /** That of the latest task. */
+  /** The priority of the latest task. */
   priority: number
 }
 
@@ -64,13 +79,16 @@ export class WorkerLoad {
   linkedAtMs = 0
   /** How many workers the leader has. */
   clusterSize = 1
-  /** It has had no link for too long. See `Absences`. */
+  /** The worker has had no link for too long. See `Absences`. */
   isAbsent = false
   /** Tasks fail only on this worker. It gets a single task, as a probe. */
   isSick = false
   /** The leader has recalled tasks from this worker. Until it ends a task, it gets only what its slots can run at once. */
   isCongested = false
-  /** How many strict recalls it has not answered. A new task would overtake the tasks that are on their way back. */
+  /**
+   * How many strict recalls the worker has not answered. It gets no task meanwhile, which would overtake the
+   * recalled tasks.
+   */
   openRecalls = 0
   /** How many checks in a row have found tasks waiting here, and no new result. */
   stalledChecks = 0
@@ -291,7 +309,10 @@ export class WorkerLoad {
     return this.#hasChosen(queue) || this.helps(queue)
   }
 
-  /** Whether these are handlers that take the tasks beside those of their own queue. */
+  /**
+   * Whether this is a pool of handlers that also takes the tasks of this other queue. Without a queue,
+   * whether it takes jobs.
+   */
   helps(queue: string | undefined): boolean {
     if (this.#helpsWith === undefined || this.#hasChosen(queue)) return false
     return queue === undefined || this.#helpsWith.includes(queue)
@@ -377,7 +398,9 @@ export class WorkerLoad {
     return all
   }
 
-  /** From now on, `holders` lists this worker's tasks. Without it, no index does. */
+  /**
+   * Keeps this worker's tasks in the index `holders` from now on. `undefined` removes them from the index.
+   */
   listIn(holders: TaskHolders<WorkerLoad> | undefined): void {
     for (const [backlogId, { attempts }] of this.#inFlight)
       for (const [index] of attempts.items()) {
