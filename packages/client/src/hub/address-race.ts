@@ -13,7 +13,9 @@ export type Handshake<T> = (address: string, signal: AbortSignal, onConnect: () 
  * Only the first connection gets a handshake, because each handshake costs a crowded hub time.
  */
 export class AddressRace {
-  /** The winners since the last handshake that has succeeded. The latest is last. */
+  /**
+   * The addresses that have won a race since the last successful handshake. The latest is last.
+   */
   #suspects: string[] = []
 
   /** Resolves the name anew. `onConnected` tells whether a handshake is in flight. Rejects with the most telling failure. */

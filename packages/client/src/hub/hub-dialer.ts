@@ -29,7 +29,10 @@ const DIAL_MS = 10_000
 /** The pauses between overlapping attempts: among peers, and otherwise. */
 const PAUSE_MS = { peers: 200, other: 750 }
 const MAX_ATTEMPTS = 12
-/** A lookup in flight delays the exit of a process, so a short command makes none ahead of need. */
+/**
+ * The delay before the dialer looks up the other names. A lookup in flight delays the exit of a process, so a
+ * short command should make none.
+ */
 const LEARN_NAMES_MS = 2_000
 
 /**

@@ -3,7 +3,10 @@ import { formatEndpoint, MAX_TIMER_MS, parseDuration, UsageError, type Endpoint 
 /** @internal */
 export const DEFAULT_HUB_PORT = 7000
 
-/** A restart of two minutes, and the time to connect again. @internal */
+/**
+ * How long a client waits for its hub by default: a restart of two minutes, and the time to connect again.
+ * @internal
+ */
 export const DEFAULT_OUTAGE_MS = 150_000
 
 const PIN = /^[\w-]{43}$/

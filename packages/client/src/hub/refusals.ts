@@ -7,7 +7,10 @@ export const TURNED_AWAY = 'TURNED_AWAY'
 export const REFUSED_BY_HUB = 'REFUSED_BY_HUB'
 
 const FIRST_PAUSE_MS = 1_000
-/** Below the default timeout of a session, so that locks outlive a rollback. */
+/**
+ * The longest pause after a refusal. It is below the default timeout of a session, so that locks outlive a
+ * rollback.
+ */
 const MAX_PAUSE_MS = 5_000
 
 /** A hub that has accepted a URL may refuse it until a bad deployment is rolled back. So its refusal is only an outage. */

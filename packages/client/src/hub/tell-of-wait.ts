@@ -2,7 +2,7 @@ import { formatEndpoint, warnAloud, type Timer } from '@conclave/core'
 import type { ResolvedOptions } from '../options.ts'
 import { hubOf } from './hub-dialer.ts'
 
-/** A hub that starts beside its applications is there by then. */
+/** The delay before the warning. A hub that starts beside its applications is there by then. */
 const PATIENCE_MS = 2_000
 
 /** Warns once that the first connection waits for its hub, because the address may be wrong. Returns the function that ends this. */

@@ -3,7 +3,7 @@ import { isHubUrl, parseHubUrl } from '../hub/hub-url.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { ConnectTarget } from './host-provider.ts'
 
-/** Word processors and chat programs curl quotes. */
+/** Matches a text in quotes. They may be curly, because word processors and chat programs change them. */
 const QUOTED = /^(?:(['"`])([^]*)\1|[‘“]([^]*)[’”])$/
 const OPEN_QUOTE = /^\\?['"`‘“]|^conclave:\/\/.*['"`’”]$/i
 /** These parts of a URL would pass for a host or a chroot, and then appear in errors. */

@@ -4,15 +4,18 @@ import { tcpCheck } from '@conclave/discovery'
 const PROBE_TIMEOUT_MS = 1_000
 
 /**
- * Above the ephemeral ports of Linux, 32768 to 60999. Another socket could get an ephemeral port before the copy listens
- * on it. Other systems have no room above their ephemeral ports.
+ * The default ports lie above the ephemeral ports of Linux, 32768 to 60999. Another socket could take an
+ * ephemeral port before the copy listens on it. Other systems have no room above their ephemeral ports.
  */
 const DEFAULT_RANGE = process.platform === 'linux' ? ([61_000, 65_535] as const) : undefined
 
 /** Gives each copy a port. Copies are real processes, so this uses the real network. */
 export class CopyPorts {
   readonly #range: readonly [first: number, last: number] | undefined
-  /** All agents of a machine search the default range, and must not choose the same port. */
+  /**
+   * Whether the search begins at a random port. All agents of a machine search the default range, and must
+   * not choose the same port.
+   */
   readonly #startsAtRandom: boolean
   /** The system sees a port as free until its copy listens. */
   readonly #taken = new Set<number>()

@@ -14,7 +14,10 @@ export const UNASKED_CHARS: number = 64 * 1024
 /** Many calls are I/O-bound, so even a worker with one slot runs several calls at a time. */
 export const MIN_CALL_SLOTS = 4
 
-/** The node counts ticks instead of time, so that callers can still reconnect after its thread was blocked. */
+/**
+ * The node counts the time without a link in ticks of this length. A blocked thread makes no ticks, so
+ * callers can still reconnect afterwards.
+ */
 const TICK_MS = 250
 /** How long a call runs without its caller, and how long the caller can still learn how the call has ended. */
 export const UNLINKED_MS = { run: 5_000, answer: 60_000 }
@@ -50,7 +53,10 @@ interface OpenCall {
   /** A large result, until its caller fetches it. */
   waiting?: AttemptOutcome
   link: CallerLink
-  /** The first caller may still be alive, and must not take the call back. */
+  /**
+   * Set once another caller has adopted the call. The first caller may still be alive, and must not take the
+   * call back.
+   */
   isAdopted?: true | undefined
 }
 
@@ -66,7 +72,10 @@ export class CallServer {
   readonly #options: CallServerOptions
   readonly #calls = new Map<string, OpenCall>()
   readonly #answers = new KeptAnswers()
-  /** The node knows all calls that have come on these links, except for those that their callers have cancelled. */
+  /**
+   * The recent links, by id. The node knows each call that has come on them, unless its caller has cancelled
+   * it.
+   */
   readonly #links = new Map<string, CallerLink>()
   #inputBytes = 0
   #lastLink = 0

@@ -239,7 +239,10 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     }
   }
 
-  /** The link through the earlier leader may be silent. The node has left it, and keeps its calls only for a few seconds. */
+  /**
+   * Moves to the present leader's relay. The link through the earlier leader may be silent, and the node
+   * keeps its calls for only a few seconds.
+   */
   #follow(node: KnownNode, relay: string | undefined, nowMs: number): void {
     node.relay = relay
     node.resumeUntilMs = nowMs + RETURN_MS
@@ -268,7 +271,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     else for (const callId of node.calls) this.#send(this.#calls.get(callId)!, node)
   }
 
-  /** A broken link is no death, so the calls stay while the machine asks the node again. */
+  /** Keeps the node's calls while the machine links to it again, because a broken link proves no death. */
   #onUnlinked(event: CallerEvent & { readonly type: 'unlinked' }, nowMs: number): void {
     const node = this.#nodes.get(event.nodeId)
     if (node === undefined) return

@@ -43,7 +43,10 @@ export interface CallRequest {
   readonly attempts: number
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
-  /** Those of earlier requests for the same call. They only raise the number that the task sees. */
+  /**
+   * The attempts that earlier requests for the same call have used. They only raise the number that the task
+   * sees.
+   */
   readonly usedAttempts?: number | undefined
   /** Learns of each attempt that another caller could adopt. Such an attempt outlasts `close`. */
   readonly onPlace?: ((place: CallAttempt) => void) | undefined
@@ -103,7 +106,8 @@ export class Caller {
       if (this.#network === undefined) await orAborted(this.#start(), signal)
       const callId = adopts?.callId ?? uuid(random)
       const call: OpenCall = { request, answer: deferred<unknown>(), usedAttempts: 0 }
-      // An application has returned to this hub, and no longer waits for its earlier request.
+      // Reject an earlier request for the same call. Its application has returned to this hub, and no longer
+      // waits for that request.
       this.#calls.get(callId)?.answer.reject(new CallLostError(task, 1))
       this.#calls.set(callId, call)
       try {
@@ -123,7 +127,7 @@ export class Caller {
   /** Ends all calls. */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
-      // Otherwise the nodes would wait for a new link.
+      // Cancel the calls that nobody can adopt, or their nodes would wait for a new link.
       for (const [callId, { request }] of this.#calls)
         if ((request.onPlace ?? request.adopts) === undefined)
           this.#runner.step({ type: 'cancelled', callId })

@@ -35,14 +35,14 @@ export function readQueueFormat(zk: ZooKeeper, cluster: string, signal?: AbortSi
     formatOf((await zk.getData(path).catch(ignoring('NO_NODE')))?.data ?? null)
   const inLog = async (generation: string): Promise<number> => {
     const paths = await listPaths(zk, generation)
-    // The further parts of a large commit have no header.
+    // Look for the last record with a header. The further parts of a large commit have none.
     for (const path of paths.sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))) {
       const format = await read(path)
       if (format !== undefined) return format
     }
     return 1
   }
-  // A fold moves the log into the head, so the head comes last.
+  // Read the head after the log, because a fold moves the log into the head.
   const find = async (): Promise<number> =>
     Math.max(...(await Promise.all((await listPaths(zk, log)).map(inLog))), (await read(head)) ?? 1)
   return untilAnswered(zk, find, signal)

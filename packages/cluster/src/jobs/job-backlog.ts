@@ -88,7 +88,9 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   #nextSegment: number
   #checkpointedBytes: number
   #state: BacklogState = 'open'
-  /** Workers may still fill the limit with tasks of an earlier leader. */
+  /**
+   * Whether the limit of concurrency is reserved. Workers may still fill it with tasks of an earlier leader.
+   */
   #isLimitReserved: boolean
   #writing: { readonly results: readonly GatheredResult[]; readonly isLast: boolean } | undefined
   /**

@@ -357,7 +357,10 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     this.#withdrawFailedExit?.()
   }
 
-  /** A program need not handle `closed`, but it must not end in silence. A logger already has the reason. */
+  /**
+   * Reports a failure that the program has not asked about, so that it does not end in silence. A logger
+   * already has the reason.
+   */
   #tellUnlessWatched(error: unknown): void {
     if (this.#isWatched) return
     this.#withdrawFailedExit = failExit()

@@ -12,7 +12,10 @@ import { resolveJoin, type JoinOptions } from './worker/options.ts'
 const HUB_PRIORITY = 1_000_000
 /** Shorter than the servers' own failover, so that a stand-in is ready when they are. */
 const MAX_SILENCE_MS = 1_500
-/** The gateway of a hub has about five copies of a value that it sends. */
+/**
+ * The share of a hub's memory for parsed values. It is small, because the gateway holds about five copies of
+ * a value that it sends.
+ */
 const PARSED_SHARE = 1 / 64
 
 /** Starts the node of a hub, which only leads, and the service for its applications. */

@@ -2,7 +2,10 @@ import { crc32 } from 'node:zlib'
 import { leaseMsOf, type LeaseAnswer, type LeaseTerms, type Moment } from '../base/link/lease-messages.ts'
 import { NO_GRACE, type LeaseLeft } from './stop-terms.ts'
 
-/** This part of a lease remains for aborted attempts to stop, and for the drift of the clocks. */
+/**
+ * A worker aborts its attempts while this share of its lease remains. That leaves time for them to stop, and
+ * for the drift of the clocks.
+ */
 const LEASE_MARGIN = 0.1
 /** The cells for a renewal of the watchdog: its sending, the end of its shortest lease, and the checksum of its terms. */
 const [SENT_AT, UNTIL, TERMS] = [0, 1, 2]

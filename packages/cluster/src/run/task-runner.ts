@@ -122,7 +122,7 @@ export class TaskRunner {
       clock: options.platform.clock,
       session: options.nodeSession,
       step: event => this.step(event),
-      // No attempt begins under terms that are older than its permit.
+      // Send the stop terms before each permit, so that no attempt begins under older terms.
       sendToAll: command => {
         this.#stops.send()
         sendToAll(command)

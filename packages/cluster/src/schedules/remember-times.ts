@@ -2,12 +2,18 @@ import type { ScheduleTimes } from '@conclave/recipes'
 import type { CronParser, StoredSchedule } from './schedule-record.ts'
 
 const MAX_EXPRESSIONS = 1_000
-/** A plan asks for the time before the present, and for the time after it. */
+/**
+ * How many answers are cached for each expression. A plan asks for the time before the present, and for the
+ * time after it.
+ */
 const MAX_ANSWERS = 4
 
 export type TimesOf = (schedule: Pick<StoredSchedule, 'times' | 'timeZone'>) => ScheduleTimes
 
-/** A step of a cron expression in a time zone is slow, and thousands of schedules often share one expression. */
+/**
+ * Adds a cache to the parser. A step of a cron expression in a time zone is slow, and thousands of schedules
+ * often share one expression.
+ */
 export function rememberTimes(parse: CronParser): TimesOf {
   const known = new Map<string, ScheduleTimes>()
   return ({ times, timeZone }) => {

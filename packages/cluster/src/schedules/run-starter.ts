@@ -12,7 +12,10 @@ import type { Office } from '../base/znodes/office.ts'
 import type { QueueRuns } from './queue-runs.ts'
 import { encodeSchedule, type StoredSchedule } from './schedule-record.ts'
 
-/** A transaction has each record, and its input once more. Servers take 1 MB. */
+/**
+ * The most bytes of records in one transaction. It also has a second copy of each input, and servers take 1
+ * MB.
+ */
 const BATCH_RECORD_BYTES = 256 * 1024
 
 export interface DueRun {

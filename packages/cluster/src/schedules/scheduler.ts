@@ -19,7 +19,7 @@ const MAX_SLEEP_MS = 30_000
 /** The time before a schedule that has failed is tried again. */
 const RETRY_MS = 5_000
 
-/** The leader's other work goes on between two rounds. */
+/** One round looks at this many schedules. The leader's other work goes on between two rounds. */
 const SCHEDULES_PER_ROUND = 100
 
 const GIVEN_UP = 'a schedule gives up its last run, because no node has its former task'
@@ -130,10 +130,11 @@ export class Scheduler {
     const names = batch.map(({ znode }) => baseName(znode.path))
     try {
       await startRuns(this.#options, this.#queueRuns, batch, this.#closing.signal)
-      // After a lost reply, a failed transaction can pass for a success. Otherwise the cache reports each change sooner.
+      // Look at these schedules again, because after a lost reply a failed transaction can pass for a
+      // success. Usually the cache reports the change first.
       for (const name of names) this.#agenda.lookAt(name, this.#options.platform.clock.wallMs() + RETRY_MS)
     } catch (error) {
-      // One schedule must not hold back the others.
+      // Start the runs one by one, so that one failing schedule does not hold back the others.
       if (batch.length > 1 && !this.#isOver) for (const run of batch) await this.#start([run])
       else if (error instanceof MultiError && error.code === 'BAD_VERSION') this.#wake(names[0]!)
       else for (const name of names) this.#onFailure(name, error)

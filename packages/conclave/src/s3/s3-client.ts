@@ -40,7 +40,10 @@ type Checksum = 'none' | 'MD5' | 'CRC32' | 'SHA256'
 const SINGLE_DELETES_IN_FLIGHT = 25
 const RANGE_NOT_SATISFIABLE = 416
 const CONNECT_TIMEOUT_MS = 10_000
-/** This is less than the time of a request to the store, whose timeout would name no step. */
+/**
+ * The time limit for getting credentials. It is shorter than that of a request to the store, whose timeout
+ * would not name the step that hangs.
+ */
 const CREDENTIALS_TIMEOUT_MS = 25_000
 /** The SDK prints several lines about its future releases on Node.js 20. They would break logs in JSON. */
 const NO_VERSION_WARNING = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'

@@ -1,7 +1,10 @@
 import { silentLogger, type Logger } from '../logger.ts'
 import { warnAloud } from './warn-aloud.ts'
 
-/** A web service may pass the query of a request as options, so the messages have no bound. */
+/**
+ * The most warnings that a process remembers. The messages have no bound, because a web service may pass the
+ * query of a request as options.
+ */
 const MAX_WARNINGS = 100
 const warned = new WeakMap<Logger, Set<string>>()
 

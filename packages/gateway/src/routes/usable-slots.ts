@@ -10,7 +10,10 @@ import { Shared } from '../servers/shared.ts'
 /** How long a request waits for the leader. KEDA gives up after 3 seconds. */
 const LEADER_MS = 2_000
 
-/** The figure for autoscalers. It fails where it is unknown, because a zero would stop all workers. */
+/**
+ * Serves the usable slots to autoscalers. A route fails if the figure is unknown, because a zero would stop
+ * all workers.
+ */
 export function usableSlotRoutes(cluster: Cluster, monitor: ClusterMonitor, clock: Clock): readonly Route[] {
   const stats = new Shared(clock, () => cluster.queues.list({ timeoutMs: LEADER_MS }))
   return [
@@ -34,7 +37,7 @@ export function usableSlotRoutes(cluster: Cluster, monitor: ClusterMonitor, cloc
   ]
 }
 
-/** Workers may be deployed before the first add. */
+/** An unknown queue counts as empty, because workers may be deployed before the first add. */
 function slotsOf(queue: QueueStats | undefined): number {
   return queue === undefined ? 0 : known(queue.usableSlots)
 }

@@ -13,7 +13,7 @@ import {
   type Codec,
 } from '@conclave/protocol'
 
-/** The length, the xid and the operation. */
+/** The size of a request's head: its length, its xid and its operation. */
 const HEAD_BYTES = 12
 /** Bounds the work for each access list. Further passwords are in no list. */
 const MAX_IDS = 64

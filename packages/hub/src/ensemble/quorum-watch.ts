@@ -21,7 +21,7 @@ export class QuorumWatch {
   readonly #listener: QuorumListener
   readonly #first = deferred<void>()
   #isAsking = false
-  /** It adds up ticks, because the hub itself may stall. */
+  /** This time is a sum of ticks, so that a stall of the hub itself does not count. */
   #stalledMs = 0
   #timer: Timer | undefined
 

@@ -124,7 +124,9 @@ export class HealthMachine {
   }
 }
 
-/** The errors of a store name the object of each probe, which has a random name. */
+/**
+ * Removes the ids from a cause. The errors of a store name the object of each probe, which has a random name.
+ */
 function withoutIds(cause: string): string {
   return cause.replace(/[\da-f-]{32,}/g, '')
 }

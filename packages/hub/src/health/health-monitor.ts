@@ -21,7 +21,7 @@ export class HealthMonitor {
   readonly #logger: Logger
   readonly #sources: () => HealthSources
   #last: { readonly urgent: string; readonly health: Health } | undefined
-  /** It adds up ticks, because the hub itself may stall. */
+  /** This time is a sum of ticks, so that a stall of the hub itself does not count. */
   #nowMs = 0
   #peersWithoutStore = 0
   #timer: Timer | undefined

@@ -4,7 +4,7 @@ import type { Facts, PeerFacts, ToldProblem } from './facts.ts'
 export const Harm = { none: 0, clock: 1, disk: 2, store: 4, leader: 8, out: 16 } as const
 
 export interface Problem extends ToldProblem {
-  /** It stays the same while the problem lasts. */
+  /** Identifies the problem. It stays the same while the problem lasts. */
   readonly key: string
   readonly harm: number
   /** The problem counts only after this time, because starts and failovers look the same for a moment. */
@@ -13,9 +13,12 @@ export interface Problem extends ToldProblem {
   readonly lostLeader?: string
 }
 
-/** Schedules and delays notice this much after a failover. */
+/** A clock that is off by this much is a problem, because schedules and delays notice it after a failover. */
 const CLOCK_WARNING_MS = 10_000
-/** At a day, the servers refuse each other's newest certificates. Open links hide that until the next election. */
+/**
+ * A clock that is off by this much endangers the cluster. At a day, the servers refuse each other's newest
+ * certificates. Open links hide that until the next election.
+ */
 const CLOCK_RISK_MS = 12 * 3_600_000
 const LINK_REMEDY = 'open that port between all hubs, and check the network between the two machines'
 
@@ -64,7 +67,7 @@ function clock({ peers: others }: Facts): Problem | undefined {
   }
 }
 
-/** The text must not change with each measurement. */
+/** Rounds a duration, so that the text of a problem does not change with each measurement. */
 function roughly(ms: number): string {
   const units = { day: 86_400_000, hour: 3_600_000, minute: 60_000 }
   const [unit, unitMs] = Object.entries(units).find(([, each]) => ms >= 0.99 * each) ?? []

@@ -1,9 +1,15 @@
 import type { Facts } from './facts.ts'
 import { Harm } from './problems.ts'
 
-/** In this time, the leader notices if the ports of the other hubs have closed too. */
+/**
+ * How long the reason for a resignation must last. In this time, the leader notices if the ports of the other
+ * hubs have closed too.
+ */
 const HOLD_MS = 4_000
-/** A drained hub gives the lead back. So the time between two resignations doubles, until there has been none for an hour. */
+/**
+ * The pause between two resignations. It doubles until there has been none for an hour, because a drained hub
+ * gives the lead back.
+ */
 const REST = { firstMs: 30_000, maxMs: 600_000, forgetMs: 3_600_000 }
 
 /** Decides when a leading hub resigns: no other hub reaches it, but it reaches a hub that is fit to lead. */

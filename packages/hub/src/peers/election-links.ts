@@ -8,9 +8,12 @@ import { isIPv4 } from 'node:net'
 import { nodeClock, type Endpoint, type Network } from '@conclave/core'
 import { listenHostOf, portOf, type Peer } from './peer-list.ts'
 
-/** Most elections on sound connections take less. */
+/** The delay before the first renewal. Most elections on sound connections take less time. */
 const FIRST_RENEWAL_MS = 900
-/** A busy server needs seconds for a handshake, which the next renewal would waste. */
+/**
+ * The pause between further renewals. A busy server needs seconds for a handshake, which an earlier renewal
+ * would waste.
+ */
 const RENEW_EVERY_MS = 4_000
 
 /** Decides when a server gets new connections. */

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { dataFilesIn } from '@conclave/launcher'
 
 const MIB = 1024 * 1024
-/** The other two hubs have the data too. */
+/** Two snapshots suffice, because the other two hubs have the data too. */
 const KEPT_SNAPSHOTS = 2
 /** Each whole snapshot ends with the string "/". */
 const SEAL = Buffer.from([0, 0, 0, 1, 0x2f])

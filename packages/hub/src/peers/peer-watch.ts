@@ -5,7 +5,10 @@ import type { PeerTalk } from './peer-talk.ts'
 
 const ROUND_MS = 1_000
 const CONNECT_MS = 2_000
-/** The server logs each knock at its ports as an error, so they are rare while the ports are open and there is a quorum. */
+/**
+ * The pauses between two knocks at a peer's ports. Knocks are rare while the ports are open and there is a
+ * quorum, because the server logs each as an error.
+ */
 const KNOCK_EVERY_MS = { open: 60_000, closed: 2_000 }
 
 /** Keeps the latest facts about the other hubs, for the health of this hub. */
@@ -58,7 +61,10 @@ export class PeerWatch implements HubPeers {
     return 5 * ROUND_MS
   }
 
-  /** Two followers use these ports only in an election, which is too late to learn that they are closed. */
+  /**
+   * Tries the ports of a peer's server. Two followers use these ports only in an election, which is too late
+   * to learn that they are closed.
+   */
   async #knock(peer: Peer): Promise<number> {
     const facts = this.#facts.get(peer)
     if (facts === undefined || facts.failure !== undefined) return ROUND_MS

@@ -2,7 +2,9 @@ import { openPlainStore, type ObjectStore, type OpenS3 } from '@conclave/cluster
 import { acceptFormat, messageOf, NewerFormatError, orAborted, parseJson } from '@conclave/core'
 
 const REQUEST_MS = 30_000
-/** A hub with data must also start while its store is down. */
+/**
+ * The time limit of the check. It is short, because a hub with data must also start while its store is down.
+ */
 const CHECK_MS = 2_000
 /** docs/reference/rules/formats.md lists the versions. 0.5.0 writes the peers as plain text, and reads no content. */
 const MARK_FORMAT = 1

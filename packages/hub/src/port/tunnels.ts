@@ -10,7 +10,10 @@ import type { Health } from '../health/health-machine.ts'
 import { admit } from './admission.ts'
 
 const TICK_MS = 500
-/** An application of 0.5.0 says something every five seconds. Ticks, not time, because the hub itself may stall. */
+/**
+ * A tunnel ends after this many silent ticks. An application of 0.5.0 sends something every five seconds. The
+ * hub counts ticks and not time, because it may stall itself.
+ */
 const MAX_SILENT_TICKS = 40
 /** What all slow applications together may cost. */
 export const MAX_QUEUED_BYTES = 128 * 1024 * 1024

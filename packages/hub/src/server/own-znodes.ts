@@ -2,7 +2,10 @@ import { randomInt } from 'node:crypto'
 import { ErrorCode, JuteReader, StatResponse } from '@conclave/protocol'
 import { REPLY_HEAD_BYTES } from './frames.ts'
 
-/** Clients count their xids up from 1, and the special xids are just below 0. */
+/**
+ * The range of the secret xids. No client uses it: clients count up from 1, and the special xids are just
+ * below 0.
+ */
 const SECRET_XIDS = [-(2 ** 31), -(2 ** 8)] as const
 
 /**

@@ -1,7 +1,10 @@
 import type { Fullness } from '@conclave/server'
 
 const MIB = 1024 * 1024
-/** The log needs this much until the next look. The embedded server resumes only with 4 MiB. */
+/**
+ * The free space that the log needs until the next look at the disk. The embedded server resumes only with 4
+ * MiB.
+ */
 const WORKING_BYTES = 6 * MIB
 
 export interface DiskSpace {

@@ -4,12 +4,18 @@
 import { HUB_ACCESS_PATH } from '@conclave/cluster'
 import type { Fullness, MemoryShares, RationedWrite } from '@conclave/server'
 
-/** The code, the threads and the garbage between two collections, which no share of a small machine covers. */
+/**
+ * The memory for the code, the threads and the garbage between two collections. It is fixed, because a share
+ * of a small machine would not cover it.
+ */
 const FIXED_BYTES = 128 * 1024 * 1024
 /** Locks, elections and the records that end a job stay below this. */
 export const SMALL_WRITE_BYTES = 2_048
 
-/** The queues and the audit lines have limits of their own. Applications cannot write there. */
+/**
+ * The paths where the hub's own writes, and all small writes, pass. The queues and the audit lines have limits of their own, and
+ * applications cannot write there.
+ */
 const BOUNDED = /^\/conclave\/[^/]+\/(queues|audit)(\/|$)/
 
 export interface Room {

@@ -2,7 +2,7 @@ import { stat, statfs } from 'node:fs/promises'
 import { nodeDisk, type Disk, type DiskFile } from '@conclave/core'
 import { marginOf } from './reserve-plan.ts'
 
-/** The store needs smaller files to delete its objects. */
+/** A file may reach this size without a look at the disk. The store needs such files to delete objects. */
 const SMALL_FILE_BYTES = 64 * 1024
 /** A large file grows by this much between two looks at the disk. */
 const GRANT_BYTES = 1024 * 1024

@@ -9,7 +9,10 @@ import { explainDownload, SILENT, type Progress } from './explain-download.ts'
 import { readNpmSettings } from './npm-settings.ts'
 import { proxyFor, type NpmSettings } from './proxy.ts'
 
-/** A proxy that scans for viruses is silent until it has the whole file. This is npm's `fetch-timeout`. */
+/**
+ * How long a download may be silent. A proxy that scans for viruses sends nothing until it has the whole
+ * file. The value is npm's `fetch-timeout`.
+ */
 const SILENCE_MS = 300_000
 const MAX_REDIRECTS = 20
 const REDIRECTS = new Set([301, 302, 303, 307, 308])

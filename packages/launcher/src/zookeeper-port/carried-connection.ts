@@ -2,7 +2,10 @@ import type { Socket } from 'node:net'
 import { ConclaveError, messageOf, type Connection, type Logger } from '@conclave/core'
 import { Conversation, expiryFor } from './conversation.ts'
 
-/** Reading goes on until this size, to notice a client that gives up. Its old handshake would steal its own session. */
+/**
+ * A waiting connection is read up to this size, to notice a client that gives up. The old handshake of such a
+ * client would steal its own session.
+ */
 const MAX_EARLY_BYTES = 16 * 1024
 
 /** Passes the connection of one ZooKeeper client to a stream of the tunnel, with back-pressure in both directions. */

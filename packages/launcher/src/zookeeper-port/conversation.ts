@@ -85,7 +85,10 @@ export function expiryFor({ readOnly }: ConnectRequest): Buffer {
   return writer.detach()
 }
 
-/** Curator replaces its connect string with the client addresses of the configuration, and would never return to this port. */
+/**
+ * Removes the client addresses from the ensemble's configuration. Curator would replace its connect string
+ * with them, and never return to this port.
+ */
 function withoutClientAddresses(reply: Buffer): Buffer {
   const reader = new JuteReader(reply, 4, reply.length)
   const header = ReplyHeader.read(reader)

@@ -18,9 +18,9 @@ import {
 } from '@conclave/core'
 import { CarriedConnection } from './carried-connection.ts'
 
-/** Each connection can hold a request of 1 MiB, and one reply. */
+/** Bounds the memory, because each connection can hold a request of 1 MiB, and one reply. */
 const MAX_CONNECTIONS = 1_000
-/** Most clients give up sooner, and connect again. */
+/** How long a connection waits for the hub. Most clients give up sooner, and connect again. */
 const MAX_WAIT_MS = 30_000
 /** A refused client waits this long for the reason. */
 const MAX_SYNC_MS = 2_000

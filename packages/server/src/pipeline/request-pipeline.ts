@@ -484,7 +484,10 @@ export class RequestPipeline implements ConnectionOwner {
   }
 }
 
-/** A hub's leader repeats a write after `systemError`, as on a full disk. After `quotaExceeded`, it would give up a job. */
+/**
+ * Becomes `systemError`, after which a hub's leader repeats its write, as on a full disk. After
+ * `quotaExceeded`, it would give up a job.
+ */
 const TRY_LATER = new Error('there is no room for the write now')
 
 /** Returns the operation's result, or `marshallingError` if the request is malformed. */

@@ -37,7 +37,10 @@ export class GatheredResults {
   }
 }
 
-/** The leader handles the results of a message in reverse if one is returned, so only successes join others. */
+/**
+ * Whether `next` may join the message `first`. Only successes join, because the leader handles a message in
+ * reverse if it has a returned task.
+ */
 function continues(first: Results, next: WorkerMessage): boolean {
   if (next.type !== 'results' || next.hasMore !== undefined || next.pool !== first.pool) return false
   const isSameBacklog = next.jobId === first.jobId && next.submittedAtMs === first.submittedAtMs

@@ -4,7 +4,10 @@ import { Link } from './link.ts'
 import type { Greeting } from './messages.ts'
 
 const RENEWALS_PER_LEASE = 20
-/** An idle tunnel would send a ping after this time anyway. */
+/**
+ * The longest pause between two renewals. It costs no traffic, because an idle tunnel would send a ping after
+ * this time anyway.
+ */
 const MAX_RENEWAL_MS = 700
 
 export interface LeaseLinkHandler {
@@ -66,7 +69,7 @@ export class LeaseLink {
     if (this.#isClosed) return
     const hadGrace = this.#handler.hasGrace()
     this.#handler.onAnswer(answer)
-    // The leader waits for this news.
+    // Renew at once when the grace has changed, because the leader waits for that confirmation.
     if (answer.type === 'grace' || hadGrace !== this.#handler.hasGrace()) this.#renew()
   }
 }

@@ -56,7 +56,7 @@ export class OfferedLinks implements Forwarder {
 
   accept(workerId: string, link: LinkEnd): ServiceHandler {
     const offer: Offer = { link, user: undefined, callers: new Set() }
-    // The worker has given up its earlier links, although this side may not have noticed.
+    // Close the worker's earlier links. It has given them up, although this side may not have noticed.
     const earlier = this.#offers.get(workerId)
     for (const each of earlier === undefined ? [] : [earlier.link, ...earlier.callers]) each.destroy()
     this.#offers.set(workerId, offer)

@@ -1,6 +1,6 @@
 /** Something that is wrong with a hub. */
 export interface HubProblem {
-  /** Later releases add kinds. */
+  /** What is affected. Later releases may add values. */
   readonly check: 'quorum' | 'leader' | 'store' | 'disk' | 'memory' | 'clock' | 'peer' | 'identity'
   readonly cause: string
   readonly remedy: string
@@ -22,7 +22,10 @@ export interface HubsHealth {
   readonly survivesLoss?: boolean | undefined
 }
 
-/** The first view that names a hub decides. Hubs on an existing ensemble know only themselves. */
+/**
+ * Merges the views of several hubs. For each hub, the first view that names it decides. Hubs on an existing
+ * ensemble know only themselves.
+ */
 export function mergeHubs(views: readonly HubsHealth[]): HubsHealth | undefined {
   const members = views
     .flatMap(view => view.members)

@@ -13,7 +13,10 @@ export interface ModuleClaim {
   readonly leftAtMs?: number | undefined
 }
 
-/** The work that handlers must leave to task modules, although no node may have such a module. See `ModulePrecedence`. */
+/**
+ * The work that handlers must leave to task modules, even while no node has such a module. See
+ * `ModulePrecedence`.
+ */
 export interface ModuleClaims {
   readonly names: readonly ModuleClaim[]
   /** For each task with its labels: the zxid of the newest job that a module could run. The older jobs are claimed, too. */

@@ -36,7 +36,7 @@ export function hasFailed(end: AttemptEnd): boolean {
   return end === 'failed' || end === 'unrecoverable'
 }
 
-/** About the cost of a message and of its answer. */
+/** An attempt is brief below this time, which is about the cost of a message and its answer. */
 const BRIEF_MS = 0.25
 
 /** Whether an attempt has succeeded in less time than its report would take. */

@@ -70,7 +70,10 @@ export function encodeDamage(all: readonly Loss[]): string {
   return JSON.stringify([...listed, ...totals])
 }
 
-/** `listed` has all damage of a status. The published list adds the records that it leaves out, and has all counts of tasks. */
+/**
+ * Counts all damaged records, and their tasks. `listed` is the damage that a status shows. `published` adds
+ * the records beyond that list, and has the counts of tasks.
+ */
 export function totalsOf(listed: readonly Damage[], published: Uint8Array | null): DamageTotals {
   const list = parseJson(published)
   const last: unknown = Array.isArray(list) ? list.at(-1) : undefined

@@ -12,7 +12,10 @@ import { isConfirmed, isLost, lossOf, readRoster, removeEntry, singlesOf } from 
 /** The entries of all jobs from this period share one write, so that short jobs cost nothing. */
 const GATHER_MS = 100
 const ENTRIES_PER_WRITE = 100
-/** Each look at the schedules lists all of them. So the next look waits this long for each 100, and their share of the time stays small. */
+/**
+ * The pause before the next look at the schedules, for each 100 of them. Each look lists all schedules, so
+ * the pause keeps its share of the time small.
+ */
 const PAUSE_MS_PER_100_SCHEDULES = 100
 
 /** The leader's duty to the roster. It enters jobs and schedules, and logs and publishes those that are lost. No task waits for it. */

@@ -168,7 +168,9 @@ async function* attempt(
   }
 }
 
-/** A hub of 0.5.0 keeps no answers. */
+/**
+ * Whether the hub has no answer for a resumed request. A hub of 0.5.0 keeps none, and refuses `resume`.
+ */
 function isUnknownToHub(error: unknown): boolean {
   return error instanceof ExchangeCut
     ? codeOf(error.cause) === 'HUB_VERSION'

@@ -22,7 +22,7 @@ export class HubRoute implements QueueRoute {
   readonly hasInbox = false
   readonly mayLackQueues = false
   readonly outageMs: number
-  /** A tunnel has heartbeats of its own, and may be slow. */
+  /** A silent link is never replaced. A tunnel has heartbeats of its own, and may be slow. */
   readonly silenceMs = Infinity
   /** A hub announces no new leader, and an attempt needs no handshake. */
   readonly backoff: BackoffOptions = { baseMs: 20, maxMs: 250 }

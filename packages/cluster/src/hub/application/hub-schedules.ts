@@ -31,7 +31,7 @@ export class HubSchedules extends Schedules {
 
   override async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
     const select = selectionOf(options)
-    // A hub of 0.5.0 ignores the options.
+    // Select here too, because a hub of 0.5.0 ignores the options.
     return select(await this.#requests.ask('schedules.list', [options]), ({ name }) => name)
   }
 

@@ -14,7 +14,7 @@ import type { SharedSession } from '../../base/members/member-process.ts'
 import type { SeatAnswer, Seated, SeatRequest } from '../protocol/seat-messages.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
-/** A deployment must correct the hub's settings. */
+/** The pause after a refusal. It is long, because only a deployment can correct the hub's settings. */
 const REFUSED_PAUSE_MS = 5_000
 const RENEWALS_PER_TIMEOUT = 18
 /** Without an answer in this time, the session ends by its timeout. */

@@ -42,18 +42,21 @@ const queue = passing(checkQueueName)
 const time: Shape = ms => number(ms) && Math.abs(ms as number) <= MAX_TIME_MS
 /** Children and shelves have negative ids. */
 const id: Shape = Number.isSafeInteger
-/** A client accepts `[]` as empty options. The option `at` is then the array's method, which arrives as `null`. */
+/**
+ * A start time may be `null`. A client accepts `[]` as empty options, and `at` is then the array's method,
+ * which arrives as `null`.
+ */
 const startTime = either(time, among(null))
 /** A client accepts a number, `''` or `[]` as an empty set of changes. */
 const noFields: Shape = value => value !== undefined && value !== null && Object.keys(value).length === 0
 const address: Shape = value => parseAddress(value as string) !== undefined
 
 const REFERENCE = record({ hash: text, bytes: count, places: listOf(record({})) }, { owner: text })
-/** An invalid input or result fails only the task or the call that reads it. */
+/** Checks a value only loosely. An invalid input or result fails only the task or the call that reads it. */
 const isValue: Shape = line =>
   typeof line === 'string' && !line.includes('\n') && (!isReference(line) || isValidReference(line))
 const isValidReference = passing((line: string) => REFERENCE(decodeReference(line)))
-/** Each attempt decodes the values of the journal, outside of the task. */
+/** Checks a value of a journal strictly, because each attempt decodes those values outside of the task. */
 const isJournalValue: Shape = line =>
   isValue(line) && passing((json: string) => void (isReference(json) || decodeValue(json)))(line)
 const ERROR = jsonOf(record({ name: text, message: text }, { fields: record({}) }))
@@ -69,7 +72,7 @@ const {
   encoding: _encoding,
   ...placing
 } = fieldsOf(QUEUED_TASK_RULES) as Record<keyof typeof QUEUED_TASK_RULES, Shape>
-// Clients lose the fields that an option has only as getters, and the leader bears that.
+// All fields are optional. A client drops the fields that are only getters, and the leader tolerates that.
 const backoff = record({}, { delayMs: amount, maxDelayMs: amount, jitter: flag })
 const KIND = record(
   { queue, task: text, attempts },
@@ -109,7 +112,10 @@ const SELECTION = {
 const AUDIT = { total: count, by: text, auditAs: text }
 const DEAD_LETTERS = record({ queue: text }, { id, before: number })
 
-/** The leader refuses a malformed request that only reads. */
+/**
+ * Only the requests that change something have a shape. The leader itself refuses a malformed request that
+ * only reads.
+ */
 const REQUESTS: Partial<Record<Request['type'], Shape>> = {
   cancel: record({ id }),
   remove: record({ id }),

@@ -29,7 +29,7 @@ import { checkValueBytes, valueHandlers } from './value-handlers.ts'
 import { ValueLanes } from './value-lanes.ts'
 import { workHandlers } from './work-handlers.ts'
 
-/** Platforms kill a process as early as five seconds after SIGTERM. */
+/** The time limit for announcing a stop. Platforms kill a process as early as five seconds after SIGTERM. */
 const ANNOUNCE_MS = 4_500
 
 /** Shares of the hub's memory. A request is in the memory about four times on its way to a worker. */

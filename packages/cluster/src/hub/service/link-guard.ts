@@ -18,7 +18,7 @@ import { checkAdds } from './check-adds.ts'
 import { notesOnMalformed } from './malformed-frames.ts'
 import type { HubVisitor } from './seats.ts'
 
-/** The leader keeps each token for a while. */
+/** Bounds the token of a request, because the leader keeps each token for a while. */
 const MAX_TOKEN_CHARS = 64
 const PAGED: readonly Request['type'][] = ['search', 'list', 'listEnded', 'findByKey', 'backlogByKey']
 

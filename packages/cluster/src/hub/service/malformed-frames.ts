@@ -5,8 +5,8 @@ import { itemCheckFor } from '../protocol/message-shapes.ts'
 const BESIDE_MALFORMED = 'the hub has refused another part of the same batch'
 
 /**
- * Returns the answer to a frame with a malformed item, of which nothing is applied. Producers of all releases send the adds with
- * `full` again, and those from 0.6.0 on give the malformed ones up.
+ * Returns the answer to a frame with a malformed item. No item of that frame is applied. All producers send
+ * the adds with `full` again, but from 0.6.0 on they give up the malformed adds.
  */
 export function notesOnMalformed(frame: Frame, lines: readonly string[]): ItemStatus[] | undefined {
   const isWellFormed = itemCheckFor(frame)

@@ -61,7 +61,8 @@ export class NodeChecks {
   constructor(options: NodeChecksOptions) {
     this.#options = options
     this.#candidates = new Candidates(options.zk, options.layout)
-    // A single hub leads, so its own requests show a failure of the store.
+    // Only a hub with peers checks the store at its start. A single hub leads, so its own requests show a
+    // failure of the store.
     this.#isStoreDoubted = options.hasPeers
     this.#isStoreChecked = !options.hasPeers
   }
@@ -98,7 +99,7 @@ export class NodeChecks {
       dueTicks = SLOW_TICKS,
     ): Promise<never> => {
       for (let ticks = 0; ; ticks++) {
-        // A check fails only without the servers, which the hub notices by itself.
+        // Ignore the error. A check fails only without the servers, and the hub notices that by itself.
         await check(ticks % dueTicks === 0).catch(() => {})
         await sleep(this.#options.clock, TICK_MS, signal)
       }
@@ -111,7 +112,10 @@ export class NodeChecks {
     ])
   }
 
-  /** It opens a new link each time, as each application does. An open link would outlast a new rule of a firewall. */
+  /**
+   * Opens a new link to the leader each time, as each application does. An old link would survive a new rule
+   * of a firewall.
+   */
   async #checkLeader(): Promise<void> {
     const leader = this.#options.leader()
     if (leader === undefined || leader.nodeId === this.#options.nodeId) return void (this.#link = undefined)
@@ -119,7 +123,7 @@ export class NodeChecks {
     this.#link = { nodeId, failure: failureOf(await probe(this.#options, endpoint), nodeId) }
   }
 
-  /** Nothing else tries the port of a hub before that hub leads. */
+  /** Tries the ports of the hubs that could lead next. Nothing else uses such a port before its hub leads. */
   async #checkSpares(isDue: boolean): Promise<void> {
     if (!isDue) return
     const skipped = [this.#options.nodeId, this.#options.leader()?.nodeId]

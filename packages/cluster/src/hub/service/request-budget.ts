@@ -1,9 +1,12 @@
 import { Limiter } from '../../storage/store/limiter.ts'
 import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 
-/** The limit of a tunnel's streams bounds requests of this size. */
+/** Requests up to this size need no budget, because the limit on a tunnel's streams bounds them. */
 const SMALL_BYTES = 4 * 1024
-/** A stream sends this much without asking, so the hub has such a request in its memory already. */
+/**
+ * Up to this size, a request is in the hub's memory before it is admitted. A stream sends this much without
+ * asking.
+ */
 const WINDOW_BYTES = 256 * 1024
 /** Each holds one window. */
 const MAX_WAITING = 200
@@ -19,7 +22,7 @@ export class RequestBudget {
   #mediumBytes = 0
   #waiting = 0
 
-  /** `maxBytes` holds for each of the two sizes, and for large results. */
+  /** Medium requests, large requests and large results each get `maxBytes`. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
     this.#large = new Limiter(maxBytes)

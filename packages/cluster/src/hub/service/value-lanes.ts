@@ -1,7 +1,10 @@
 import { Limiter } from '../../storage/store/limiter.ts'
 import { PART_BYTES } from '../../storage/store/object-parts.ts'
 
-/** The largest value of each lane, and its transfers in flight. A bucket takes only whole values, so each may be in the memory. */
+/**
+ * For each lane: its largest value, and how many transfers it runs at once. A bucket takes only whole values,
+ * so each transfer may need its full size in memory.
+ */
 const LANES = [
   { maxBytes: PART_BYTES, inFlight: 2 },
   { maxBytes: 32 * 1024 * 1024, inFlight: 1 },

@@ -39,7 +39,10 @@ const OWN_ABORTS: readonly unknown[] = ['TASK_CANCELLED', 'TASK_TIMEOUT']
 export class Batcher {
   readonly #terms: BatchTerms
   readonly #clock: Clock
-  /** A batch belongs to none of its tasks, so it must not see their traces or transactions. */
+  /**
+   * Batches run in this empty scope. A batch belongs to none of its tasks, so it must not see their traces or
+   * transactions.
+   */
   readonly #scope = attemptScope.run(undefined, () => new AsyncResource('ConclaveBatch'))
   readonly #waiting = new Set<Member>()
   #timer: Timer | undefined
@@ -73,7 +76,7 @@ export class Batcher {
     return member.result.promise.finally(() => signal.removeEventListener('abort', listener))
   }
 
-  /** No further tasks will come, so no batch waits for them. */
+  /** Runs the open batch now, because no further tasks will come. */
   hurry(): void {
     this.#isHurried = true
     this.#begin()
@@ -119,7 +122,7 @@ export class Batcher {
   }
 }
 
-/** A task that parks would keep its batch from ending. */
+/** Returns the context without its step functions. A task that parks would keep its batch from ending. */
 function withoutSteps({ context }: Member): Batch['tasks'][number] {
   const {
     step: _step,
@@ -137,7 +140,8 @@ function withoutSteps({ context }: Member): Batch['tasks'][number] {
 function settle(members: readonly Member[], results: unknown): void {
   if (results instanceof Error) throw results
   const list: readonly unknown[] = Array.isArray(results) ? results : members.map(() => undefined)
-  // The work is done, and another attempt would repeat it.
+  // A list of the wrong length fails the tasks for good. The work is done, and another attempt would repeat
+  // it.
   if (list.length !== members.length)
     throw new UnrecoverableError(
       `a batch of ${members.length} has returned a list of ${list.length}: return one result for each task, or nothing`,

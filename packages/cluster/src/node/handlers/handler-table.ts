@@ -36,7 +36,8 @@ export class HandlerTable implements HostedHandlers {
       )
     this.#names = { queue, handlers: [...this.#handlers.keys()] }
     const [name, terms] = this.#findBatched() ?? []
-    // Handlers share their slots, so the others could run as many tasks at once as a batch has.
+    // A batched handler must be the only handler of its worker. Handlers share their slots, so the others
+    // could run as many tasks at once as a batch has.
     if (terms !== undefined && this.#handlers.size > 1)
       throw new UsageError(
         `the handler '${name}' takes batches, so it needs a worker of its own: call work again for the other handlers`,

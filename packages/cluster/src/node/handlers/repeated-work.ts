@@ -20,7 +20,10 @@ interface Work {
   readonly handlers: Pick<OpenWork, 'functions'>
 }
 
-/** A reload may also open a new connection, and load this package again. */
+/**
+ * The list of open workers is global, because a reload may open a new connection, and load this package
+ * again.
+ */
 const OPEN_WORK = Symbol.for('conclave.openWork')
 const shared = globalThis as { [OPEN_WORK]?: WeakMap<object, Set<OpenWork>> }
 

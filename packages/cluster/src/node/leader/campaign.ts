@@ -272,7 +272,8 @@ export class Campaign {
       return error
     }
     if (!lease.isHeld() || lease.signal.aborted) return undefined
-    // The duties of a term can wait for the servers while they close. By then, another node may lead.
+    // Give up the role as soon as the lease ends. The duties of the term may take long to close, and another
+    // node may lead by then.
     lease.signal.addEventListener('abort', () => this.#stepDown(), { once: true })
     this.#setRole({ role: 'leader', fencingToken: tokens.first })
     const failure = await holdOffice(this.#parts.zk, lease, office =>

@@ -3,7 +3,10 @@ import { Backoff, type Clock, type Platform, type Timer } from '@conclave/core'
 /** A leader gives some tasks of an unlinked worker away after one second. */
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 500 }
 const CHECK_MS = 1_000
-/** After a block of this length, the watchdog ends the worker's link. */
+/**
+ * A check that is this late shows that the process was blocked. The watchdog ends the worker's link after
+ * such a block.
+ */
 const LATE_MS = 500
 /** A takeover is over after this many checks. */
 const PATIENT_CHECKS = 2

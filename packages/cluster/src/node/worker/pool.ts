@@ -185,7 +185,7 @@ export class Pool {
     const { leader } = this.assignments
     this.onUnlinked()
     this.assignments.close()
-    // The signals abort before the leader can move the tasks.
+    // Close the runner first, so that the signals abort before the leader can move the tasks.
     const closed = this.#runner.close()
     leader?.send({ type: 'poolClosed' })
     return closed

@@ -7,7 +7,10 @@ import { Pool, type PoolHome, type PoolSpec } from './pool.ts'
 export class Pools {
   readonly #home: PoolHome
   readonly #pools = new Map<string, Pool>()
-  /** A new leader learns from the registry which queues an absent worker serves. So these pools must get no task yet. */
+  /**
+   * The pools that the registry does not show yet. They must get no task, because a new leader learns from
+   * the registry which queues an absent worker serves.
+   */
   readonly #unpublished = new Set<Pool>()
   #leader: { readonly link: LinkToLeader; readonly fencingToken: bigint } | undefined
 

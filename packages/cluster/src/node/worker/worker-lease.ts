@@ -4,7 +4,10 @@ import type { LeaseOffer, Moment } from '../../base/link/lease-messages.ts'
 import { LeaseState } from '../../run/lease-state.ts'
 import type { LeaseLeft } from '../../run/stop-terms.ts'
 
-/** The monotonic clock can miss a suspension, so no timer runs for longer. */
+/**
+ * The longest time between two looks at the lease. A longer timer could miss a suspension, during which the
+ * monotonic clock stands still.
+ */
 const MAX_LOOK_MS = 1_000
 /** How often a worker without a lease looks for longer leases that have ended too. */
 const LAPSED_LOOK_MS = 100
@@ -35,7 +38,10 @@ export class WorkerLease {
   /** Whether the registry may tell leaders that this worker obeys a lease. */
   isOffered = true
   readonly #ports: WorkerLeasePorts
-  /** It becomes `false` only after the registry has stopped showing `isOffered`. */
+  /**
+   * Whether the worker must obey its lease. This becomes `false` only after the registry has stopped showing
+   * `isOffered`.
+   */
   #isBinding = true
   #wasValid = false
   #linked: Linked | undefined
@@ -64,7 +70,8 @@ export class WorkerLease {
       new LeaseLink(connect(), clock, offer, {
         hasGrace: () => this.state.hasGrace,
         onAnswer: answer => {
-          // The process may have been frozen beyond its lease, and a late answer must not hide that.
+          // Check the old lease first. The process may have been frozen beyond that lease, and a late answer
+          // must not hide that.
           this.#look()
           if (this.#linked !== linked) return
           this.state.onAnswer(answer, leaderToken)
@@ -101,7 +108,10 @@ export class WorkerLease {
     if (this.#linked === linked) this.#isBinding = false
   }
 
-  /** Until now, every leader has waited for the seat. So the first lease needs no answer. */
+  /**
+   * Begins to obey a lease. The first lease needs no answer, because until now every leader has waited for
+   * the worker's seat.
+   */
   #followLease({ leaseMs }: LeaseOffer, leaderToken: bigint): void {
     if (!this.#isBinding)
       this.state.onAnswer({ type: 'renewed', sentAt: this.#now, leaseMs, queues: [] }, leaderToken)

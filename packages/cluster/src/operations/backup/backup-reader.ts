@@ -35,7 +35,7 @@ import { isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
-/** Most records are small, and mostly read in the order of the file. */
+/** The reader fetches this much at once. Most records are small, and are read in the order of the file. */
 const READ_AHEAD_BYTES = 64 * 1024
 const ZNODE_PATH = /^(?:queues|jobs|schedules)\//
 const OBJECT_NAME = /^pages\/\w[\w.-]*$/

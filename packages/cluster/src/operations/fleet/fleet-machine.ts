@@ -126,7 +126,8 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
     let [least, most] = [share, Infinity]
     for (const { name, place, state } of members) {
       if (state === 'stopping') continue
-      // The count stays too low for a released node. If it rose again, the agent might keep that node, which gets no tasks.
+      // Keep the count below a released node. If the count rose again, the agent might keep that node, which
+      // gets no tasks.
       if (this.#released.has(name)) most = Math.min(most, place)
       else if (!retiring.has(name) || !this.#isEmpty(name)) least = Math.max(least, place + 1)
     }

@@ -21,7 +21,8 @@ export class StatusCache {
       this.#caches.set(path, cache)
       for (const name of ['added', 'changed', 'removed'] as const)
         cache.on(name, znode => {
-          // Each run changes a schedule's znode, but a status shows only damaged schedules. So other changes emit no event.
+          // A schedule emits an event only if it is or was damaged. Each run changes its znode, but a status
+          // shows only damaged schedules.
           const isSchedule = path === schedules && znode.path !== path
           if (!isSchedule || this.#noteDamage(name, znode)) this.#events.emit(name, znode)
         })

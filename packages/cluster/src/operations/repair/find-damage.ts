@@ -27,7 +27,7 @@ import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
 import { isLost, lossOf, readRoster } from '../../base/znodes/roster.ts'
 
-/** Only an object that the store may still have gets the further field. */
+/** Damage as a command finds it. `isUnreadable` marks an object that the store may still have. */
 export type Finding = Damage & { readonly isUnreadable?: true }
 
 export function findingOf(loss: Loss): Finding {

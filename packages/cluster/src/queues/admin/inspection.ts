@@ -75,7 +75,7 @@ export class Inspection {
     })
   }
 
-  /** For some backlogs of one queue. */
+  /** The slots that these backlogs could use now. They must belong to one queue. */
   usableSlots(backlogIds: readonly string[]): number {
     const { catalogue } = this.#state.ledger
     return usableSlotsOf(

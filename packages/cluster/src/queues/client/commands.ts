@@ -28,7 +28,8 @@ export function sendCommand(
       settle,
       reject,
     )
-    // A pause or a cancellation must pass, because it may be the cure.
+    // Only events need room. A pause or a cancellation must always pass, because it may be what ends the
+    // overload.
     if (command.type === 'send') connection.openAdds.assertRoom()
     pushAbortable(connection, [connection.openAdds.track(entry)], signal)
   })

@@ -214,7 +214,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       onLastSent: turn.end,
       send: (part, onAdded) =>
         new Promise<void>((resolve, reject) => {
-          // Other calls may have used the room while a schema checked the array.
+          // Check the room again. Other calls may have used it while a schema checked the array.
           if (Array.isArray(tasks)) openAdds.assertRoom()
           let left = part.length
           const onDurable: Entry['resolve'] = (id, status) => {

@@ -21,7 +21,7 @@ export class DirectRoute implements QueueRoute {
   readonly hasInbox = true
   readonly mayLackQueues = true
   readonly outageMs = undefined
-  /** A leader that is silent for this long may be frozen. */
+  /** A link is replaced after this much silence, because its leader may be frozen. */
   readonly silenceMs = 3_000
   readonly backoff: BackoffOptions = { baseMs: 20, maxMs: 2_000 }
   readonly trouble = undefined

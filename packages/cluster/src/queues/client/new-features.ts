@@ -14,7 +14,7 @@ export interface NewFeature {
   /** The format version of the queues that it needs. */
   readonly format: number
   readonly release: string
-  /** Begins a sentence, in the plural. */
+  /** The name in messages. It is a plural, and begins the sentence. */
   readonly name: string
 }
 

@@ -1,7 +1,7 @@
 import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 import type { Entry } from './outbox.ts'
 
-/** An open `add` needs about 1 KB besides its input. */
+/** The most tasks that wait for their answer. Each needs about 1 KB besides its input. */
 export const MAX_OPEN_TASKS = 1_000_000
 /** As much as an empty queue takes by default. */
 export const MAX_OPEN_BYTES = 256 * 1024 * 1024
@@ -13,7 +13,10 @@ const ADVICE =
 export class OpenAdds {
   #tasks = 0
   #bytes = 0
-  /** A loop without `await` may be refused a million times, and each error would keep its own stack. */
+  /**
+   * All refusals share this error. A loop without `await` may be refused a million times, and each new error
+   * would keep a stack.
+   */
   #refusal: Error | undefined
 
   /** Throws `OverloadedError` at a limit. Below the limits, a call of any size is welcome. */
@@ -34,7 +37,7 @@ export class OpenAdds {
   /** Counts the only entry of a call until it has its answer. */
   track(entry: Entry): Entry {
     const { resolve, reject } = entry
-    // An upload replaces the line.
+    // Take the size now, because an upload replaces the line.
     const bytes = entry.line.length
     this.#count(1, 1, bytes)
     entry.resolve = (id, status) => (this.#count(-1, 1, bytes), resolve(id, status))
@@ -42,7 +45,7 @@ export class OpenAdds {
     return entry
   }
 
-  /** One call fills at most half of a limit, so that a huge `addMany` locks out no other add. */
+  /** One call counts as at most half of a limit, so that a huge `addMany` locks out no other add. */
   #count(sign: 1 | -1, tasks: number, bytes: number): void {
     this.#tasks += sign * Math.min(tasks, MAX_OPEN_TASKS / 2)
     this.#bytes += sign * Math.min(bytes, MAX_OPEN_BYTES / 2)

@@ -201,7 +201,10 @@ export class Producer {
     )
   }
 
-  /** An old leader skips inbox frames of a later version. A later frame number would make them look like repeats. */
+  /**
+   * Whether the registration can send frames of this version. An old leader skips inbox frames of a later
+   * version, and a higher frame number would then make them look like repeats.
+   */
   #isRegisteredFor(format: number): boolean {
     return this.#registration?.isUsable === true && this.#registration.inboxFormat <= format
   }

@@ -1,4 +1,7 @@
-/** Each answer is a flag or a count. A client repeats its request as soon as it has a link again. */
+/**
+ * This many answers suffice, because a client repeats its request as soon as it has a link again. Each answer
+ * is only a flag or a count.
+ */
 export const MAX_FIRST_ANSWERS = 10_000
 
 /** The answers to the last requests that have changed tasks. A client that has lost its link gets the same answer again. */

@@ -479,7 +479,10 @@ function isRetriedRun({ error, attempts = 0 }: JournalEntry, before: JournalEntr
   return error !== undefined && attempts > (before?.attempts ?? 0)
 }
 
-/** A flow must not stop half-way, and the retry of a dead letter is a person's choice. */
+/**
+ * Removes the deadline of a task. A flow that has begun must not stop half-way, and a person has chosen to
+ * retry a dead letter.
+ */
 function dropDeadline(details: Details): void {
   if (details.deadlineAtMs !== undefined) details.deadlineAtMs = undefined
 }

@@ -373,7 +373,10 @@ export class KindBacklog implements Backlog {
     feeds.onStarted(row, agoMs)
   }
 
-  /** The timer that ends such a task waits for a read of the inbox. */
+  /**
+   * Whether the task has missed its deadline. It may not have ended yet, because its timer waits for a read
+   * of the inbox.
+   */
   #isLate(row: Row): boolean {
     return this.hasDeadlines && this.#state.tasks.deadlineOf(row) <= this.#state.ports.now()
   }

@@ -86,7 +86,10 @@ const LOG_PER_MANIFEST = 4
 /** How many timers one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
-/** Only a fold ends format version 3, which locks out a leader of 0.5.0. */
+/**
+ * The longest time between two folds while the ledger has format version 3. Only a fold can end that version,
+ * which keeps a node of 0.5.0 from leading.
+ */
 const FORMAT_3_FOLD_MS = 60_000
 
 /**

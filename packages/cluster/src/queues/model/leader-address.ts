@@ -39,7 +39,10 @@ export function decodeLeaderAddress(
     : undefined
 }
 
-/** The node that the workers without a port link to. A node that has taken the queues after the election stands in, or has taken the office back. */
+/**
+ * Returns the node that the workers without a port link to. That is the keeper of the queues if it has taken
+ * them after the election: it then stands in, or has taken the office back.
+ */
 export function actingLeaderOf(
   leader: (NodeAddress & { readonly fencingToken: bigint }) | undefined,
   keeper: CachedZnode | undefined,

@@ -39,7 +39,10 @@ export function tooManyKinds(last: 'labels' | 'options'): string {
 
 export const MALFORMED_ADD = 'the hub has refused the options of this task: pass them as plain values'
 
-/** Whether waiting for room is useless. A leader reports these limits as `full`, because old producers know no other refusal. */
+/**
+ * Whether this refusal lasts, so that waiting for room is useless. A leader reports these limits as `full`,
+ * because old producers know no other refusal.
+ */
 export function isLastingRefusal(reason: string): boolean {
   return [TOO_MANY_QUEUES, tooManyKinds('labels'), tooManyKinds('options')].includes(reason)
 }

@@ -20,7 +20,10 @@ export const NEW_ORDER_KEYS: string = '+'.repeat(MAX_KEY_CHARS + 1)
 
 const DEBOUNCED = '\0debounced '
 
-/** Returns the key under which a debounce key counts towards the limits per key. It shares them with no equal key of another sort. */
+/**
+ * Returns the key under which a debounce key counts towards the limits per key. An ordinary key with the same
+ * text has limits of its own.
+ */
 export function debouncedKeyOf(debounceKey: string): string {
   return DEBOUNCED + debounceKey
 }

@@ -36,7 +36,7 @@ export interface QueuePorts extends WorkerPorts {
   /** Why no worker can run the tasks of a backlog. */
   readonly stallOf?: (backlogId: string) => string | undefined
   readonly absences?: QueueAbsences
-  /** Only the leader of a hub knows it. */
+  /** The timeout of the seats of a hub's workers. Only the leader of a hub knows it. */
   readonly seatTimeoutMs?: number | undefined
   /** The server shares the leader's thread, so an early dispatch would only delay the commit. */
   readonly hasOwnServer?: boolean

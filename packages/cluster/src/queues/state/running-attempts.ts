@@ -80,7 +80,10 @@ export class RunningAttempts {
     return nowMs < reportedAtMs ? reportedAtMs : nowMs + ASK_MS
   }
 
-  /** A task that no `maxLosses` lets begin again stays with its worker beyond the lease. The worker follows the same rule. */
+  /**
+   * Whether the task stays with its worker beyond the lease. It does if it cannot begin again, even with
+   * `maxLosses`. The worker follows the same rule.
+   */
   outlastsLease(row: Row): boolean {
     return isAtMostOnce(this.#tasks.optionsOf(row), { maxLosses: this.#tasks.details[row]?.maxLosses })
   }

@@ -71,7 +71,7 @@ export class CodeRecorder {
     for (const path of [...imported, ...this.#reads.paths])
       if (path.endsWith('.json')) files.set(path, files.get(path) ?? {})
     const used = new Set([...this.#reads.paths, ...Object.values(requires), ...imported])
-    // The user's files come first, so the limit leaves out packages.
+    // Put the user's files first, so that the limit leaves out only packages.
     const paths = [...new Set([...code.keys(), ...files.keys()])].filter(
       path => files.has(path) && (used.has(path) || !this.#unrecorded!.has(path)),
     )
@@ -131,7 +131,7 @@ export class CodeRecorder {
     for (const format of ['module', 'commonjs'] as const) {
       const script = file[format]
       if (script === undefined || !this.#texts.hasRoom(script.length ?? 0)) continue
-      // Reading a file is several times faster than asking the inspector.
+      // Read an uncompiled file from the disk, which is several times faster than asking the inspector.
       const isUncompiled = /\.[cm]?js$/.test(path) && (script.length ?? size) === size
       const compiled = isUncompiled ? undefined : this.#watch?.textOf(script)
       const text = isUncompiled ? read() : compiled === undefined ? undefined : this.#texts.add(compiled)

@@ -8,7 +8,10 @@ import { MAX_RECORD_BYTES, requireKey, textAt, type CodeRecord, type RecordIndex
 import { serveManifestReads } from './manifest-reads.ts'
 import { commonJsLoader, registerHooks, type SyncHooks } from './node-loaders.ts'
 
-/** A task may import a loaded module again, with a specifier that the record lacks. These are the endings that loaders append. */
+/**
+ * The endings that loaders append to a specifier. A task may import a loaded module again, with a specifier
+ * that the record lacks.
+ */
 const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.json', '/index.ts', '/index.tsx']
 
 /**

@@ -313,7 +313,10 @@ export class AttemptHost {
     else if (this.#options.isShared && !this.#mayWait(attempt, outcome)) this.#wakeNodeSoon()
   }
 
-  /** A turn of the event loop costs more than a brief task. So the node hears of its end at once, and gives the next task. */
+  /**
+   * Whether the next attempt follows without a turn of the event loop, which costs more than a brief task.
+   * The node then hears of this end at once, and gives the next task.
+   */
   #continuesRow({ replay }: RunningAttempt, outcome: ThreadOutcome): boolean {
     const continues = outcome.id === this.#followedId && replay === undefined && isBrief(outcome)
     this.#inRow = continues ? (this.#inRow + 1) % MAX_IN_ROW : 0

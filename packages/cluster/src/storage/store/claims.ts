@@ -1,4 +1,4 @@
-// A copy of the servers' data has the same setting as its original. StoreClaims tell the two apart. A claim is an empty object with a
+// A copy of the servers' data has the same setting as its original. Claims tell the two apart. A claim is an empty object with a
 // unique name. The servers record the name first, and the store gets the object afterwards. So a claim that the servers do not know
 // comes from another history. Each writer lists the claims after its own write, so of two rivals at least one sees the other.
 

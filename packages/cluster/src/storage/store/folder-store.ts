@@ -10,7 +10,10 @@ const ABANDONED_MS = 3_600_000
 /** Node.js has four threads for files, DNS and compression. A network drive that hangs must not get them all. */
 const MAX_IN_FLIGHT = 3
 const MAX_STREAMS = 2
-/** One sync of a whole large value would delay the syncs of a server's log on the same disk. */
+/**
+ * A large value is synced after each part of this size. One sync of the whole value would delay the syncs of
+ * a server's log on the same disk.
+ */
 const SYNC_BYTES = 16 * 1024 * 1024
 
 /** Keeps each object in a file. It never creates its own folder, so it writes nothing to the mount point of a missing drive. */

@@ -3,7 +3,10 @@
 import { createHash } from 'node:crypto'
 import type { ByteRange, ChunkedObject, ObjectStore } from './object-store.ts'
 
-/** Large enough for a request to S3, and small enough that its hash does not stall the thread. */
+/**
+ * The size of a part. It is large enough for a request to S3, and small enough that hashing it does not stall
+ * the thread.
+ */
 export const PART_BYTES = 4 * 1024 * 1024
 
 /** Reads one range of an object, like `getRange`. */

@@ -74,7 +74,7 @@ export function connectionOf({
 }: ConnectionValues): ClientConfig & { readonly waitForRestart: false } {
   const inherited = variable(CLIENT_CONFIG_VARIABLE)
   return {
-    // A person waits for the command, and must soon see a wrong address.
+    // A command does not wait for a restart, because a person must soon see that an address is wrong.
     waitForRestart: false,
     // Without servers, the library would read the file that --client-config has replaced.
     ...(inherited &&

@@ -1,4 +1,5 @@
-// The parser of Node.js has other faults in each version. That of dotenv takes the backslashes of Windows for escapes.
+// Parses `.env` files. The parser of Node.js has different faults in each version, and dotenv takes the
+// backslashes of Windows for escapes.
 
 /** `NAME=`, or `NAME: ` as in YAML. */
 const NAME = /^[^\S\n]*(?:export[ \t]+)?(?:([\w.-]+):[ \t]|([^\s#=][^#=\n]*)=)/gm

@@ -1,6 +1,9 @@
 import { warn } from '../terminal/output.ts'
 
-/** `conclave hub init` prints these together with the URL for applications, so they often share a file. */
+/**
+ * The variables with an operator's rights. `conclave hub init` prints them together with the URL for
+ * applications, so they often share a file.
+ */
 const OPERATOR_VARIABLES = [
   'CONCLAVE_OPERATOR',
   'CONCLAVE_HUB_KEY',

@@ -34,7 +34,7 @@ export async function restoreHistory(
   const stats = await Promise.all(older.map(() => zk.setData(path, mark, { signal })))
   await inParallel([...older.entries()], ([at, version]) => append(version, stats[at]!.mzxid))
   const present = hasValue ? await zk.getData(value!.path, { signal }).catch(ignoring('NO_NODE')) : undefined
-  // If an application has changed the value meanwhile, its version is already the newest, and the value needs no new zxid.
+  // Leave a value alone if an application has changed it meanwhile. Its version is then already the newest.
   if (present === undefined || digestOf(present.data) !== value!.digest) return
   // The mark names the author of the value only if one transaction has written both.
   const isMarked = saved.get(path)!.mzxid === value!.mzxid

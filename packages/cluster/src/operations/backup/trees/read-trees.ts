@@ -11,7 +11,10 @@ import { digestOf, isReserved, type TreeZnode } from './tree-znode.ts'
 
 /** Each reply can have 1 MB. */
 const READS_IN_FLIGHT = 32
-/** Consul's log drops records once in 64 writes, so two passes are usual. */
+/**
+ * How often the reader lists Consul's log before it gives up. The log drops records once in 64 writes, so two
+ * passes are usual.
+ */
 const MAX_PASSES = 200
 
 export type FoundZnode =
@@ -63,7 +66,10 @@ async function readZnode(zk: ZooKeeper, path: string): Promise<FoundZnode> {
   }
 }
 
-/** Records never change, so one list of them is a snapshot. If a record goes before it is read, a newer list has its successor. */
+/**
+ * Reads Consul's log as of one moment. Records never change, so one list of them is a snapshot. If a record
+ * goes before it is read, a newer list has its successor.
+ */
 async function readLog(
   path: string,
   list: () => Promise<readonly string[]>,

@@ -10,7 +10,10 @@ const CHECKS: Readonly<Partial<Record<HubProblem['check'], Finding['check']>>> =
   clock: 'clock',
 }
 
-/** The hubs have examined themselves. A single hub is a choice, so its lack of a spare is no finding. */
+/**
+ * Turns the problems that the hubs report into findings. A single hub is a choice, so its lack of a spare is
+ * no finding.
+ */
 export function hubFindings(cluster: string, hubs: HubsHealth | undefined): readonly Finding[] {
   const { members = [], survivesLoss } = hubs ?? {}
   const findings = members.flatMap(({ name, problems }) =>

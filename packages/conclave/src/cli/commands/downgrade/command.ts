@@ -60,7 +60,10 @@ async function downgrade(
   })
 }
 
-/** 0.4.0 and 0.5.0 read all else that this release writes. */
+/**
+ * Refuses the downgrade while the cluster uses a feature that 0.4.0 and 0.5.0 cannot read. They read
+ * everything else that this release writes.
+ */
 async function refuseNewFeatures(
   cluster: Cluster,
   { name, release }: { readonly name: string; readonly release: string },

@@ -10,7 +10,10 @@ interface DrainOptions extends ClusterValues {
   readonly undo?: true
 }
 
-/** The leader derives its times from durations, so each of its lists may differ a little. */
+/**
+ * Times that differ by less than this count as equal. The leader derives its times from durations, so each of
+ * its lists may differ a little.
+ */
 const SAME_TIME_MS = 1_000
 
 /** `conclave drain`: takes the work away from a node or a host, before somebody stops it. */

@@ -45,7 +45,10 @@ async function init({ addTo }: { readonly addTo?: string }, command: Command): P
   for (const line of lines) await print(line)
 }
 
-/** A shell ends a command at `&`. Docker's `--env-file` keeps the quotes, and Conclave removes them. */
+/**
+ * Quotes a URL that a shell would cut at its `&`. Docker's `--env-file` keeps the quotes, and Conclave
+ * removes them.
+ */
 function forFile(url: string): string {
   return url.includes('&') ? `'${url}'` : url
 }

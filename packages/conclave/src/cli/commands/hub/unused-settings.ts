@@ -4,7 +4,10 @@ import type { ClientConfig } from '../../../api/client-config.ts'
 import { READ_TOKEN_VARIABLE, TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 
-/** Kubernetes sets such variables for each service, and a service may be called `conclave-hub`. */
+/**
+ * Matches the variables that Kubernetes sets for each service. They are no settings, even if the service is
+ * called `conclave-hub`.
+ */
 const SERVICE_LINK = /_SERVICE_(?:HOST|PORT)|_PORT_\d/
 
 interface Given {
