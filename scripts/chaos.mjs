@@ -1,5 +1,5 @@
 // Mixes faults on three hosts, which are network namespaces: `npm run test:chaos -- --minutes 15 --seed 7`. Holders of every
-// kind of lease, jobs, queues and flows run on Apache ZooKeeper and a store on S3, and a checker reads their journal (`test/faults`).
+// kind of lease, jobs, queues and flows run on Apache ZooKeeper and a store on S3, and a checker reads their journal (`test/cluster/node/faults`).
 // With `--agents`, the faults hit clusters of `conclave up` instead: half of the time on the embedded server, and half on an
 // ensemble. With `--hub` or `--three-hubs`, the holders know only a hub's URL, and the faults hit the hubs, too.
 // A single hub runs its own server for half of the time, and uses a remote server for the other half.
@@ -25,5 +25,5 @@ if (process.getuid?.() !== 0) {
 }
 if (setUp === undefined && !provide('seaweedfs')) process.exit(2)
 const env = { CONCLAVE_SECONDS: minutes * (hasAgents || setUp === '--hub' ? 30 : 60), CONCLAVE_SEED: seed }
-if (hasAgents) runTests('test/cluster/chaos.long.test.ts', 'three hosts', env)
-else runTests('test/faults/faults.long.test.ts', MIXES[setUp] ?? 'a mix from a seed', env)
+if (hasAgents) runTests('test/cluster/node/chaos.long.test.ts', 'three hosts', env)
+else runTests('test/cluster/node/faults/faults.long.test.ts', MIXES[setUp] ?? 'a mix from a seed', env)

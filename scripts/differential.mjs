@@ -7,4 +7,7 @@ import { readNumbers, runTests } from './long-test.mjs'
 
 const { seed, operations } = readNumbers({ seed: randomInt(2 ** 31), operations: Infinity })
 console.log(`seed ${seed}`)
-runTests('test/differential', 'with reconnects', { CONCLAVE_SEED: seed, CONCLAVE_OPERATIONS: operations })
+runTests('test/server/differential', 'with reconnects', {
+  CONCLAVE_SEED: seed,
+  CONCLAVE_OPERATIONS: operations,
+})

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const sources = join(root, 'test/foreign')
+const sources = join(root, 'test/registry/foreign')
 const cache = join(root, '.cache/foreign')
 const LIST_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath'
 
@@ -82,7 +82,7 @@ run(process.execPath, [
   'node_modules/vitest/vitest.mjs',
   'run',
   '--config',
-  'test/foreign/vitest.config.ts',
+  'test/registry/foreign/vitest.config.ts',
   ...missing.map(({ tag }) => `--tags-filter=!${tag}`),
   ...process.argv.slice(2),
 ])

@@ -3,6 +3,6 @@
 
 import { runTests } from './long-test.mjs'
 
-runTests('test/limits/limits.long.test.ts', 'limits on Apache', { CONCLAVE_FULL_SIZE: 1 })
+runTests('test/docs/limits/limits.long.test.ts', 'limits on Apache', { CONCLAVE_FULL_SIZE: 1 })
 runTests('test/hub/three-hubs.long.test.ts', '2 GB hold', { CONCLAVE_FULL_SIZE: 1 })
 runTests('test/hub/shortages.long.test.ts', 'beyond the size', { CONCLAVE_FULL_SIZE: 1 })

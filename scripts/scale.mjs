@@ -4,4 +4,7 @@
 import { readNumbers, runTests } from './long-test.mjs'
 
 const { znodes, sessions } = readNumbers({ znodes: 1_000_000, sessions: 3_000 })
-runTests('test/storage-compatibility', 'znodes and', { CONCLAVE_ZNODES: znodes, CONCLAVE_SESSIONS: sessions })
+runTests('test/server/storage-compatibility', 'znodes and', {
+  CONCLAVE_ZNODES: znodes,
+  CONCLAVE_SESSIONS: sessions,
+})

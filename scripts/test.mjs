@@ -73,7 +73,7 @@ const missing = Object.entries(NEEDS).filter(([, { isAvailable }]) => !isAvailab
 const HEAVY_TAGS = ['apache-zookeeper', 'curator-and-kazoo', 'browser', 'compiler', 'slow']
 /** These tests run a second time on Debian's ZooKeeper, which existing ensembles have. */
 const ON_DEBIAN = ['znodes', 'multi', 'watches', 'access-control'].map(
-  name => `test/conformance/${name}.test.ts`,
+  name => `test/server/conformance/${name}.test.ts`,
 )
 const SLOWEST_FILES = 10
 

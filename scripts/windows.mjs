@@ -1,4 +1,4 @@
-// Runs test/windows/scenes.ts from the tarball, with Node.js for Windows under Wine: `npm run test:windows`. It needs root on Linux.
+// Runs test/install/windows/scenes.ts from the tarball, with Node.js for Windows under Wine: `npm run test:windows`. It needs root on Linux.
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -71,8 +71,8 @@ function runScenes() {
   // Node.js under Wine cannot write to a pipe of Linux.
   const log = join(prefix, 'scenes.log')
   const output = openSync(log, 'w')
-  const scenes = onWindows(join(root, 'test/windows/scenes.ts'))
-  const preload = onWindows(join(root, 'test/windows/wine.cjs'))
+  const scenes = onWindows(join(root, 'test/install/windows/scenes.ts'))
+  const preload = onWindows(join(root, 'test/install/windows/wine.cjs'))
   const code = inWine(
     'wine node --import tsx --test-reporter=spec "$@"',
     [...process.argv.slice(2), scenes],

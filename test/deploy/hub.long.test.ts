@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
-import { Firewall } from '../faults/support/firewall.ts'
+import { Firewall } from '../cluster/node/faults/support/firewall.ts'
 import { blockOf } from './support/guides.ts'
 import { HubSite, printed, variablesOf } from './support/hub-site.ts'
 

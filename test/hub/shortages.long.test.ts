@@ -7,7 +7,7 @@ import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/te
 import { connectCluster, Lock } from 'conclave'
 import { expect, onTestFailed, test } from 'vitest'
 import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
-import { IS_FULL_SIZE } from '../limits/support/scene.ts'
+import { IS_FULL_SIZE } from '../docs/limits/support/scene.ts'
 import { fillDiskOf } from '../support/full-disk.ts'
 import { BIN, conclave } from './support/command.ts'
 import { all, hubScene } from './support/scene.ts'

@@ -8,7 +8,7 @@ import { S3Server } from '../../bench/support/s3-server.ts'
 import { CLIENT_PORT, HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 // oxlint-disable-next-line no-restricted-imports -- no package exports the password that anybody can compute
 import { apachePassword } from '../../packages/server/src/state/apache-password.ts'
-import { IS_FULL_SIZE } from '../limits/support/scene.ts'
+import { IS_FULL_SIZE } from '../docs/limits/support/scene.ts'
 import { conclave, start } from './support/command.ts'
 import { expectData, storeData, takeTokens } from './support/lasting-data.ts'
 

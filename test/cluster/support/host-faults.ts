@@ -32,7 +32,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     send('SIGKILL', cluster.serverNear(host).pid)
     return () => cluster.startServer(host)
   },
-  // Apache's server would exit. `test/faults` has that case.
+  // Apache's server would exit. `test/cluster/node/faults` has that case.
   'fill the disk of the embedded server': ({ cluster }) =>
     cluster.serverNear(0) === cluster.serverNear(1) ? fillDiskOf(cluster.serverNear(0).pid) : undefined,
   'freeze the leader': ({ leader }) => freeze(leader.pid),

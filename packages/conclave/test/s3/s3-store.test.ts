@@ -1,4 +1,4 @@
-// Answers from S3's documentation that no healthy server gives on demand. `test/store` has the tests with a real server.
+// Answers from S3's documentation that no healthy server gives on demand. `test/cluster/storage/store` has the tests with a real server.
 
 import { createHash } from 'node:crypto'
 import { getEventListeners, once } from 'node:events'
