@@ -66,7 +66,7 @@ export class Scene implements AsyncDisposable {
       sessionTimeoutMs: 40_000,
       valuesFolder: this.#folder.path,
     }
-    const args = [pathOf('../cluster/support/node.js'), this.#connect, this.name, JSON.stringify(options)]
+    const args = [pathOf('../../cluster/support/node.js'), this.#connect, this.name, JSON.stringify(options)]
     this.#nodes.push(new TestProcess(process.execPath, args))
     const node = this.#nodes.at(-1)!
     const leads = async (): Promise<boolean> => (await this.cluster.status()).leader?.pid === node.pid
