@@ -3,7 +3,7 @@ import { Fifo } from '../../dispatch/fifo.ts'
 import type { TaskKind } from '../../base/tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../base/tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
-import { BATCH_BYTES, isLastingRefusal, MALFORMED_ADD, jsonBytes, TOO_MANY_QUEUES } from '../model/limits.ts'
+import { BATCH_BYTES, jsonBytes, refusalKindOf } from '../model/limits.ts'
 import {
   refusedAdds,
   type Command,
@@ -135,7 +135,7 @@ export class Outbox {
             entries.push(entry)
           } else if (typeof reason !== 'string') reject(entry, () => reason)
           else if (name === COMMANDS) reject(entry, () => refusalOf(entry.what as Command, reason))
-          else if (isLastingRefusal(reason)) reject(entry, () => new QueueFullError(name, reason))
+          else if (refusalKindOf(reason) !== 'room') reject(entry, () => new QueueFullError(name, reason))
           else {
             markFull(buffer, reason, nowMs)
             break
@@ -198,16 +198,17 @@ export class Outbox {
         this.#accept(entry, taskIdAt(frame.firstId, index), nowMs, byIndex.get(index))
         continue
       }
-      if (reason === MALFORMED_ADD || isRefusedFor(causes.get(reason), entry))
+      const refusal = refusalKindOf(reason)
+      if (refusal === 'malformed' || isRefusedFor(causes.get(reason), entry))
         reject(entry, () => new UsageError(reason))
       // The later adds of the queue may have other kinds, which the leader has not looked at.
-      if (isLastingRefusal(reason) && (reason === TOO_MANY_QUEUES || refusedKinds.has(kindOf(entry))))
+      if (refusal === 'queues' || (refusal === 'kinds' && refusedKinds.has(kindOf(entry))))
         reject(entry, () => new QueueFullError(bufferOf(entry), reason))
       if (!again.has(buffer)) again.set(buffer, { reason, entries: [] })
       again.get(buffer)!.entries.push(entry)
     }
     for (const [buffer, { reason, entries: own }] of again) {
-      if (!causes.has(reason) && !isLastingRefusal(reason)) markFull(buffer, reason, nowMs)
+      if (!causes.has(reason) && refusalKindOf(reason) === 'room') markFull(buffer, reason, nowMs)
       requeue(buffer, own)
     }
   }

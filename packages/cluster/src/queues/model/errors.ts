@@ -1,6 +1,6 @@
 import { ConclaveError } from '@conclave/core'
 import { summaryOf, type TaskError } from '../../base/tasks/task-error.ts'
-import { isLastingRefusal } from './limits.ts'
+import { refusalKindOf } from './limits.ts'
 
 /** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */
 export function answerLost(doubt: string): ConclaveError {
@@ -19,7 +19,7 @@ export class QueueFullError extends ConclaveError {
   /** The name of the queue. */
   readonly queue: string
   constructor(queue: string, reason: string) {
-    const retryable = !isLastingRefusal(reason)
+    const retryable = refusalKindOf(reason) === 'room'
     const message = retryable
       ? `the queue '${queue}' is full: ${reason}`
       : `the queue '${queue}' cannot take this task: ${reason}; use fewer names, or remove a queue`

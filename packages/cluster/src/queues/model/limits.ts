@@ -39,12 +39,19 @@ export function tooManyKinds(last: 'labels' | 'options'): string {
 
 export const MALFORMED_ADD = 'the hub has refused the options of this task: pass them as plain values'
 
-/**
- * Whether this refusal lasts, so that waiting for room is useless. A leader reports these limits as `full`,
- * because old producers know no other refusal.
- */
-export function isLastingRefusal(reason: string): boolean {
-  return [TOO_MANY_QUEUES, tooManyKinds('labels'), tooManyKinds('options')].includes(reason)
+/** Why an add is refused. Only after `room` is waiting of any use. */
+export type RefusalKind = 'room' | 'queues' | 'kinds' | 'malformed'
+
+const REFUSAL_KINDS = new Map<string, RefusalKind>([
+  [TOO_MANY_QUEUES, 'queues'],
+  [tooManyKinds('labels'), 'kinds'],
+  [tooManyKinds('options'), 'kinds'],
+  [MALFORMED_ADD, 'malformed'],
+])
+
+/** A leader sends each refusal as `full` with a reason, because old producers know no other form. So these reasons must never change. */
+export function refusalKindOf(reason: string): RefusalKind {
+  return REFUSAL_KINDS.get(reason) ?? 'room'
 }
 
 /** The target size of a frame, a commit and a page. One more item still fits the servers' limit of 1 MB. */
