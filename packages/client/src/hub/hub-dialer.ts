@@ -119,9 +119,13 @@ export class HubDialer implements Network {
     }
   }
 
-  /** A hub that has ended its connections restarts, and a crowd must not bury it under handshakes. */
-  get #isRestart(): boolean {
-    return this.#hasPeers === false && this.#address.endpoints.length === 1 && !this.#isSilent
+  /**
+   * Whether an attempt with a TCP connection stays the only one, so that a crowd does not bury its only hub under handshakes.
+   * A worker whose hub has gone silent cannot wait for that attempt, because its packets may be lost.
+   */
+  get #isSparing(): boolean {
+    const isUrgent = this.hasLease && this.#isSilent
+    return this.#hasPeers === false && this.#address.endpoints.length === 1 && !isUrgent
   }
 
   get #rules(): OverlapRules {
@@ -129,7 +133,7 @@ export class HubDialer implements Network {
     const common = { maxAttempts: MAX_ATTEMPTS, isFinal: isHubMismatch }
     if (this.#hasPeers === true)
       return { ...common, pauseMs: PAUSE_MS.peers, eagerAttempts: Math.max(length, 3), isPatient: true }
-    const isHeld = (): boolean => this.#isRestart && [...this.#attempts.values()].includes(true)
+    const isHeld = (): boolean => this.#isSparing && [...this.#attempts.values()].includes(true)
     return { ...common, pauseMs: PAUSE_MS.other, isHeld, eagerAttempts: length, isPatient: false }
   }
 
@@ -169,7 +173,7 @@ export class HubDialer implements Network {
     let timer = realClock.setTimer(DIAL_MS, giveUp)
     const onConnected = (isConnected: boolean): void => {
       this.#attempts.set(limit, isConnected)
-      if (!isConnected || !this.#isRestart) return
+      if (!isConnected || !this.#isSparing) return
       for (const other of this.#attempts.keys()) if (other !== limit) other.abort(new Error('no answer'))
     }
     onConnected(false)
