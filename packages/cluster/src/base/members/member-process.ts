@@ -40,9 +40,10 @@ export function shareSession({ sessionId, sessionPassword }: SessionCredentials)
   }
 }
 
-export function credentialsOf({ sessionId, sessionPassword }: SharedSession): SessionCredentials {
-  return {
-    sessionId: BigInt.asIntN(64, BigInt(sessionId)),
-    sessionPassword: Buffer.from(sessionPassword, 'hex'),
-  }
+export function credentialsOf(session: SharedSession): SessionCredentials {
+  return { sessionId: sessionIdOf(session), sessionPassword: Buffer.from(session.sessionPassword, 'hex') }
+}
+
+export function sessionIdOf({ sessionId }: SharedSession): bigint {
+  return BigInt.asIntN(64, BigInt(sessionId))
 }

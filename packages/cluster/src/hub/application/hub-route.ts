@@ -1,6 +1,6 @@
 import { abortAfter, type BackoffOptions } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
-import { credentialsOf } from '../../base/members/member-process.ts'
+import { sessionIdOf } from '../../base/members/member-process.ts'
 import type {
   LeaderFinder,
   LeaderListener,
@@ -48,7 +48,7 @@ export class HubRoute implements QueueRoute {
   }
 
   get sessionId(): bigint {
-    return credentialsOf(this.#connection.seat.seated!.session).sessionId
+    return sessionIdOf(this.#connection.seat.seated!.session)
   }
 
   get isSessionSafe(): boolean {
