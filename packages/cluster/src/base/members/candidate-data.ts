@@ -34,6 +34,8 @@ export interface Candidate
     Readonly<Record<Capability, boolean>> {
   /** Such as `0.4.0`. */
   readonly release: string
+  /** The node has link format 1, and so cannot take part. */
+  readonly isUnencrypted: boolean
 }
 
 /** Decodes the data of a candidate's znode. Returns `undefined` if another program created it. */
@@ -44,6 +46,7 @@ export function candidateOf(data: Uint8Array | null): Candidate | undefined {
   return {
     ...{ nodeId, pid, endpoint, incarnation, hostProcess },
     release: releaseOf(stored),
+    isUnencrypted: !('incarnation' in stored),
     allowsStandIn: stored.allowsStandIn === true,
     runsQueues: stored.runsQueues === true,
     countsTokens: stored.countsTokens === true,

@@ -4,11 +4,6 @@ import { isRecord } from '@conclave/core'
 export const UNENCRYPTED_NODE =
   'it runs release 0.1.0, which cannot join because its links are not encrypted; stop it, and start it with this version'
 
-/** Whether the data of a candidate belong to a node with link format 1. */
-export function isUnencryptedCandidate(candidate: object): boolean {
-  return !('incarnation' in candidate)
-}
-
 /** Whether the registry payload of a worker belongs to a node with link format 1. */
 export function isUnencryptedWorker(payload: unknown): payload is Readonly<Record<string, unknown>> {
   return isRecord(payload) && Object.keys(payload).sort().join() === 'pid,slots,tasks'

@@ -5,7 +5,7 @@ import { untilUnlinked } from '../../base/link/probe.ts'
 import type { Candidates, ListedCandidate } from '../../base/members/candidates.ts'
 import type { MemberProcess } from '../../base/members/member-process.ts'
 import type { CandidateData } from '../../base/members/candidate-data.ts'
-import { isUnencryptedCandidate, UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
+import { UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
 import { CONCLAVE_VERSION } from '../../base/members/version.ts'
 import type { ClusterNetworkOptions } from '../../base/secret/cluster-network.ts'
 import { standIn, type OfficeWork } from '../../base/znodes/office.ts'
@@ -107,7 +107,7 @@ export class Candidacy {
     const { platform, candidates } = this.#options
     const predecessor = await candidates.at(path)
     if (predecessor?.node === undefined) return
-    if (isUnencryptedCandidate(predecessor.node)) return this.#passUnencrypted(path, predecessor.node.nodeId)
+    if (predecessor.node.isUnencrypted) return this.#passUnencrypted(path, predecessor.node.nodeId)
     const backoff = new Backoff(platform.random, RELINK_BACKOFF)
     const wereSilent = new Set(this.#watch?.silent)
     const watch: Watch = (this.#watch = {

@@ -17,11 +17,7 @@ import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../../job
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
 import { CHANGED, decodeDamage, totalsOf, type Damage } from '../../base/znodes/damage.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
-import {
-  isUnencryptedCandidate,
-  isUnencryptedWorker,
-  UNENCRYPTED_NODE,
-} from '../../base/members/unencrypted-nodes.ts'
+import { isUnencryptedWorker, UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
 import type { HubsHealth } from '../../base/members/hub-health.ts'
 import { unreachableIn, type WorkerAbsence } from '../../base/members/unreachable-workers.ts'
 import { candidateOf } from '../../base/members/candidate-data.ts'
@@ -130,7 +126,7 @@ export function statusOf(
     return []
   }
   const first = candidateOf(candidates[0]?.data ?? null)
-  if (first !== undefined && isUnencryptedCandidate(first)) {
+  if (first?.isUnencrypted === true) {
     refuse(`node ${first.nodeId} keeps other nodes from leading: ${UNENCRYPTED_NODE}`)
   }
   const leader = leaderOf(candidates[0], cache.get(layout.election), cache.get(layout.leaderToken))
