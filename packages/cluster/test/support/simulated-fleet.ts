@@ -40,6 +40,7 @@ export class SimulatedFleet {
       host: id,
       capacity,
       nodes: upCount,
+      copies: [],
     }))
     this.#step({ type: 'settings', settings: { target: this.target, drained: [] } })
     this.#step({ type: 'agents', agents })
