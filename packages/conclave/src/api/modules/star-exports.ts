@@ -38,7 +38,9 @@ export async function withStarExports(source: string, url: string, hooks: StarHo
     if (files.has(file)) return
     files.add(file)
     if (isBuiltin(file))
-      return void names.push(...Object.keys((await import(file)) as object).filter(name => name !== 'default'))
+      return void names.push(
+        ...Object.keys((await import(file)) as object).filter(name => name !== 'default'),
+      )
     const { source: text } = await hooks.load(`${file}?${MARK}`, { format: 'commonjs' })
     const list = typeof text === 'string' ? NAMES.exec(text)?.[0] : undefined
     if (list === undefined) names.push(`...require(${JSON.stringify(fileURLToPath(file))})`)
