@@ -5,7 +5,7 @@ import { Config, Lock } from '@conclave/recipes'
 import { eventually } from '@conclave/testing'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { AWKWARD_ZNODE_NAMES } from '../support/awkward-names.ts'
-import { openDashboard, type OpenDashboard } from './open-dashboard.ts'
+import { openDashboard, stopPolls, type OpenDashboard } from './open-dashboard.ts'
 
 /** One name with the signs of all others. Browsers are slow, so most views get only this name. */
 const NAME = `März <b>&amp; "it's" 100% %2F #1?a=b+c \\ 日本語`
@@ -95,6 +95,7 @@ test('znodes - create, edit, search, import and delete', async () => {
   const { page, url, zk } = dashboard
   const path = `/${NAME}`
   await page.goto(`${url}#znodes`)
+  await stopPolls(page)
   await click('Create')
   await fill('Path', path)
   await fill('Data', '{}')

@@ -7,7 +7,7 @@ import { eventually, TestProcess, type TemporaryFolder } from '@conclave/testing
 import { connectCluster, EmbeddedEngine, startGateway, ZooKeeper } from 'conclave'
 import type { Browser, Page } from 'playwright-core'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { openDashboard, program, type OpenDashboard } from './open-dashboard.ts'
+import { openDashboard, program, stopPolls, type OpenDashboard } from './open-dashboard.ts'
 import { brokenRules, README_PICTURES } from './page-checks.ts'
 import { causeDeadlock, registerInstances, runJob, storeLimits } from './scenes.ts'
 
@@ -221,6 +221,7 @@ test('znodes - data can be edited, and a conflict shows both versions', options,
 
 test('znodes - they can be created, found, exported, deleted and imported', options, async () => {
   await page.goto(`${url}#znodes`)
+  await stopPolls(page)
   await page.getByRole('button', { name: 'Create' }).click()
   await page.getByRole('textbox', { name: 'Path' }).fill('/colours')
   await page.getByRole('textbox', { name: 'Data' }).fill('green')

@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import type { ClusterView } from '@conclave/gateway'
 import { Config } from 'conclave'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import { openDashboard, type OpenDashboard } from './open-dashboard.ts'
+import { openDashboard, stopPolls, type OpenDashboard } from './open-dashboard.ts'
 
 let dashboard: OpenDashboard
 beforeAll(async () => void (dashboard = await openDashboard({ nodes: 2, slots: 1 })))
@@ -77,6 +77,7 @@ test('znodes - a search result opens its znode, which can be deleted with its ch
   await zk.create('/forest', 'green')
   await zk.create('/forest/oak')
   await page.goto(`${url}#znodes`)
+  await stopPolls(page)
   await click('Create')
   await click('Cancel')
   await page.getByRole('textbox', { name: 'Path' }).waitFor({ state: 'detached' })
@@ -88,6 +89,26 @@ test('znodes - a search result opens its znode, which can be deleted with its ch
   await click('Delete with all below it')
   await page.getByRole('heading', { name: '/forest' }).waitFor({ state: 'detached' })
   expect(await zk.exists('/forest')).toBeNull()
+})
+
+test('znodes - the page does not read a znode that it has deleted, however late the browser reports the new address', async () => {
+  const { page, url, zk } = dashboard
+  await zk.create('/leaf', null)
+  await page.addInitScript(`addEventListener('hashchange', event => {
+    if (globalThis.holdsAddress && event.isTrusted) event.stopImmediatePropagation()
+  })`)
+  await page.goto(`${url}#znodes`)
+  // A change of the hash alone runs no script.
+  await page.reload()
+  await stopPolls(page)
+  await page.getByRole('treeitem', { name: 'leaf' }).click()
+  await click('Delete')
+  await page.evaluate('globalThis.holdsAddress = true')
+  const read = page.waitForRequest(
+    request => request.method() === 'GET' && request.url().includes('/znodes?'),
+  )
+  await click('Delete for good')
+  expect(new URL((await read).url()).searchParams.get('path')).toBe('/')
 })
 
 test('configuration - an edit replaces a newer value only after the user has seen it', async () => {

@@ -34,6 +34,14 @@ export function launchBrowser(): Promise<Browser> {
   })
 }
 
+/**
+ * Makes the page take itself for hidden until its next load, so that it stops polling. A poll can meet a deletion, and
+ * the browser reports its 404 as an error.
+ */
+export async function stopPolls(page: Page): Promise<void> {
+  await page.evaluate(`void Object.defineProperty(document, 'hidden', { value: true })`)
+}
+
 /** Runs `conclave up`, and opens its dashboard in Chromium. */
 export async function openDashboard({
   nodes,
