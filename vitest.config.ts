@@ -27,6 +27,8 @@ const processes = {
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
   // Much of their time they wait: for a timeout, a disk, a process that starts.
   maxWorkers: 4,
+  // CI may keep only the summary, and by default it shows a checker's findings as `[ Array(1) ]`.
+  chaiConfig: { truncateThreshold: 500 },
   ...limits,
 }
 const LONG_TESTS = '{test,packages/*/test}/**/*.long.test.ts'
@@ -79,8 +81,6 @@ export default defineConfig({
           include: [LONG_TESTS],
           // Each of these files starts several servers, or a compiler.
           maxWorkers: 3,
-          // CI may keep only the summary, and by default it shows a checker's findings as `[ Array(1) ]`.
-          chaiConfig: { truncateThreshold: 500 },
           sequence: { groupOrder: 2 },
         },
       },
