@@ -5,7 +5,7 @@ import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@co
 import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/tasks.js', import.meta.url)
 
 let server: EmbeddedServerProcess

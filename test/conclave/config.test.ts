@@ -7,7 +7,7 @@ import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from 
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
 const schemas = `
 // A command must end although this keeps its process alive.

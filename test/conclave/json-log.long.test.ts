@@ -4,7 +4,7 @@ import { connectCluster, joinCluster } from '@conclave/cluster'
 import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = fileURLToPath(new URL('./support/noisy-tasks.js', import.meta.url))
 const AWKWARD = 'two\nlines "}\n{"level":"error"} \u001b[31m \u2028'
 

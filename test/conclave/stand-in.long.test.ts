@@ -4,7 +4,7 @@ import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testin
 import { joinCluster, startGateway } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/tasks.js', import.meta.url)
 const otherHost = new URL('./support/other-host.js', import.meta.url).href
 

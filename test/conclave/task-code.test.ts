@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 
 // What the command line and the HTTP API say about the code of nodes, about waiting jobs, and about failures.
 
-const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
 const FAILING = `export function fail() {
   const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', port: 81 })

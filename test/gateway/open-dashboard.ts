@@ -5,7 +5,7 @@ import { EmbeddedEngine, ZooKeeper } from 'conclave'
 import { chromium, type Browser, type Page } from 'playwright-core'
 import { resetCluster } from './reset-cluster.ts'
 
-export const program = fileURLToPath(new URL('../../packages/conclave/dist/bin.js', import.meta.url))
+export const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const executablePath = fileURLToPath(new URL('../../.cache/chromium/bin/chromium', import.meta.url))
 const TASKS = fileURLToPath(new URL('../cluster/support/tasks.js', import.meta.url))
 

@@ -17,7 +17,7 @@ const INCREMENTS = Number(process.env['CONCLAVE_INCREMENTS'] ?? 20)
 /** With many scripts, a process can wait for the processor for longer than a short session allows. */
 const SESSION_TIMEOUT = process.env['CONCLAVE_SESSION_TIMEOUT'] ?? '2s'
 
-const CONCLAVE = join(import.meta.dirname, '../../packages/conclave/dist/bin.js')
+const CONCLAVE = join(import.meta.dirname, '../../packages/conclave/bin/conclave.js')
 
 /** Increments the number without any protection of its own. */
 const SCRIPT = `

@@ -10,7 +10,7 @@ import { connectCluster, joinCluster } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { all, hubScene, TASKS } from '../../hub/support/scene.ts'
 
-const PROGRAM = fileURLToPath(new URL('../../../packages/conclave/dist/bin.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const LARGE = 'ü'.repeat(700_000)
 const twice = value => value + value
 const valuesOf = async job =>
