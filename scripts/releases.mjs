@@ -37,7 +37,12 @@ async function build(commit, folder) {
   // Without its checks, the compiler writes the same files in a third of the time.
   const settings = join(folder, 'tsconfig.base.json')
   writeFileSync(settings, readFileSync(settings, 'utf8').replace('"strict":', '"noCheck": true, "strict":'))
-  // The configuration of Vitest hides the certificates that npm needs behind a proxy.
-  const env = { NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS, ...process.env }
+  const env = {
+    // The configuration of Vitest hides the certificates that npm needs behind a proxy.
+    NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS,
+    // The clone has just installed nearly the same packages. Asking the registry about each again takes minutes.
+    npm_config_prefer_offline: 'true',
+    ...process.env,
+  }
   await run(process.execPath, ['scripts/ensure.mjs'], { cwd: folder, env })
 }
