@@ -10,7 +10,8 @@ export const GRANT: HubGrant = { name: 'app', scope: 'work' }
 export function socketOf(connection: Connection, breaks: () => boolean): Socket {
   const destroy = (): void => connection.destroy()
   const write = (bytes: Buffer): unknown => (breaks() ? destroy() : connection.write(bytes))
-  const socket = Object.assign(new EventEmitter(), { write, destroy })
+  // Heartbeats leave at once, because a tunnel holds them back in real time.
+  const socket = Object.assign(new EventEmitter(), { write, destroy, cork() {}, uncork() {} })
   connection.start({
     onConnect: () => socket.emit('connect'),
     onData: bytes => socket.emit('data', bytes),
