@@ -169,8 +169,7 @@ test('install - the types of steps hold with TypeScript 5', async () => {
 
 test(
   'install - programs that import the tarballs of the parts share their classes with conclave',
-  // It packs and installs every package, which takes a minute on an idle machine.
-  { tags: ['thorough'], timeout: 900_000 },
+  { tags: ['thorough'] },
   async () => {
     await using parts = new Project()
     const whole = await parts.pack()
