@@ -98,7 +98,7 @@ test('znodes - the page does not read a znode that it has deleted, however late 
     if (globalThis.holdsAddress && event.isTrusted) event.stopImmediatePropagation()
   })`)
   await page.goto(`${url}#znodes`)
-  // A change of the hash alone runs no script.
+  // The script above runs only when the page loads, and a new hash does not load it.
   await page.reload()
   await stopPolls(page)
   await page.getByRole('treeitem', { name: 'leaf' }).click()

@@ -35,8 +35,8 @@ export function launchBrowser(): Promise<Browser> {
 }
 
 /**
- * Makes the page take itself for hidden until its next load, so that it stops polling. A poll can meet a deletion, and
- * the browser reports its 404 as an error.
+ * Marks the page as hidden until its next load, so that it stops polling. A poll during a deletion gets a 404, which the
+ * browser reports as an error.
  */
 export async function stopPolls(page: Page): Promise<void> {
   await page.evaluate(`void Object.defineProperty(document, 'hidden', { value: true })`)

@@ -18,6 +18,6 @@ export function useParameter(name: string): [string | undefined, (value: string 
 export function changeParameters(changes: Parameters, selected?: string): void {
   const address = parseAddress(location.hash)
   location.hash = addressOf(address.view, selected ?? address.selected, { ...address.parameters, ...changes })
-  // The browser's own event can come after the next render, which would combine the caller's new state with the old address.
+  // The browser may fire this event after the next render. That render would mix the new state with the old address.
   dispatchEvent(new HashChangeEvent('hashchange'))
 }

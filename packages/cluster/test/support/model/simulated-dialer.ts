@@ -10,7 +10,7 @@ export const GRANT: HubGrant = { name: 'app', scope: 'work' }
 export function socketOf(connection: Connection, breaks: () => boolean): Socket {
   const destroy = (): void => connection.destroy()
   const write = (bytes: Buffer): unknown => (breaks() ? destroy() : connection.write(bytes))
-  // Heartbeats leave at once, because a tunnel holds them back in real time.
+  // `cork` holds nothing back, because the tunnel's timer for `uncork` does not run in virtual time.
   const socket = Object.assign(new EventEmitter(), { write, destroy, cork() {}, uncork() {} })
   connection.start({
     onConnect: () => socket.emit('connect'),
