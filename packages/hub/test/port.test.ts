@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
-import { deferred } from '@conclave/core'
-import { eventually, VirtualClock } from '@conclave/testing'
+import { deferred, type Endpoint } from '@conclave/core'
+import { eventually, FaultProxy, VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
@@ -30,7 +30,7 @@ async function portScene() {
     onTls: tunnels.accept.bind(tunnels),
   })
   const { endpoint } = listener
-  const url = formatHubUrl({ endpoints: [endpoint], name: 'app', secret, pins: pinsOf(access) })
+  const urlOf = (at: Endpoint) => formatHubUrl({ endpoints: [at], name: 'app', secret, pins: pinsOf(access) })
   return {
     clock,
     log,
@@ -39,13 +39,32 @@ async function portScene() {
     secure: () => stranger(connectTls({ ...endpoint, ca: [], rejectUnauthorized: false }), 'secureConnect'),
     /** An application with one stream, which it does not read. */
     async application() {
-      const [own, closed] = [new HubDialer(url).open('any'), deferred()]
+      const [own, closed] = [new HubDialer(urlOf(endpoint)).open('any'), deferred()]
       own.pause()
       own.start({ onData: () => {}, onClose: () => closed.resolve() })
       const stream = await eventually(() => streams.pop())
       const application = { stream, isOpen: true, closed: closed.promise }
       stream.start({ onData: () => {}, onClose: () => (application.isOpen = false) })
       return application
+    },
+    /** An application behind its own proxy. It opens its stream again whenever the stream ends. */
+    async persistent({ hasLease }: { hasLease: boolean }) {
+      const proxy = await FaultProxy.start(endpoint)
+      const dialer = Object.assign(new HubDialer(urlOf(proxy.endpoint)), { hasLease })
+      const state = { connects: 0, ends: 0, isOver: false }
+      const open = () => {
+        const stream = dialer.open('any')
+        stream.start({
+          onConnect: () => state.connects++,
+          onData: () => {},
+          onClose: () => void (state.ends++, state.isOver || (current = open())),
+        })
+        return stream
+      }
+      let current = open()
+      await eventually(() => state.connects === 1)
+      const close = () => ((state.isOver = true), current.destroy(), proxy.close())
+      return { proxy, state, poke: () => current.write(Buffer.of(1)), [Symbol.asyncDispose]: close }
     },
     [Symbol.asyncDispose]: () => (tunnels.close(), listener.close()),
   }
@@ -147,4 +166,22 @@ test('port - spends no handshake on a client that has given up in the backlog', 
   await eventually(() => greetings.includes('waiting'))
   await listener.close()
   expect(greetings).toEqual(['waiting'])
+})
+
+test("hub's port - of a crowd, only workers dial a silent hub side by side", { tags: ['slow'] }, async () => {
+  await using scene = await portScene()
+  await using producer = await scene.persistent({ hasLease: false })
+  await using worker = await scene.persistent({ hasLease: true })
+  producer.proxy.hold()
+  producer.poke()
+  await eventually(() => producer.state.ends === 1 && producer.proxy.accepted > 1)
+  // The worker's attempts show that the producer has had the time for further attempts.
+  worker.proxy.hold()
+  worker.poke()
+  await eventually(() => worker.proxy.accepted >= 4)
+  expect(worker.state.ends).toBe(0)
+  expect(producer.proxy.accepted).toBe(2)
+  producer.proxy.heal()
+  await eventually(() => producer.state.connects === 2)
+  expect(producer.proxy.accepted).toBe(2)
 })
