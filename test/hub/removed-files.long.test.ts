@@ -24,7 +24,7 @@ test('a hub without its files - saves, restores, shows its dashboard, and dials 
   const [release, data, backup, keys] = ['release', 'data', 'backup', 'keys'].map(name =>
     join(folder.path, name),
   )
-  // The SDK has a module of its own for credentials in a file.
+  // Use a file of credentials, because the SDK loads a separate module to read it.
   writeFileSync(keys, '[default]\naws_access_key_id = key\naws_secret_access_key = secret\n')
   const env = { ...ISOLATED_SDK, AWS_SHARED_CREDENTIALS_FILE: keys, AWS_ACCESS_KEY_ID: '' }
   const args = [await install(release), 'hub', '--port', '0', '--data', data]

@@ -194,7 +194,8 @@ test('damaged objects - are named, a repair gives up only their tasks, and one t
     lostObjects: 2,
   })
 
-  // No leader has read these two objects. But its census may have published the missing one, which then comes first.
+  // No leader has read these two objects. Compare without order, because the leader's census may have
+  // published the missing object, which then comes first.
   expect(new Set(await repairCluster(zk, 'default'))).toEqual(new Set(found))
   expect(await findDamage(zk, 'default')).toEqual([])
   expect(await filesOf(cluster, 'set-aside')).toHaveLength(1)

@@ -35,7 +35,8 @@ export async function addBacklog(cluster: Cluster): Promise<Backlog> {
 
 /** Lets tasks end until the store has outcomes. */
 export async function addOutcomes(cluster: Cluster): Promise<Backlog> {
-  // Up to 4 MiB of large outcomes stay in the log, and the folded ones move only beyond 2 MiB.
+  // The outcomes must exceed two limits together. Up to 4 MiB stay in the log, and folded outcomes move to
+  // the store only beyond 2 MiB.
   const inputs = Array.from({ length: 60 }, () => randomBytes(INPUT_BYTES / 2).toString('hex'))
   const tasks = await cluster.queue('done').addMany(inputs.map(input => ({ task: 'echo', input })))
   await Promise.all(tasks.map(task => task.result()))

@@ -120,8 +120,9 @@ export class HubDialer implements Network {
   }
 
   /**
-   * Whether an attempt with a TCP connection stays the only one, so that a crowd does not bury its only hub under handshakes.
-   * A worker whose hub has gone silent cannot wait for that attempt, because its packets may be lost.
+   * Whether the dialer makes no further attempt while one attempt has a TCP connection. Many clients would
+   * otherwise overload a single hub with handshakes. A worker whose hub has gone silent keeps trying, because
+   * the packets of the first attempt may be lost.
    */
   get #isSparing(): boolean {
     const isUrgent = this.hasLease && this.#isSilent
@@ -240,7 +241,8 @@ export class HubDialer implements Network {
       if (verdict === 'silent') tunnel.destroy(new Error('the hub has gone silent'))
       else if (verdict === 'frozen') tunnel.destroy(BLOCKED)
       else if (this.#streams === 0) tunnel.end()
-      // The handshakes of a crowd would prolong a stall of its only hub.
+      // Dial beside a doubtful tunnel only with a lease, or if there are other hubs. The handshakes of many
+      // clients would prolong the stall of a single hub.
       else if (liveness.isInDoubt && (this.hasLease || this.#hasPeers === true)) void this.#dial()
       else this.#stopDialing()
     }

@@ -1,6 +1,9 @@
 /** A worker's lease is short, so a silent connection is worth noticing soon. */
 export const TICK_MS = 250
-/** A worker is never idle, because it renews its lease. Others gain from frequent pings only if they can change to another hub. */
+/**
+ * The idle time before a ping. Frequent pings help only a client that can change to another hub. A worker
+ * needs none, because it renews its lease.
+ */
 const IDLE_MS = { alone: 4_000, withPeers: 750 }
 const DOUBT_MS = 1_000
 const UNANSWERED_MS = 5_000

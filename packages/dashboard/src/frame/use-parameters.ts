@@ -18,6 +18,7 @@ export function useParameter(name: string): [string | undefined, (value: string 
 export function changeParameters(changes: Parameters, selected?: string): void {
   const address = parseAddress(location.hash)
   location.hash = addressOf(address.view, selected ?? address.selected, { ...address.parameters, ...changes })
-  // The browser may fire this event after the next render. That render would mix the new state with the old address.
+  // Fire the event now. The browser may fire it only after the next render, which would mix the new state
+  // with the old address.
   dispatchEvent(new HashChangeEvent('hashchange'))
 }

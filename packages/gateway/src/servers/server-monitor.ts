@@ -93,7 +93,7 @@ export class ServerMonitor {
 
   async #askForSessions(): Promise<ServerSessions> {
     const endpoints = await this.#zk.servers()
-    // A hub refuses these words without an answer.
+    // Do not ask without the scope `operate`. A hub would refuse the four-letter words without an answer.
     if ((hubOf(this.#zk)?.grant?.scope ?? 'operate') !== 'operate') {
       const refused = endpoints.map(each => ({ server: formatEndpoint(each), words: SESSION_WORDS }))
       return { total: 0, sessions: [], refused }

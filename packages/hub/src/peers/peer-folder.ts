@@ -10,7 +10,7 @@ import { purgeLogs } from './log-purge.ts'
 const VERSION = 'version-2'
 /** docs/reference/rules/formats.md lists the versions. A folder without the file has version 1. */
 const FOLDER_FORMAT = 1
-/** The size of the test write. It is less than the disk's reserve frees. */
+/** The size of the test write. The disk's reserve is larger, so the write succeeds once that is released. */
 const PROBE_BYTES = 1024 * 1024
 const FORMAT_FILE = 'format.json'
 

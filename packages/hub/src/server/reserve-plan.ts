@@ -2,8 +2,8 @@ import type { Fullness } from '@conclave/server'
 
 const MIB = 1024 * 1024
 /**
- * The free space that the log needs until the next look at the disk. The embedded server resumes only with 4
- * MiB.
+ * The free space that the log needs until the next look at the disk. The embedded server resumes only when
+ * 4 MiB are free.
  */
 const WORKING_BYTES = 6 * MIB
 

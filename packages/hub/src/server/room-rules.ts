@@ -13,8 +13,8 @@ const FIXED_BYTES = 128 * 1024 * 1024
 export const SMALL_WRITE_BYTES = 2_048
 
 /**
- * The paths where the hub's own writes, and all small writes, pass. The queues and the audit lines have limits of their own, and
- * applications cannot write there.
+ * Under these paths, the hub's own writes and all small writes pass even without room. The queues and the
+ * audit lines have limits of their own, and applications cannot write there.
  */
 const BOUNDED = /^\/conclave\/[^/]+\/(queues|audit)(\/|$)/
 

@@ -485,8 +485,8 @@ export class RequestPipeline implements ConnectionOwner {
 }
 
 /**
- * Becomes `systemError`, after which a hub's leader repeats its write, as on a full disk. After
- * `quotaExceeded`, it would give up a job.
+ * The client gets this error as `systemError`, so a hub's leader repeats its write, as on a full disk. With
+ * `quotaExceeded`, the leader would give up a job.
  */
 const TRY_LATER = new Error('there is no room for the write now')
 

@@ -101,7 +101,7 @@ const STOP_MS = 5_000
 export interface LocalAgentOptions extends LocalClusterOptions, Pick<AgentSettings, 'healing' | 'overlap'> {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
-  /** The probes, which may listen on `host`. */
+  /** Only for `warnOfUnused`: `host` has an effect even with a hub if the probes listen on it. */
   readonly healthPort?: number | undefined
   readonly healthHost?: string | undefined
   /** Called for each copy that is killed before any copy is up. */
@@ -177,7 +177,8 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     )
   const { command, priority, host, advertisedHost, ports, valuesFolder, store, valueStore } = options
   const withoutHub = { priority, host, advertisedHost, ports, valuesFolder, store, valueStore }
-  // Each node would repeat these warnings at each start.
+  // Warn of unused options here, and keep them from the nodes. Each node would repeat the warnings at each
+  // start.
   if (isHubUrl(connect) && command === undefined) {
     const logger = adaptLogger(options.logger ?? nodeLogger().logger)
     warnOfUnused({ ...options, port: ports }, { connect, logger })

@@ -1,6 +1,8 @@
-// On older versions of Node.js, tsx marks a `.ts` file of a package without a type if its names are imported, and compiles it to
-// CommonJS. Node.js reads the names from a list at the end of that text, but follows `export *` only into CommonJS files.
-// The file must stay CommonJS, because it may use `__dirname`, or import names that only `require` finds.
+// Makes the names behind `export *` importable from a `.ts` file in a package without `"type"`. On older
+// versions of Node.js, tsx compiles such a file to CommonJS, and marks its URL if another file imports its
+// names. Node.js reads the names from a list at the end of the compiled text, but follows `export *` only
+// into CommonJS files. The file must stay CommonJS, because it may use `__dirname`, or import names that only
+// `require` finds.
 
 import { isBuiltin, type LoadHook, type ResolveHook } from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -28,7 +30,7 @@ export async function withStarExports(source: string, url: string, hooks: StarHo
   const files = new Set([markedFile(url)!])
   const addList = async (list: string, parentURL: string): Promise<void> => {
     names.push(...list.replace(STAR, '').split(',').filter(Boolean))
-    // Running the file reports a missing or broken module.
+    // Ignore a missing or broken module here. Node.js reports it when the file runs.
     for (const [, specifier] of list.matchAll(STAR))
       await addModule(JSON.parse(specifier!) as string, parentURL).catch(() => {})
   }

@@ -1,7 +1,10 @@
 import type { LoadHook, ResolveFnOutput, ResolveHook } from 'node:module'
 import { markedFile, withStarExports, type StarHooks } from './star-exports.ts'
 
-/** The resolver of each file that tsx has marked. A `load` hook gets none. */
+/**
+ * The resolver of each file that tsx has marked. It is saved here, because Node.js gives a `load` hook no
+ * resolver.
+ */
 const resolvers = new Map<string, StarHooks['resolve']>()
 
 /**

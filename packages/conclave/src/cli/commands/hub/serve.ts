@@ -43,7 +43,8 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
     throw full === undefined ? explainTakenPort(error, options) : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
-  // A cluster can get a bucket at any time, also when a deployment has removed the hub's files.
+  // Load the S3 client now. A cluster can get a bucket at any time, also after a deployment has removed the
+  // hub's files.
   await loadS3Client().catch(() => {})
   collectLessOften()
   await introduce(hub, options)

@@ -66,7 +66,7 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
     const sinceMs = await ttlLocksBlockedSince(zk)
     if (sinceMs !== undefined)
       say(`The servers were restored ${duration(Math.max(0, Date.now() - sinceMs))} ago. ${LOCKS_BLOCKED}`)
-    // A hub keeps applications out of its own znodes, so no lock is there.
+    // Do not mention a hub's own znodes. Applications cannot write there, so they contain no lock.
     const hidden = graph.hidden.filter(each => each === path || !hubOf(zk) || !OWN_ZNODE.test(each))
     if (hidden.length > 0) say(`Not searched, because of missing permissions: ${listSome(hidden)}`)
   })
