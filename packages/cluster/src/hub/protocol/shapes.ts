@@ -1,4 +1,5 @@
 // The parts from which `message-shapes.ts` describes messages. A shape ignores unknown fields, which later releases may add.
+// Shapes run for each task, so they use loops: a callback of `every` would be a new closure for each value.
 
 import { isCount, isRecord } from '@conclave/core'
 import type { Rule } from '../../base/tasks/option-rules.ts'
@@ -16,7 +17,10 @@ export function among(...values: readonly unknown[]): Shape {
 }
 
 export function either(...shapes: readonly Shape[]): Shape {
-  return value => shapes.some(shape => shape(value))
+  return value => {
+    for (let at = 0; at < shapes.length; at++) if (shapes[at]!(value)) return true
+    return false
+  }
 }
 
 export function optional(shape: Shape): Shape {
@@ -24,21 +28,35 @@ export function optional(shape: Shape): Shape {
 }
 
 export function listOf(shape: Shape): Shape {
-  return value => Array.isArray(value) && value.every(item => shape(item))
+  return value => {
+    if (!Array.isArray(value)) return false
+    for (let at = 0; at < value.length; at++) if (!shape(value[at])) return false
+    return true
+  }
 }
 
 export function tuple(...shapes: readonly Shape[]): Shape {
-  return value => Array.isArray(value) && shapes.every((shape, at) => shape(value[at]))
+  return value => {
+    if (!Array.isArray(value)) return false
+    for (let at = 0; at < shapes.length; at++) if (!shapes[at]!(value[at])) return false
+    return true
+  }
 }
 
 type Fields = Readonly<Record<string, Shape>>
 
 export function record(required: Fields, optionals: Fields = {}): Shape {
-  const fields = [
-    ...Object.entries(required),
-    ...Object.entries(optionals).map(([name, shape]) => [name, optional(shape)] as const),
-  ]
-  return value => isRecord(value) && fields.every(([name, shape]) => shape(value[name]))
+  const names = [...Object.keys(required), ...Object.keys(optionals)]
+  const shapes = [...Object.values(required), ...Object.values(optionals)]
+  const firstOptional = Object.keys(required).length
+  return value => {
+    if (!isRecord(value)) return false
+    for (let at = 0; at < names.length; at++) {
+      const field = value[names[at]!]
+      if ((field !== undefined || at < firstOptional) && !shapes[at]!(field)) return false
+    }
+    return true
+  }
 }
 
 /** Chooses the shape by a field. `others` applies to a name that the table lacks. */
