@@ -1,6 +1,5 @@
 import { abortAfter, type BackoffOptions } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
-import { sessionIdOf } from '../../base/members/member-process.ts'
 import type {
   LeaderFinder,
   LeaderListener,
@@ -48,7 +47,7 @@ export class HubRoute implements QueueRoute {
   }
 
   get sessionId(): bigint {
-    return sessionIdOf(this.#connection.seat.seated!.session)
+    return this.#connection.seat.sessionId
   }
 
   get isSessionSafe(): boolean {

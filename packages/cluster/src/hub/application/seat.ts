@@ -10,7 +10,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import { Link } from '../../base/link/link.ts'
-import type { SharedSession } from '../../base/members/member-process.ts'
+import { sessionIdOf, type SharedSession } from '../../base/members/member-process.ts'
 import type { SeatAnswer, Seated, SeatRequest } from '../protocol/seat-messages.ts'
 
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
@@ -52,6 +52,8 @@ export class Seat {
   readonly events = new TypedEmitter<SeatEvents>()
   /** The last answer of the hub. */
   seated: Seated | undefined
+  /** The id of the session in `seated`. Each frame of adds reads it, so it is parsed once. */
+  sessionId = 0n
   isTaken = false
   /** Why the hub cannot be reached, or takes no writes. */
   trouble: string | undefined
@@ -116,6 +118,7 @@ export class Seat {
     if (answer.type !== 'seated' || this.#closed !== undefined) return
     const before = this.seated ?? answer
     this.seated = answer
+    this.sessionId = sessionIdOf(answer.session)
     this.#confirmed = this.#asked
     const renew = (): void => this.#ask({ type: 'renew' })
     this.#timer = this.#options.platform.clock.setTimer(answer.timeoutMs / RENEWALS_PER_TIMEOUT, renew)

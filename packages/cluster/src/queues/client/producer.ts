@@ -164,8 +164,11 @@ export class Producer {
 
   /** Never await between `#cut` and the send. An abort there would wrongly report that nothing was added. */
   async #sendNext(leader: LeaderConnection): Promise<void> {
-    const plan = await this.#plan(leader)
-    if (!this.#isCurrent(plan, leader)) return
+    let plan: Plan = { hasNewFeature: this.#hasNewFeature, oldNode: undefined, measure: undefined }
+    if (!this.#isCurrent(plan, leader)) {
+      plan = await this.#plan(leader)
+      if (!this.#isCurrent(plan, leader)) return
+    }
     // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
     const renewing = this.uploads?.renew(this.#registration!.sessionId)
     if (renewing !== undefined) return renewing
