@@ -48,6 +48,27 @@ export interface StoredAgent extends AgentRecord {
   readonly furtherNodes?: readonly FurtherNode[] | undefined
 }
 
+/** The fields that `completeAgent` gives to an agent of any release. */
+export interface AgentDetails {
+  readonly copies: readonly CopyInfo[]
+  readonly furtherNodes: readonly FurtherNode[]
+  readonly runsService: boolean
+  /** Whether the agent answers a request to restart its copies. */
+  readonly canRestart: boolean
+}
+
+/** Agents up to 0.4.0 list only their nodes, in the order of their places. */
+export function completeAgent<Stored extends StoredAgent>(stored: Stored): Stored & AgentDetails {
+  const { nodes, copies, furtherNodes = [], runsService = false } = stored
+  return {
+    ...stored,
+    copies: copies ?? nodes.map((name, place) => ({ name, place, state: 'up', isNode: true, restarts: 0 })),
+    furtherNodes,
+    runsService,
+    canRestart: copies !== undefined,
+  }
+}
+
 /** Returns `undefined` if another program has written the znode. */
 export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefined {
   const value = parseJson(data)

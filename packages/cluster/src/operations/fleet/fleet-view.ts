@@ -1,7 +1,7 @@
 import { hubOf, type ZooKeeper } from '@conclave/client'
 import { baseName } from '@conclave/protocol'
 import { NodeCache, TreeCache } from '@conclave/recipes'
-import { decodeAgentRecord } from '../../base/members/agent-record.ts'
+import { completeAgent, decodeAgentRecord } from '../../base/members/agent-record.ts'
 import { decodePlan, decodeSettings } from '../../base/znodes/fleet-records.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import type { FleetState, ListedAgent } from './shares.ts'
@@ -59,6 +59,8 @@ export class FleetView {
 export function agentsIn(cache: TreeCache): ListedAgent[] {
   return [...cache.current.values()].flatMap(({ path, data, stat }) => {
     const record = decodeAgentRecord(data)
-    return record === undefined ? [] : [{ ...record, agentId: baseName(path), since: stat.czxid }]
+    return record === undefined
+      ? []
+      : [{ ...completeAgent(record), agentId: baseName(path), since: stat.czxid }]
   })
 }

@@ -2,11 +2,10 @@ import { hostname } from 'node:os'
 import type { TransactionOp } from '@conclave/client'
 import { MachineRunner, messageOf, type Clock, type Timer } from '@conclave/core'
 import { NodeCache, TreeCache } from '@conclave/recipes'
-import type { StoredAgent } from '../../base/members/agent-record.ts'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { failsChecksum } from '../../base/znodes/checksum.ts'
 import { FencedValue } from '../../base/znodes/fenced-value.ts'
-import { FleetMachine, type FleetEffect, type FleetEvent, type PlannedAgent } from './fleet-machine.ts'
+import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../../base/znodes/fleet-records.ts'
 import { agentsIn } from './fleet-view.ts'
 import { HandOvers, type HandOver } from './hand-overs.ts'
@@ -62,7 +61,10 @@ export class Fleet {
         this.#tellDrained()
       },
       // Unused: the machine never sets a wake-up time.
-      wakeEvent: () => ({ type: 'agents', agents: this.#readAgents() }),
+      wakeEvent: () => ({
+        type: 'agents',
+        agents: agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length })),
+      }),
     })
     this.#settings = new NodeCache(zk, layout.fleet)
     this.#agents = new TreeCache(zk, layout.agents, { maxDepth: 1 })
@@ -142,23 +144,14 @@ export class Fleet {
   }
 
   #onAgents(): void {
-    const agents = this.#readAgents()
+    const agents = agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
     this.#members = new Map([
-      ...agents.flatMap(({ furtherNodes = [] }) => furtherNodes),
+      ...agents.flatMap(({ furtherNodes }) => furtherNodes),
       ...agents.flatMap(({ copies }) => copies.map(({ name }) => [name, name] as const)),
     ])
     this.#runner.step({ type: 'agents', agents })
     // A retiring copy may have got a further node.
     if (this.#retiring.size > 0) this.#tellDrained()
-  }
-
-  #readAgents(): readonly (PlannedAgent & Pick<StoredAgent, 'furtherNodes'>)[] {
-    return agentsIn(this.#agents).map(({ nodes, copies, ...agent }) => ({
-      ...agent,
-      nodes: nodes.length,
-      // Agents up to 0.4.0 list only their nodes, in the order of their places.
-      copies: copies ?? nodes.map((name, place) => ({ name, place, state: 'up', isNode: true })),
-    }))
   }
 
   #sampleLoad(): void {

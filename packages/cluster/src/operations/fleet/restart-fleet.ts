@@ -85,15 +85,15 @@ async function chooseAgents(
     throw new UsageError(
       `cluster '${layout.cluster}' has no agent${host === undefined ? '' : ` on ${host}`}: only the copies of 'conclave up' can be restarted`,
     )
-  const old = agents.find(({ copies }) => copies === undefined)
-  if (old !== undefined)
+  const unable = agents.find(({ canRestart }) => !canRestart)
+  if (unable !== undefined)
     throw restartFailed(
-      `the agent on ${old.host} is older than 0.5.0, and cannot restart its nodes: update it, or name another host`,
+      `the agent on ${unable.host} is older than 0.5.0, and cannot restart its nodes: update it, or name another host`,
     )
   // A second try with a bad version must not cost a copy on another host.
   const rank = ({ copies }: ListedAgent): number =>
     Number(
-      copies!.every(({ state, problem }) => state === 'drained' || (state === 'up' && problem === undefined)),
+      copies.every(({ state, problem }) => state === 'drained' || (state === 'up' && problem === undefined)),
     )
   return agents.sort((a, b) => rank(a) - rank(b) || (a.agentId < b.agentId ? -1 : 1))
 }

@@ -1,11 +1,11 @@
 // Copies of a service need not be nodes, so their cluster may have no leader. Where a plan is missing, each agent derives its share
 // from the same znodes with the same rule as a leader. The shares therefore agree. Only a leader's plan stops a copy that is a node.
 
-import type { CopyInfo, StoredAgent } from '../../base/members/agent-record.ts'
+import type { AgentDetails, AgentRecord, CopyInfo } from '../../base/members/agent-record.ts'
 import type { FleetPlan, FleetSettings } from '../../base/znodes/fleet-records.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
-export interface ListedAgent extends StoredAgent {
+export interface ListedAgent extends Omit<AgentRecord, keyof AgentDetails>, AgentDetails {
   readonly agentId: string
   /** The zxid of its registration. */
   readonly since?: bigint | undefined
@@ -28,7 +28,7 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
     hasCandidates,
   } = state
   const isDrained = drained.includes(self.host)
-  const hasNodes = self.copies?.some(({ isNode }) => isNode) === true
+  const hasNodes = self.copies.some(({ isNode }) => isNode)
   if (isDrained && hasCandidates && hasNodes && !plan.empty.includes(self.host)) return present
   if (target === null) return isDrained ? 0 : undefined
   const usable = agents
@@ -51,11 +51,11 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
 export function missingCopies(
   shares: Readonly<Record<string, number>>,
   agents: readonly (Pick<FleetAgent, 'agentId' | 'nodes'> & {
-    readonly copies?: readonly Pick<CopyInfo, 'state'>[] | undefined
+    readonly copies: readonly Pick<CopyInfo, 'state'>[]
   })[],
 ): (agentId: string) => number {
   const missing = new Map(
-    agents.map(({ agentId, nodes, copies = [] }) => {
+    agents.map(({ agentId, nodes, copies }) => {
       const filled = nodes + copies.filter(({ state }) => state === 'drained').length
       return [agentId, Math.max(0, shares[agentId]! - filled)]
     }),
@@ -70,7 +70,7 @@ export function isEmpty(
   { plan, agents, hasCandidates }: Omit<FleetState, 'settings'>,
 ): boolean {
   const services = agents.filter(({ runsService }) => runsService)
-  const hasCopy = services.some(({ host, copies = [] }) =>
+  const hasCopy = services.some(({ host, copies }) =>
     copies.some(copy => copy.state !== 'drained' && (host === name || (copy.name === name && !copy.isNode))),
   )
   return !hasCopy && (plan.empty.includes(name) || (services.length > 0 && !hasCandidates))

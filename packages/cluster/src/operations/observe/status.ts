@@ -4,7 +4,7 @@ import { baseName } from '@conclave/protocol'
 import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { decodePublishedToken } from '../../base/znodes/term-tokens.ts'
-import { decodeAgentRecord, type AgentRecord } from '../../base/members/agent-record.ts'
+import { completeAgent, decodeAgentRecord, type AgentRecord } from '../../base/members/agent-record.ts'
 import {
   decodePlan,
   decodeSettings,
@@ -150,7 +150,11 @@ export function statusOf(
     target,
     drained: drained.map(name => ({
       name,
-      isEmpty: isEmpty(name, { plan, agents, hasCandidates: candidates.length > 0 }),
+      isEmpty: isEmpty(name, {
+        plan,
+        agents: agents.map(completeAgent),
+        hasCandidates: candidates.length > 0,
+      }),
     })),
     candidates: candidates.flatMap(({ data }) => candidateOf(data)?.nodeId ?? []),
     successor: successorOf(candidates.slice(1)),
