@@ -7,6 +7,7 @@ import { withDurableEvents } from '../../src/queues/client/durable-events.ts'
 import { AttemptRecorder } from '../../src/base/tasks/attempt-log.ts'
 import type { TaskEvent } from '../../src/base/tasks/task-event.ts'
 import { formatTaskId } from '../../src/base/tasks/task-id.ts'
+import { withActor } from '../../src/queues/model/messages.ts'
 import { bareMachine, failure, KIND } from '../support/queues/bare-machine.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
 import { OFTEN, startScene } from '../support/queues/scene.ts'
@@ -107,7 +108,7 @@ test.for(['x', '\u0000', '😀'])('history - bounds huge errors and logs of %j, 
   for (const entry of [entries[0], entries.at(-1)])
     expect(entry).toMatchObject({ logs: { length: log.lines.length }, error: { stack: expect.any(String) } })
   expect(entries).toHaveLength(MAX_NOTES_PER_TYPE + 1)
-  machine.applyToDeadLetter(id!, { type: 'discard', queue: 'q' })
+  machine.applyToDeadLetter(id!, { type: 'discard', queue: 'q', by: 'ann' })
   flush()
   expect(ledger.catalogue.queue('q').bytes).toBe(0)
 })
@@ -168,7 +169,8 @@ test('audit - logs each command once, also if it is repeated, and nothing for a 
     start()!(failure('no'))
     machine.cancel(last!, 'ann')
   }
-  for (let times = 0; times < 2; times++) machine.applyToDeadLetter(first!, { type: 'discard', queue: 'q' })
+  for (let times = 0; times < 2; times++)
+    machine.applyToDeadLetter(first!, withActor({ type: 'discard', queue: 'q' } as const))
   flush()
   expect(audits).toEqual([
     { by: 'bob', action: 'queue.pause', subject: 'q' },

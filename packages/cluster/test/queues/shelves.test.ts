@@ -88,7 +88,7 @@ describe('shelves - a backlog', () => {
     const world = new ShelfMachine()
     world.isPrompt = false
     const ids = world.add(210)
-    expect(world.machine.cancel(ids.at(-1)!)).toBe(true)
+    expect(world.machine.cancel(ids.at(-1)!, 'ann')).toBe(true)
     world.isPrompt = true
     expect(world.drain()).toEqual(ids.slice(0, -1))
   })
@@ -141,7 +141,7 @@ describe('shelves - while a new leader indexes the order keys', () => {
     const shelf = world.ledger.shelves.withId(old[1_500]!)!
     world.machine.shelving.bring(shelf, () => {})
     world.flush()
-    expect(world.machine.cancel(old[1_500]!)).toBe(true)
+    expect(world.machine.cancel(old[1_500]!, 'ann')).toBe(true)
     world.pass(0)
     world.machine.validate()
     expect(world.drain().toSorted((a, b) => a - b)).toEqual(old.toSpliced(1_500, 1))
@@ -152,7 +152,7 @@ describe('shelves - while a new leader indexes the order keys', () => {
     const [running, next] = world.add(2, () => ({ orderKey: 'new' }))
     expect([world.start()!.id, world.start()!.id]).toContain(running)
     world.load()
-    expect(world.machine.cancel(running!)).toBe(true)
+    expect(world.machine.cancel(running!, 'ann')).toBe(true)
     world.pass(0)
     expect(world.drain()).not.toContain(next)
     world.pass(60_000)

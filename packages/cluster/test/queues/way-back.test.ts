@@ -81,7 +81,7 @@ test('way back - names the tasks beyond the kinds that 0.3.0 can have', { tags: 
   rig.machine.oldNodes = OLD
   pass(rig, 0)
   expect(rig.machine.wayBack.obstacles).toEqual([expect.stringContaining('exceed the 10000 combinations')])
-  for (const id of ids.slice(0, 2)) rig.machine.cancel(id)
+  for (const id of ids.slice(0, 2)) rig.machine.cancel(id, 'ann')
   pass(rig, 500)
   expect(rig.machine.wayBack.obstacles).toEqual([])
 })

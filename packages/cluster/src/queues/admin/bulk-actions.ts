@@ -19,7 +19,7 @@ import type { SweepRequest, Swept } from '../model/messages.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { releaseJobs } from '../rules/journals/child-jobs.ts'
-import { audit, noteAction, UNKNOWN_ACTOR } from '../rules/tasks/actions.ts'
+import { audit, noteAction } from '../rules/tasks/actions.ts'
 import { applyChanges, isDelayed } from './changing.ts'
 import { expireTask, removeTask, revive } from '../rules/tasks/dead-letters.ts'
 import { replaceInsteadOfRetry } from '../rules/tasks/debouncing.ts'
@@ -183,7 +183,7 @@ function discardShelf(state: QueueState, shelving: Shelving, shelf: Shelf): void
 
 /** Retries or discards one dead letter. */
 export function applyToDeadLetter(state: QueueState, id: TaskId, request: SweepRequest): Swept {
-  const { type, queue, by = UNKNOWN_ACTOR } = request
+  const { type, queue, by } = request
   const row = state.ledger.find(id)
   if (state.tasks.details[row]?.state !== 'dead' || state.tasks.kinds[row]!.queue.name !== queue)
     return { count: 0 }

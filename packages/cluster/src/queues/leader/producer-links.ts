@@ -14,6 +14,7 @@ import {
   isCommand,
   READING_REQUESTS,
   unguard,
+  withActor,
   type Frame,
   type QueueLeaderMessage,
   type ProducerMessage,
@@ -310,7 +311,7 @@ export class ProducerLinks {
       case 'stalledWaits':
         return machine.stalledWaits(link, stalls())
       case 'cancel':
-        return this.#cancel(request.id, request.by)
+        return this.#cancel(request.id, withActor(request).by)
       case 'remove':
         return remover
           .removeTask(request.id, request.by)
@@ -331,14 +332,14 @@ export class ProducerLinks {
       case 'retry':
       case 'discard':
         return request.id === undefined
-          ? this.#links.get(link)?.old.sweep(request)
-          : machine.applyToDeadLetter(request.id, request)
+          ? this.#links.get(link)?.old.sweep(withActor(request))
+          : machine.applyToDeadLetter(request.id, withActor(request))
       default:
         return responder.answer(request)
     }
   }
 
-  async #cancel(id: TaskId, by: string | undefined): Promise<boolean> {
+  async #cancel(id: TaskId, by: string): Promise<boolean> {
     const { machine, cold, applied } = this.#options
     let wasLive = false as boolean
     await cold.withRows(

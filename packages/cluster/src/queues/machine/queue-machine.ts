@@ -35,7 +35,7 @@ import { Phase } from '../ready/ready-tasks.ts'
 import { taskFinderOf, type ShelfAdvice } from '../rules/cold/deferring.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
 import { Shelving } from '../rules/cold/shelving.ts'
-import { audit, UNKNOWN_ACTOR } from '../rules/tasks/actions.ts'
+import { audit } from '../rules/tasks/actions.ts'
 import { admitFrame } from '../rules/tasks/admission.ts'
 import { outcomeMessages, type Subscribers, type Ending } from '../state/subscribers.ts'
 import type { ChangeFeeds } from '../state/change-feeds.ts'
@@ -270,7 +270,7 @@ export class QueueMachine {
   }
 
   /** Returns whether the task was live. */
-  cancel(id: TaskId, by: string = UNKNOWN_ACTOR): boolean {
+  cancel(id: TaskId, by: string): boolean {
     const row = this.#state.ledger.findLive(id)
     if (row === NONE) return false
     const { queue } = this.#state.tasks.kinds[row]!.kind

@@ -181,7 +181,17 @@ export function unguard(request: Request | Guarded): Request {
   return request.type === 'guarded' ? request.request : request
 }
 
-export type SweepRequest = Extract<Request, { type: 'retry' | 'discard' }>
+/** A request or a command that names who has sent it. */
+export type WithActor<Sent> = Sent & { readonly by: string }
+
+/** Programs of the release 0.3.0 do not say who they are. */
+export function withActor<Sent extends { readonly type: string; readonly by?: string }>(
+  sent: Sent,
+): WithActor<Sent> {
+  return { ...sent, by: sent.by ?? 'unknown' }
+}
+
+export type SweepRequest = WithActor<Extract<Request, { type: 'retry' | 'discard' }>>
 
 /** The answer to `stalledWaits`. */
 export type StalledWaits = readonly (readonly [reason: string, ids: readonly TaskId[]])[]

@@ -2,7 +2,6 @@ import type { QueueMachine } from '../../machine/queue-machine.ts'
 import { bulkSteps, type Ask, type Steps } from '../../model/bulk-steps.ts'
 import type { SweepRequest, Swept } from '../../model/messages.ts'
 import type { Changes, FeedPosition } from '../../model/questions.ts'
-import { UNKNOWN_ACTOR } from '../../rules/tasks/actions.ts'
 
 /** Serves `retryDead`, `discardDead` and `failures` of a client before 0.5.0, with a new client's requests. */
 export class OldClient {
@@ -22,7 +21,7 @@ export class OldClient {
 
   /** Takes one step of the action. The next leader starts again, and `before` spares what has died since. */
   async sweep(request: SweepRequest): Promise<Swept> {
-    const { type, queue, before = this.#machine.searchState.ledger.nextTicket, by = UNKNOWN_ACTOR } = request
+    const { type, queue, before = this.#machine.searchState.ledger.nextTicket, by } = request
     const key = `${type} ${before} ${queue}`
     const plan = { action: type, queue, filter: {}, before, by, auditAs: `dead-letters.${type}` }
     const steps = this.#sweeps.get(key) ?? bulkSteps(this.#ask, plan)

@@ -5,9 +5,6 @@ import type { ActionInfo } from '../../model/history.ts'
 import type { QueueChanges } from '../../model/queue-settings.ts'
 import type { LogState } from '../../state/queue-state.ts'
 
-/** Programs of the release 0.3.0 do not say who they are. */
-export const UNKNOWN_ACTOR = 'unknown'
-
 const MAX_TEXT_BYTES = 300
 
 /** Adds what a person has done to the history of a task. Call this before the record that has the effect. */
@@ -28,9 +25,9 @@ export function audit(state: LogState, entry: AuditEntry): void {
 
 export function auditSettings(
   state: LogState,
-  { queue, changes, by }: { readonly queue: string; readonly changes: QueueChanges; readonly by?: string },
+  { queue, changes, by }: { readonly queue: string; readonly changes: QueueChanges; readonly by: string },
 ): void {
-  const who = { by: by ?? UNKNOWN_ACTOR, subject: queue }
+  const who = { by, subject: queue }
   const names = Object.entries(changes).flatMap(([name, value]) => (value === undefined ? [] : name))
   if (names.join() !== 'isPaused') audit(state, { ...who, action: 'queue.configure', changes })
   else audit(state, { ...who, action: changes.isPaused === true ? 'queue.pause' : 'queue.resume' })

@@ -11,6 +11,7 @@ import { NONE, type Row } from '../../ledger/structures/columns.ts'
 import type { Details } from '../../ledger/tasks/task-table.ts'
 import {
   isCommand,
+  withActor,
   refusedAdds,
   type Command,
   type Frame,
@@ -241,7 +242,7 @@ function applyCommand(
     const sinceMs = inboxAtMs ?? Math.floor(state.ports.now())
     state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes), null, sinceMs])
     if (queue.periodChanges !== periodChanges) state.ready.moveExpiries(queue)
-    auditSettings(state, command)
+    auditSettings(state, withActor(command))
     state.ready.reconsider(queue)
     if (isStricter(queue.settings, before)) {
       const backlogIds = state.ready.kindsOf(queue).map(kind => kind.id)
