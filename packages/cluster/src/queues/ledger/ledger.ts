@@ -31,7 +31,7 @@ import type { LogRecord } from './records.ts'
 import { changePeriods, erase, retentionOf } from './outcomes/retention.ts'
 import { Shelves } from './shelves/shelves.ts'
 import { changeTask, rewindJournal } from './tasks/task-changes.ts'
-import { visitTasks, type TaskColumns } from './tasks/task-columns.ts'
+import { decodeOrderKey, visitTasks, type TaskColumns } from './tasks/task-columns.ts'
 import { isTask, TaskTable, type Details } from './tasks/task-table.ts'
 
 /** A producer's last frame, and the answer to it. */
@@ -257,10 +257,11 @@ export class Ledger {
     }
   }
 
-  #add([, id, number, dueAtMs = 0, orderKey, details, isPicked]: RecordOf<'add'>, input: string): void {
+  #add([, id, number, dueAtMs = 0, storedKey, details, isPicked]: RecordOf<'add'>, input: string): void {
     const kind = this.#kindOf(number)
     const ticket = this.#takeTicket()
-    const task = { id, ticket, kind, addedAtMs: this.atMs, dueAtMs, orderKey: orderKey ?? undefined, details }
+    const orderKey = decodeOrderKey(storedKey, details)
+    const task = { id, ticket, kind, addedAtMs: this.atMs, dueAtMs, orderKey, details }
     const row = this.tasks.add(task, input)
     if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return

@@ -44,6 +44,19 @@ export function idsOf({ ids }: TaskColumns): TaskId[] {
   return ids.map(step => (id += step) as TaskId)
 }
 
+/**
+ * Returns the order key that a task was added with. A debounced task without an order key stores its debounce
+ * key there, because releases before 0.5.0 need that copy to run such tasks one at a time. A retry under
+ * those releases drops the debounce key, and the copy then counts as an order key.
+ */
+export function decodeOrderKey(
+  stored: string | null | undefined,
+  details: Details | undefined,
+): string | undefined {
+  const isCopy = details?.isUnordered === true && details.debounceKey !== undefined
+  return isCopy ? undefined : (stored ?? undefined)
+}
+
 /** Visits the tasks that are not gone, each with its position. */
 export function visitTasks(
   columns: TaskColumns,
@@ -57,14 +70,15 @@ export function visitTasks(
     ticket += tickets[at]!
     addedAtMs += columns.addedAtMs[at]!
     if (isGone(at)) continue
+    const own = details?.[at] ?? undefined
     const task = {
       id: id as TaskId,
       ticket: ticket as Ticket,
       kind: kindOf(kinds[at]!),
       addedAtMs,
       dueAtMs: dueAtMs?.[at] ?? 0,
-      orderKey: orderKeys?.[at] ?? undefined,
-      details: details?.[at] ?? undefined,
+      orderKey: decodeOrderKey(orderKeys?.[at], own),
+      details: own,
     }
     visit(task, at)
   }

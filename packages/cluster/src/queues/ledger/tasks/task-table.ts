@@ -36,10 +36,7 @@ export interface Details extends OwnPeriods {
   dedupKey?: string | undefined
   dedupUntilMs?: number | undefined
   debounceKey?: string | undefined
-  /**
-   * The stored order key is only a copy of the `debounceKey`, and the row has none. Releases before 0.5.0 need that copy to run
-   * the tasks of a debounce key one at a time.
-   */
+  /** The stored order key is only a copy of the `debounceKey`, and the row has none. See `decodeOrderKey`. */
   isUnordered?: true | undefined
   /** The place that a debounced task had before its first retry. */
   firstPlace?: Ticket | undefined
@@ -354,10 +351,7 @@ export class TaskTable {
     page.liveBytes += this.#sizes[row]!
   }
 
-  #insert(stored: TaskFields, inputBytes: number): Row {
-    // A retry under an earlier release has dropped the debounce key.
-    const isUnordered = stored.details?.isUnordered === true && stored.details.debounceKey !== undefined
-    const task = isUnordered ? { ...stored, orderKey: undefined } : stored
+  #insert(task: TaskFields, inputBytes: number): Row {
     const { id, ticket, kind, addedAtMs, dueAtMs, orderKey, details } = task
     const row = this.#takeRow()
     this.ids[row] = id
