@@ -162,7 +162,8 @@ export class Ledger {
         if (record[3]) queue.endHolds(record[3])
         queue.configure(record[2])
         this.hasFormat3 ||= record[2].failureTask !== undefined
-        return changePeriods(this, queue, before, record[4])
+        if (record[4] !== undefined) changePeriods(this, queue, before, record[4])
+        return
       }
       case 'duplicate':
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))

@@ -18,8 +18,8 @@ export type LogRecord =
   | readonly [type: 'kind', number: number, kind: TaskKind]
   | readonly [type: 'forgetUnused']
   /**
-   * Releases before 0.5.0 ignore the last two fields. With `sinceMs`, new periods also apply to the ended tasks
-   * that had not expired at that time.
+   * Releases before 0.5.0 neither write nor read the last two fields. With `sinceMs`, new periods also apply to
+   * the ended tasks that had not expired at that time. Without it, no expiry changes.
    */
   | readonly [
       type: 'settings',

@@ -39,18 +39,18 @@ export function retentionOf(
     : atLeastMinimum(ledger, own?.retentionMs ?? settings.retentionMs)
 }
 
-/** The queue has got new settings. Without `sinceMs`, an earlier release has logged them, and no expiry changes. */
+/** The queue has got new settings. They also apply to the ended tasks that had not expired at `sinceMs`. */
 export function changePeriods(
   ledger: Ledger,
   queue: QueueEntry,
   before: QueueSettings,
-  sinceMs: number | undefined,
+  sinceMs: number,
 ): void {
   for (const name of ['retentionMs', 'deadLetterMs'] as const) {
     const periodOf = (settings: QueueSettings): number =>
       name === 'retentionMs' ? atLeastMinimum(ledger, settings[name]) : settings[name]
     const periods = { firstPeriodMs: periodOf(before), periodMs: periodOf(queue.settings) }
-    if (sinceMs === undefined || periods.periodMs === periods.firstPeriodMs) continue
+    if (periods.periodMs === periods.firstPeriodMs) continue
     const change = {
       ...periods,
       firstAtMs: sinceMs,
