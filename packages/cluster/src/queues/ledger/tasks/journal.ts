@@ -5,6 +5,7 @@ import {
   storedBytes,
 } from '../../../base/tasks/journal-entry.ts'
 import type { EntryEnd, JournalEntry } from '../../../base/tasks/journal-entry.ts'
+import type { TaskError } from '../../../base/tasks/task-error.ts'
 import { addUnread, evictUnread, recordedBytes, takeUnread } from './unread-events.ts'
 
 /** The replay time for one entry. A parent gathers children's ends for that long, so replays stay rare. */
@@ -95,6 +96,24 @@ export function dropLateResult(journal: Journal, entry: JournalEntry): void {
 export function markCauses(journal: Journal, names: readonly string[]): void {
   const causes = new Set(names)
   for (const entry of journal.entries) if (causes.has(entry.name)) entry.isCause = true
+}
+
+/**
+ * Reads the entries that have made a dead letter fail. A lost attempt names no causes, and neither does a
+ * worker of an earlier release. The cause is then the last entry that has the task's error.
+ */
+export function causesOf(
+  { entries }: Journal,
+  { error, hasNoCause }: { readonly error?: string | undefined; readonly hasNoCause?: true | undefined },
+): JournalEntry[] {
+  const marked = entries.filter(({ isCause }) => isCause)
+  if (hasNoCause || marked.length > 0) return marked
+  const { name, message } = JSON.parse(error!) as TaskError
+  const thrown = entries.findLast(({ end }) => {
+    const own = end?.status === 'failed' ? (JSON.parse(end.value) as TaskError) : undefined
+    return own?.name === name && own.message === message
+  })
+  return thrown === undefined ? [] : [thrown]
 }
 
 /**

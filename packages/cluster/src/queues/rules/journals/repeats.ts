@@ -1,8 +1,7 @@
 import type { FailureCauses } from '../../../base/tasks/failure-causes.ts'
 import { isRepeatable, type JournalEntry } from '../../../base/tasks/journal-entry.ts'
-import type { TaskError } from '../../../base/tasks/task-error.ts'
 import { NONE, type Row } from '../../ledger/structures/columns.ts'
-import { lastFailures, type Journal } from '../../ledger/tasks/journal.ts'
+import { causesOf, lastFailures, type Journal } from '../../ledger/tasks/journal.ts'
 import type { LedgerState, LogState } from '../../state/queue-state.ts'
 
 // These functions decide which entries of its journal a task repeats after a failure.
@@ -45,17 +44,10 @@ export function writeRevival(state: LogState, row: Row): void {
 }
 
 function repeatedByRetry({ tasks }: LedgerState, row: Row): JournalEntry[] {
-  const { journal, error, hasNoCause } = tasks.details[row]!
-  if (journal === undefined) return []
-  if (hasNoCause || journal.entries.some(({ isCause }) => isCause))
-    return repeatedOf(journal, ({ isCause }) => isCause === true)
-  // A worker of an earlier release names no causes. Find the entry that has the task's error.
-  const { name, message } = JSON.parse(error!) as TaskError
-  const thrown = journal.entries.findLast(({ end }) => {
-    const own = end?.status === 'failed' ? (JSON.parse(end.value) as TaskError) : undefined
-    return own?.name === name && own.message === message
-  })
-  return repeatedOf(journal, entry => entry === thrown)
+  const details = tasks.details[row]!
+  if (details.journal === undefined) return []
+  const causes = new Set(causesOf(details.journal, details))
+  return repeatedOf(details.journal, entry => causes.has(entry))
 }
 
 function repeatedOf(journal: Journal, isCause: (entry: JournalEntry) => boolean): JournalEntry[] {
