@@ -11,9 +11,9 @@ import { audit } from '../rules/tasks/actions.ts'
 import { endHolds } from '../rules/tasks/postponing.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
-/** Throws `UsageError` if an old node could not read the result. */
+/** Throws `UsageError` if the result needs format version 2 while that version is forbidden. */
 export function answerControl(state: QueueState, shelving: Shelving, request: ControlRequest): unknown {
-  const { reason } = state.format.oldNodes
+  const reason = state.format.whyNotFormat2
   const refusal = reason && refusalInFormat1(request)
   if (refusal !== undefined) throw new UsageError(`${refusal} ${reason}`)
   switch (request.type) {

@@ -37,9 +37,9 @@ export class Removals {
     this.#state = state
   }
 
-  /** Throws `UsageError` while a node of 0.3.0 may lead. */
+  /** Throws `UsageError` while format version 2 is forbidden. */
   assertAllowed(): void {
-    const { reason } = this.#state.format.oldNodes
+    const reason = this.#state.format.whyNotFormat2
     if (reason !== undefined) throw new UsageError(`tasks cannot be removed ${reason}`)
   }
 

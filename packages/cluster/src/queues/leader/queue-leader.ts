@@ -222,7 +222,7 @@ export class QueueLeader implements Duty {
     }
   }
 
-  /** Forces a fold, because a node of 0.3.0 cannot lead while any record names an object. */
+  /** Forces a fold, because each record that names an object needs format version 2. */
   async #forgetStore(): Promise<void> {
     await this.#started.promise
     await this.service?.rewrite(new Set())

@@ -68,8 +68,11 @@ export class Ledger {
   atMs = 0
   /** Set once a record has needed a later format version than 1. Only `WayBack` clears it. */
   format: number | undefined = undefined
-  /** Set while a node of 0.3.0 may lead. That node runs tasks with own ids, but forgets the ids later. */
-  hasOldReader = false
+  /**
+   * Set while a node may lead that reads only format version 1, which knows neither the store nor lent inputs.
+   * That node runs tasks with own ids, but forgets the ids later.
+   */
+  needsFormat1 = false
   /** Set while the manifest or its log names objects of the store, which needs format version 2. */
   usesStore = false
   /** Set while the manifest or its log has something of `needsFormat3`. Each fold decides that anew. */
@@ -84,7 +87,7 @@ export class Ledger {
     return this.hasFormat3 ? 3 : (this.format ?? (this.usesStore ? 2 : undefined))
   }
 
-  /** Whether a leader of 0.5.0 would ignore a part of the ledger. */
+  /** Whether a leader that reads only format version 2 would ignore a part of the ledger. */
   get needsFormat3(): boolean {
     const { queues, kinds } = this.catalogue
     return (
@@ -267,7 +270,7 @@ export class Ledger {
     if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return
     if (details.deadlineAtMs !== undefined) this.hasFormat3 = true
-    if (details.ownId !== undefined && !this.hasOldReader) this.format = 2
+    if (details.ownId !== undefined && !this.needsFormat1) this.format = 2
     this.indexKeys(row)
   }
 
@@ -471,7 +474,7 @@ export class Ledger {
   }
 }
 
-/** A leader of 0.3.0 creates no row for an ended task's own id, so it cannot replay that row's removal. */
+/** Format version 1 has no row for an ended task's own id, so the removal of that row needs version 2. */
 export function isRememberedId(details: Details | undefined): boolean {
   return details?.state === 'remembered' && details.ownId !== undefined
 }

@@ -1,6 +1,6 @@
 // The front of all decisions about queues. `QueueMachine` passes frames, requests and time to the rules, and
 // decides when to commit and to fold. The dispatcher sees each kind as a `KindBacklog`. `needs.ts`,
-// `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to the format of 0.3.0.
+// `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to format version 1.
 
 import { mapPacked } from '@conclave/core'
 import type { Need } from '../../dispatch/waits.ts'
@@ -88,7 +88,7 @@ const MAX_DUE = 20_000
 const STAMP_MS = 10_000
 /**
  * The longest time between two folds while the ledger has format version 3. Only a fold can end that version,
- * which keeps a node of 0.5.0 from leading.
+ * which keeps a reader of version 2 from leading.
  */
 const FORMAT_3_FOLD_MS = 60_000
 
@@ -157,7 +157,7 @@ export class QueueMachine {
   set oldNodes(value: OldNodes) {
     if (value.reason !== this.#state.format.oldNodes.reason) this.wayBack.lookSoon()
     this.#state.format.oldNodes = value
-    this.#state.ledger.hasOldReader = value.reason !== undefined
+    this.#state.ledger.needsFormat1 = value.reason !== undefined
   }
 
   /** When the next timer of a task fires, for a delay, a sleep or a timeout. */

@@ -38,7 +38,7 @@ export class WayBack {
 
   /** When `prepareFold` must be called. */
   get dueAtMs(): number {
-    return this.#state.format.expectsOldNode && this.#needsFold ? this.#lookAtMs : Infinity
+    return this.#state.format.prefersFormat1 && this.#needsFold ? this.#lookAtMs : Infinity
   }
 
   /** What keeps a leader of 0.3.0 from reading the queues. `undefined` while this leader still works on that. */

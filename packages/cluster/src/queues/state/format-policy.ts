@@ -14,8 +14,17 @@ export class FormatPolicy {
     this.#now = now
   }
 
+  /** Why version 2 is forbidden now. It completes a sentence such as "own ids cannot be used". */
+  get whyNotFormat2(): string | undefined {
+    return this.oldNodes.reason
+  }
+
+  get whyNotFormat3(): string | undefined {
+    return this.oldNodes.format3Reason
+  }
+
   /** While this is true, the leader uses version 2 only for what version 1 cannot express. */
-  get expectsOldNode(): boolean {
+  get prefersFormat1(): boolean {
     const { reason, seenAtMs } = this.oldNodes
     return reason !== undefined || (seenAtMs !== undefined && this.#now() < seenAtMs + OLD_NODE_AWAY_MS)
   }

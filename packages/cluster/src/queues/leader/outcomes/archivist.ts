@@ -175,7 +175,7 @@ export class Archivist {
     }
     if (moving.length === 0) return
     const written = await this.#writer.write(moving, now())
-    // A node of an earlier release may have joined meanwhile.
+    // A node that cannot use the store may have joined meanwhile.
     if (!objects.isOpen) return objects.remove(namesOf([written]))
     this.#free([], this.#machine.moved(numbers, written.volume))
   }
@@ -203,10 +203,10 @@ export class Archivist {
     return this.#options.ledger.archive.amendments.horizonAt(this.#options.now())
   }
 
-  /** A node of 0.3.0 can lead only while no outcome is in the store. */
+  /** Format version 1 cannot describe outcomes in the store. */
   get #mustReturn(): boolean {
     const { ledger, objects } = this.#options
-    return objects.isClosing || (ledger.hasOldReader && !objects.isOpen && !this.#cannotRecall)
+    return objects.isClosing || (ledger.needsFormat1 && !objects.isOpen && !this.#cannotRecall)
   }
 
   async #return(volumes: readonly Volume[]): Promise<void> {

@@ -131,8 +131,8 @@ export class Departures {
       const rewrite = leaving.length < rows.length && {
         rewriteAtMs: Math.floor(state.ports.now()) + REWRITE_MS,
       }
-      // A node of 0.3.0 may have joined during the write.
-      if (leaving.length > 0 && !state.ledger.hasOldReader)
+      // A shelf needs format version 2, which may have become forbidden during the write.
+      if (leaving.length > 0 && !state.ledger.needsFormat1)
         shelve(state, leaving, { object, state: departure.state, ...rewrite })
       else state.effects.push({ type: 'removeObjects', names: [object] })
       this.#writes--

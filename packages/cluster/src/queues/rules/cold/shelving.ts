@@ -84,12 +84,12 @@ export class Shelving {
   }
 
   /**
-   * When the store closes or an old node joins, shelves return until the ledger has this fill. An old node
-   * may have joined by mistake, so half of the room stays free for adds.
+   * When the store closes or a node needs format version 1, shelves return until the ledger has this fill.
+   * That node may have joined by mistake, so half of the room stays free for adds.
    */
   get #returnFill(): number {
     if (this.#store.isClosing) return 1
-    return this.#state.ledger.hasOldReader ? 1 / 2 : 0
+    return this.#state.ledger.needsFormat1 ? 1 / 2 : 0
   }
 
   get wakeAtMs(): number {
@@ -102,8 +102,8 @@ export class Shelving {
     const { loans } = this.#state.tasks
     if (loans.size === 0) return Infinity
     if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
-    // A node of 0.3.0 cannot lead while an input is lent.
-    const lendMs = this.#state.ledger.hasOldReader ? 0 : 2 * LOAN_MS
+    // Format version 1 cannot describe a lent input.
+    const lendMs = this.#state.ledger.needsFormat1 ? 0 : 2 * LOAN_MS
     let atMs = Infinity
     for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + lendMs)
     return atMs
@@ -137,7 +137,7 @@ export class Shelving {
     const { ledger, deferred, load } = this.#state
     const troubled = [this.#returning, this.#unreadable, this.#asked, this.#problems, this.#demand.urgent]
     if (troubled.some(shelves => shelves.has(shelf)) || deferred.waitFor(shelf)) return false
-    return !ledger.hasOldReader && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
+    return !ledger.needsFormat1 && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
   }
 
   /** See `picking.ts`. */
@@ -186,7 +186,7 @@ export class Shelving {
   }
 
   get #mayShelve(): boolean {
-    if (this.#state.ledger.hasOldReader) return false
+    if (this.#state.ledger.needsFormat1) return false
     return this.#store.isOpen && !this.#store.isClosing && !this.#state.ready.shelfWaits.isIndexing
   }
 

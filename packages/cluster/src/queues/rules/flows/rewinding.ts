@@ -20,7 +20,7 @@ export function restartTask(
   const id = tasks.ids[row]!
   const isRead = new Set(read)
   const entries = tasks.details[row]?.journal?.entries ?? []
-  const { reason } = state.format.oldNodes
+  const reason = state.format.whyNotFormat2
   log.beginGroup()
   // A task that has restarted before needs format version 2 anyway.
   if (reason !== undefined && tasks.details[row]?.epoch === undefined) {

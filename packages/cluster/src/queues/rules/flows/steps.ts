@@ -153,7 +153,7 @@ function limitOf(state: AdmissionState, row: Row, request: StepRequest): TaskErr
     code,
     message: `'${request.name}' cannot be recorded: ${reason}`,
   })
-  const { reason } = state.format.oldNodes
+  const reason = state.format.whyNotFormat2
   const opensStep = request.kind === 'step' && request.retry !== undefined
   if (reason !== undefined && opensStep && findEntry(journal, request.name) === undefined)
     return refusal(
@@ -198,9 +198,9 @@ function record(state: AdmissionState, row: Row, request: StepRequest): void {
       const holder = holderAmong(journal, request.losers)
       if (holder === undefined) return void begin(wait)
       // A `begin` record would take an unread event before the holder's older event. A `put` avoids that, but
-      // 0.3.0 cannot read it.
+      // it needs format version 2.
       const hasUnread = journal!.early.some(([event]) => event === request.event)
-      if (hasUnread && state.format.oldNodes.reason !== undefined) return void begin(wait)
+      if (hasUnread && state.format.whyNotFormat2 !== undefined) return void begin(wait)
       begin(wait, hasUnread ? 'put' : 'begin')
       return passEventOn(state, row, holder, name)
     }

@@ -183,10 +183,10 @@ function admit(
 ): ItemStatus | undefined {
   const { id, kind, placing, atMs } = task
   const isForced = task.inboxAtMs !== undefined
-  if (placing?.ownId !== undefined && !isForced && state.format.oldNodes.reason !== undefined)
-    return [index, 'full', `own ids cannot be used ${state.format.oldNodes.reason}`, 'ownIds']
-  if (hasDeadline(placing) && !isForced && state.format.oldNodes.format3Reason !== undefined) {
-    const reason = `expiresInMs and expiresAt cannot be used ${state.format.oldNodes.format3Reason}`
+  if (placing?.ownId !== undefined && !isForced && state.format.whyNotFormat2 !== undefined)
+    return [index, 'full', `own ids cannot be used ${state.format.whyNotFormat2}`, 'ownIds']
+  if (hasDeadline(placing) && !isForced && state.format.whyNotFormat3 !== undefined) {
+    const reason = `expiresInMs and expiresAt cannot be used ${state.format.whyNotFormat3}`
     return [index, 'full', reason, 'deadlines']
   }
   const first = placing && finder.originalOf(task)
@@ -276,8 +276,8 @@ function applyCommand(
 }
 
 function formatProblem({ format }: AdmissionState, { failureTask }: QueueChanges): string | undefined {
-  const { format3Reason } = format.oldNodes
-  return failureTask && format3Reason ? `failure tasks cannot be used ${format3Reason}` : undefined
+  const reason = format.whyNotFormat3
+  return failureTask && reason ? `failure tasks cannot be used ${reason}` : undefined
 }
 
 /** No lease outlasts the seat of its worker. */

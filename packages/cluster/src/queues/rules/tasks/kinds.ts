@@ -8,7 +8,7 @@ import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
 const MANY_KINDS = MAX_KINDS / 2
 const MANY_QUEUES = MAX_QUEUES / 2
-/** While an old node may return, the leader creates no mixed kind until it has this many kinds. */
+/** While the leader prefers format version 1, it creates no mixed kind until it has this many kinds. */
 const CHEAP_KINDS = 1_000
 
 /**
@@ -25,10 +25,10 @@ function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
   return { queue, task, needs, attempts: hasOneAttempt(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
 }
 
-/** A mixed kind needs format version 2. It is only an optimisation, so it must not lock out an old node. */
-function mayMix({ format: { oldNodes, isReturning, expectsOldNode }, ledger }: AdmissionState): boolean {
-  if (oldNodes.reason !== undefined || isReturning) return false
-  return !expectsOldNode || ledger.catalogue.kinds.size >= CHEAP_KINDS
+/** A mixed kind needs format version 2. It is only an optimisation, so it must not lock out a reader of version 1. */
+function mayMix({ format: { whyNotFormat2, isReturning, prefersFormat1 }, ledger }: AdmissionState): boolean {
+  if (whyNotFormat2 !== undefined || isReturning) return false
+  return !prefersFormat1 || ledger.catalogue.kinds.size >= CHEAP_KINDS
 }
 
 /** Returns the entry for tasks with these options, if it exists. */
