@@ -17,13 +17,15 @@ const TOKENS_PER_RANGE = 10_000
 export interface TermTokens {
   /** The leader's own token. */
   readonly first: bigint
+  /** Whether the tokens come from the counter. See `keepsZxids`. */
+  readonly isCounted: boolean
   /** Returns a token above those of all attempts that were assigned before the write with this zxid. */
   after(zxid: bigint): bigint
 }
 
 /** Nodes up to release 0.3.0 use zxids as tokens. */
 export function zxidTokens({ fencingToken }: Pick<Office, 'fencingToken'>): TermTokens {
-  return { first: fencingToken, after: zxid => (zxid > fencingToken ? zxid : fencingToken) }
+  return { first: fencingToken, isCounted: false, after: zxid => (zxid > fencingToken ? zxid : fencingToken) }
 }
 
 /** The content of `layout.leaderToken`: the token of the leader that was elected at this zxid. */
@@ -102,6 +104,7 @@ export async function takeTokens(options: TokenOptions): Promise<TermTokens> {
 
 class CountedTokens implements TermTokens {
   readonly first: bigint
+  readonly isCounted: boolean = true
   readonly #options: TokenOptions
   #highestZxid: bigint
   #token: number

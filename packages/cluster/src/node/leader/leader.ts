@@ -80,8 +80,8 @@ export class Leader {
       { ...options, logger, onFailure },
       event => dispatcher.step(event),
       (jobId, parentId) => queues.adoptJob(jobId, parentId),
-      // Tokens are zxids as long as an old node may lead.
-      { hasRoster: fencingToken !== lease.fencingToken },
+      // Each node that knows the counter also keeps the roster.
+      { hasRoster: options.tokens.isCounted },
     )
     const queues: QueueLeader = new QueueLeader({
       ...options,
