@@ -148,7 +148,7 @@ async function checkNodes(
   const client = new ValueClient(source)
   const ask = async (node: Parameters<ValueClient['findStore']>[0]): Promise<string | true | undefined> => {
     const reply = await client.findStore(node, place, { timeoutMs: ANSWER_MS, objects: [] })
-    if (reply?.type !== 'probed' && reply?.type !== 'noStore') return reply?.type === 'ready' || undefined
+    if (reply === undefined) return undefined
     const reason = reply.type === 'noStore' ? reply.reason : Object.values(reply.failures)[0]
     return reason === undefined || `${node.nodeId}: ${reason}`
   }

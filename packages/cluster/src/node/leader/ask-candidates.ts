@@ -13,13 +13,13 @@ export async function askCandidates(
   const waiting = new Set((await candidates.read()).slice(1).map(({ node }) => node?.nodeId))
   const nodes = (await client.nodes()).filter(node => !node.isDrained && waiting.has(node.place.nodeId))
   const answers = new Map<string, Failures>()
-  // A node of release 0.4.0 only reads the marker.
+  // The leader's own failures count for the operations that a node has not tried.
   const { read: _, ...untried } = own
   await Promise.all(
     nodes.map(async node => {
       const reply = await client.findStore(node.place, place, probe)
-      if (reply?.type === 'probed') answers.set(node.place.nodeId, reply.failures)
-      if (reply?.type === 'ready') answers.set(node.place.nodeId, untried)
+      if (reply?.type === 'probed')
+        answers.set(node.place.nodeId, reply.hasOnlyRead ? untried : reply.failures)
     }),
   )
   return answers

@@ -11,7 +11,7 @@ import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
 import { concat, hashOf, type Chunks, type StoredValue, type StoredValues } from './stored-values.ts'
 import { storeKeyOf } from './value-files.ts'
 import { ValueLink } from './value-link.ts'
-import type { ValueReply } from './value-messages.ts'
+import { findingOf, type StoreFinding, type ValueReply } from './value-messages.ts'
 import { listNodes, type ValueNode } from './value-nodes.ts'
 import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
 import { decodeValue } from '../../base/tasks/value-encoding.ts'
@@ -266,9 +266,11 @@ export class ValueClient {
     return this.#visit(place, async link => (await link.request({ type: 'handOver' })).reply)
   }
 
-  /** Asks a node whether it finds a place of a store. Returns `undefined` if the node cannot be reached. */
-  findStore(node: ValueHolder, place: StoreLocation, probe: Probe): Promise<ValueReply | undefined> {
-    return this.#visit(node, async link => (await link.request({ type: 'findStore', place, probe })).reply)
+  /** Asks a node whether it finds a place of a store. Returns `undefined` if the node is unreachable, or cannot tell. */
+  findStore(node: ValueHolder, place: StoreLocation, probe: Probe): Promise<StoreFinding | undefined> {
+    return this.#visit(node, async link =>
+      findingOf((await link.request({ type: 'findStore', place, probe })).reply),
+    )
   }
 
   /** Returns all nodes of the cluster. */

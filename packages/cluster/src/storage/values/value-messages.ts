@@ -31,3 +31,15 @@ export type ValueReply =
   /** The node does not have the value, and the cluster's store does not answer the node. */
   | { readonly type: 'storeDown'; readonly reason: string }
   | { readonly type: 'failed'; readonly reason: string }
+
+/** What a node has found at the place of a store. */
+export type StoreFinding =
+  /** With `hasOnlyRead`, the node has read the marker, and has tried no other operation. */
+  | { readonly type: 'probed'; readonly failures: Failures; readonly hasOnlyRead?: true }
+  | { readonly type: 'noStore'; readonly reason: string }
+
+/** Converts the reply to `findStore`. A node of release 0.4.0 says `ready`, and earlier nodes cannot tell. */
+export function findingOf(reply: ValueReply): StoreFinding | undefined {
+  if (reply.type === 'ready') return { type: 'probed', failures: {}, hasOnlyRead: true }
+  return reply.type === 'probed' || reply.type === 'noStore' ? reply : undefined
+}
