@@ -76,7 +76,7 @@ async function contentsOf(
     if (!pages.delete(each.name) && !values.delete(each.name)) continue
     objects++
     bytes += each.bytes ?? 0
-    sinceMs = Math.min(sinceMs, each.sinceMs ?? Infinity)
+    sinceMs = Math.min(sinceMs, each.sinceMs)
   }
   const copiedFrom: string[] = []
   for (const place of setting.copiedFrom ?? [])

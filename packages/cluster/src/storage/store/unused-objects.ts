@@ -77,13 +77,21 @@ export interface UnusedObject extends Unused {
   readonly name: string
 }
 
-/** Reads the object `HELD`. Release 0.4.0 reads and writes only the first two fields of each entry. */
-export function decodeUnused(data: Uint8Array | undefined): (Partial<Unused> & { readonly name: string })[] {
+/** An entry of the object `HELD`. Without `bytes`, the reader must measure the object. */
+export type ListedObject = Omit<UnusedObject, 'bytes'> & { readonly bytes?: number }
+
+/**
+ * Reads the object `HELD`. Release 0.4.0 reads and writes only the first two fields of each entry. Such an
+ * object has no age yet, so its `sinceMs` is `Infinity`, which JSON stores as `null`.
+ */
+export function decodeUnused(data: Uint8Array | undefined): ListedObject[] {
   const value = parseJson(data ?? null)
   return (Array.isArray(value) ? value : []).flatMap((entry: unknown) => {
     const [name, heldUntilMs, sinceMs, bytes]: unknown[] = Array.isArray(entry) ? entry : []
     if (typeof name !== 'string' || !isCount(heldUntilMs)) return []
-    return isCount(sinceMs) && isCount(bytes) ? { name, heldUntilMs, sinceMs, bytes } : { name, heldUntilMs }
+    return isCount(sinceMs) && isCount(bytes)
+      ? { name, heldUntilMs, sinceMs, bytes }
+      : { name, heldUntilMs, sinceMs: Infinity }
   })
 }
 
@@ -95,7 +103,7 @@ export class UnusedObjects {
   /** Counts the changes of `encode`. */
   revision = 0
   readonly #unused = new Map<string, UnusedObject>()
-  readonly #inherited: Map<string, Partial<Unused>>
+  readonly #inherited: Map<string, ListedObject>
   /** The objects that existed when the snapshot of the hold at this time was complete. */
   #covered: { readonly atMs: number; readonly names: ReadonlySet<string> } | undefined
 

@@ -117,7 +117,7 @@ test('claims - only one that the servers have never known is a rival', () => {
 test('unused objects - the list drops damaged and unconfirmed entries, and is saved only after a change', () => {
   const list = Buffer.from('[1,[1,1],["x"],["old",0,1],["a",0,1,2],["b",0,1,2]]')
   expect(decodeUnused(list).slice(0, 2)).toStrictEqual([
-    { name: 'old', heldUntilMs: 0 },
+    { name: 'old', heldUntilMs: 0, sinceMs: Infinity },
     { name: 'a', heldUntilMs: 0, sinceMs: 1, bytes: 2 },
   ])
   const unused = new UnusedObjects(list)
@@ -125,6 +125,7 @@ test('unused objects - the list drops damaged and unconfirmed entries, and is sa
   unused.doubt(name => name === 'b')
   unused.forget(['unknown'])
   expect([unused.revision, unused.size, decodeUnused(unused.encode()).length]).toEqual([0, 1, 3])
+  expect(String(unused.encode())).toContain('["old",0,null,null]')
   unused.forgetInherited()
   expect([unused.revision, String(unused.encode())]).toEqual([2, '[["a",0,1,2]]'])
 })
