@@ -1,3 +1,4 @@
+import { MAX_JOURNAL_ENTRIES } from './journal-entry.ts'
 import type { TaskEnd } from './outcome.ts'
 import type { TaskBackoff } from './task-options.ts'
 
@@ -121,4 +122,9 @@ export interface StepRequests {
   readonly renamed?: readonly (readonly [name: string, task: string])[] | undefined
   /** In the place of parking. */
   readonly restart?: Restart | undefined
+}
+
+/** With this `seen`, a leader of 0.3.0 fails the task. Otherwise it would park the task for ever. */
+export function encodeRestart(restart: Restart): string {
+  return JSON.stringify({ seen: MAX_JOURNAL_ENTRIES, requests: [], restart } satisfies StepRequests)
 }

@@ -10,7 +10,12 @@ import {
 import type { EntryEnd, JournalEntry } from '../../base/tasks/journal-entry.ts'
 import { RETURNED, type Ending } from '../../base/tasks/outcome.ts'
 import { DuplicateStepError, JournalLimitError, withoutStack } from '../../base/tasks/step-errors.ts'
-import type { Restart, StepRequest, StepRequests } from '../../base/tasks/step-request.ts'
+import {
+  encodeRestart,
+  type Restart,
+  type StepRequest,
+  type StepRequests,
+} from '../../base/tasks/step-request.ts'
 import { isLarge, isReference } from '../../storage/values/value-reference.ts'
 import { openCallsOf, type CallState } from './call-state.ts'
 import { EventWaits } from './event-waits.ts'
@@ -283,10 +288,9 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
     const read = [...this.#calls.values()]
       .filter(({ call, deliveredAt }) => call.kind === 'event' && deliveredAt !== undefined)
       .map(({ call }) => call.name)
-    // With this `seen`, a leader of 0.3.0 fails the task. Otherwise it would park the task for ever.
-    const parked: StepRequests = { seen: MAX_JOURNAL_ENTRIES, requests: [], restart: { ...restart, read } }
+    const json = encodeRestart({ ...restart, read })
     // The next round must not run beside the steps of this round.
-    this.#finish ??= { ending: { end: 'parked', json: JSON.stringify(parked) }, waitsForSteps: true }
+    this.#finish ??= { ending: { end: 'parked', json }, waitsForSteps: true }
     this.#turned()
   }
 
