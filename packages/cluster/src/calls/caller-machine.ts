@@ -35,7 +35,7 @@ interface KnownNode {
   isFailing: boolean
   relay: string | undefined
   link: 'none' | 'connecting' | 'open'
-  /** The node's name for its last link. Nodes before 0.6.0 have none, and abort the calls of a broken link. */
+  /** The node's name for its last link. A node that names no link aborts the calls of a broken link. */
   linkId: string | undefined
   /** Until this time, the node keeps its calls although it cannot be reached. */
   resumeUntilMs: number

@@ -43,7 +43,7 @@ export class DurableCalls {
     }).catch(this.#connection.explain)
   }
 
-  /** Without any node, a node of 0.2.0 may be the next to start. */
+  /** Without any node, the next node to start may lack `runsQueues`. */
   #allNodesRunQueues(): Promise<boolean> {
     if (!this.#connection.source.route.mayLackQueues) return Promise.resolve(true)
     this.#looking ??= this.#line

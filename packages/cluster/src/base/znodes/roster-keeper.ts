@@ -39,7 +39,7 @@ export class RosterKeeper implements Duty {
   #settingsPauseMs = 0
   #isClosed: boolean
 
-  /** Pass `isWanted: false` while a node of release 0.3.0 may lead. It would remove jobs, and leave their entries. */
+  /** Pass `isWanted: false` while a node without a roster may lead. It would remove jobs, and leave their entries. */
   constructor(term: Term, { isWanted }: { readonly isWanted: boolean }) {
     this.#term = term
     this.#isClosed = !isWanted

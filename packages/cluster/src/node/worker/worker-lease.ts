@@ -28,7 +28,7 @@ interface Linked {
 
 /**
  * The lease of a hub's worker. The worker aborts its exclusive attempts before the lease ends, and `Leases` moves them after that.
- * A leader of 0.5.0 gives no lease, so the worker then follows only its seat.
+ * If the leader's `hello` offers no lease, the worker follows only its seat.
  */
 export class WorkerLease {
   readonly state: LeaseState = new LeaseState()

@@ -127,7 +127,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   const info = await writer.finish({
     cluster: layout.cluster,
     takenAtMs: cut.atMs,
-    // Nodes up to release 0.3.0 use zxids as tokens.
+    // The tokens so far may have been zxids. See `keepsZxids`.
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
     ...oldIds,
     hubAccess,

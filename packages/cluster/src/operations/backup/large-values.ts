@@ -107,7 +107,7 @@ type Save = (
   files: { chunks(owner: string, hash: string): ReturnType<Chunks> },
 ) => Promise<void>
 
-/** A node also gives values that it does not list: those of its `valueStore`, and all in release 0.3.0. */
+/** A node also gives values that it does not list: those of its `valueStore`, and all if it cannot list any. */
 async function saveFromNode(
   { zk, network }: ValueTransfer,
   { place }: ValueNode,

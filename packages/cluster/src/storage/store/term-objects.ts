@@ -8,7 +8,7 @@ export type Found = { readonly data: Buffer } | Problem
  * only when the term ends.
  */
 export interface TermObjects {
-  /** Whether pages may move there: the cluster has a store, and no node of an earlier release. */
+  /** Whether pages may move there: the cluster has a store, and all its nodes can use stores. */
   readonly isOpen: boolean
   /** Whether all pages must return, because the operator has taken the store away. */
   readonly isClosing: boolean
