@@ -5,12 +5,13 @@ import type { Begun } from '../base/znodes/segment.ts'
 import { isInterrupted } from '../base/tasks/outcome.ts'
 import { postponementOf } from '../base/tasks/retry-later.ts'
 import { Absences, type AbsencePorts } from './absences.ts'
+import { Adoptions, hold, isQueued } from './adoptions.ts'
 import { Agenda, type Entry } from './agenda.ts'
 import { SELF_AFTER_MS, stallOf } from './assignment.ts'
 import type { Backlog, Item, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { ownWorkerFor } from './foresight.ts'
-import { GroupCommit, type Confirmation } from './group-commit.ts'
+import { GroupCommit } from './group-commit.ts'
 import { guessStarts } from './held-tasks.ts'
 import { Holdings } from './holdings.ts'
 import { Recalls, recallStrictly } from './recalls.ts'
@@ -19,7 +20,8 @@ import { WorkerTable } from './worker-table.ts'
 import { assignTasks } from './round.ts'
 import { WaitKeeper } from './wait-keeper.ts'
 import type { NeedsOfTask } from './waits.ts'
-import { WorkerLoad } from './worker-load.ts'
+import type { WorkerLoad } from './worker-load.ts'
+import { WorkerNotices } from './worker-notices.ts'
 
 /** How often the leader checks timeouts such as `SELF_AFTER_MS`. */
 const WAKE_MS = SELF_AFTER_MS / 2
@@ -56,6 +58,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #commits = new GroupCommit<Write>(backlogId => this.#agenda.touch(backlogId))
   readonly #table = new WorkerTable()
   readonly #recalls = new Recalls(this.#agenda, this.#table)
+  readonly #notices = new WorkerNotices(this.#agenda, this.#table, effect => this.#effects.push(effect))
+  readonly #adoptions: Adoptions
   readonly #waits: WaitKeeper
   readonly #absences: Absences
   readonly #storeClaims: DispatchPorts['storeClaims']
@@ -80,8 +84,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#absences = new Absences(this.#agenda, this.#table, {
       reserveFor,
       isStandIn,
-      onSpared: (worker, backlog) => this.#shortenBegun(worker, backlog),
+      onSpared: (worker, backlog) => this.#notices.shortenBegun(worker, backlog),
     })
+    this.#adoptions = new Adoptions(this.#agenda, this.#table, this.#absences, this.#notices)
     this.holdings = new Holdings(this.#agenda, this.#table, this.#absences)
     this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
   }
@@ -166,7 +171,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#foreseen = entry.foreseen = undefined
     const { id } = entry.backlog.spec
     if (this.#agenda.peek(id) === entry && !indexes.every(index => worker.has(id, index)))
-      this.#shortenBegun(worker, entry.backlog)
+      this.#notices.shortenBegun(worker, entry.backlog)
   }
 
   #handle(event: DispatchEvent<Write>): void {
@@ -180,10 +185,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'backlogsAdvanced':
         for (const backlogId of event.backlogIds) this.#agenda.touch(backlogId)
         for (const { backlogId, results } of event.confirmed)
-          this.#confirm(backlogId, { results, failures: [] })
+          this.#notices.confirm(backlogId, { results, failures: [] })
         return
       case 'backlogsRestricted':
-        for (const backlogId of event.backlogIds) this.#tellLimit(backlogId, workers.values())
+        for (const backlogId of event.backlogIds) this.#notices.tellLimit(backlogId, workers.values())
         return void this.#effects.push(...recallStrictly(workers.values(), event.backlogIds))
       case 'backlogRenamed': {
         const entry = this.#agenda.peek(event.backlogId)
@@ -193,7 +198,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       }
       case 'backlogRemoved':
         this.#forget(event.backlogId)
-        return this.#dropEverywhere(event.backlogId)
+        return this.#notices.dropEverywhere(event.backlogId)
       case 'claimsLoaded':
         return
       case 'registryAwaited':
@@ -264,41 +269,13 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const begunBy = new Set(lists.map(({ workerId }) => workerId))
     this.#agenda.add({ backlog, unableSinceMs: this.#table.aloneSinceMs, begunBy, stalled: undefined })
     this.#absences.onBacklog(backlog)
-    for (const begun of lists) this.#awaitWorker(backlog, begun)
-  }
-
-  /** The worker keeps the tasks that an earlier leader has recorded, because it may still link. */
-  #awaitWorker(backlog: Backlog, begun: Begun): void {
-    const { workers } = this.#table
-    const items = begun.items.filter(item => backlog.isUnknown(item))
-    // Ignore the record of a linked worker. That worker has dropped its tasks, because it linked before this
-    // backlog was added.
-    if (items.length === 0 || workers.get(begun.workerId)?.linked === true) return
-    const known = workers.get(begun.workerId)
-    const worker = known?.incarnation === begun.incarnation ? known : WorkerLoad.missing(begun, this.#nowMs)
-    for (const item of items) if (backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
-    for (const [index, atMs] of begun.starts ?? [])
-      if (worker.begin(backlog.spec.id, index)) backlog.restoreStart?.(index, atMs)
-    if (known === undefined) this.#table.add(worker)
-    else if (known !== worker) this.#absences.lose([worker])
+    for (const begun of lists) this.#adoptions.awaitWorker(backlog, begun, this.#nowMs)
   }
 
   #changed(backlogId: string): void {
     const backlog = this.#agenda.touch(backlogId)?.backlog
-    if (backlog?.state === 'cancelled') this.#dropEverywhere(backlogId)
-    else if (backlog !== undefined) this.#recallIfPaused(backlog, this.#table.workers.values())
-  }
-
-  #recallIfPaused({ state, placement, spec }: Backlog, workers: Iterable<WorkerLoad>): void {
-    if (state === 'paused' && placement.isMovable) this.#effects.push(...recallStrictly(workers, [spec.id]))
-  }
-
-  /** Tells the workers that the backlog has a limit. A queue can get its limit while its tasks run. */
-  #tellLimit(backlogId: string, workers: Iterable<WorkerLoad>): void {
-    if (this.#agenda.peek(backlogId)?.backlog.isLimited !== true) return
-    for (const worker of workers)
-      if (worker.linked && worker.hasTasksOf(backlogId))
-        this.#effects.push({ type: 'limit', workerId: worker.workerId, backlogId })
+    if (backlog?.state === 'cancelled') this.#notices.dropEverywhere(backlogId)
+    else if (backlog !== undefined) this.#notices.recallIfPaused(backlog, this.#table.workers.values())
   }
 
   #forget(backlogId: string): void {
@@ -306,14 +283,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#commits.remove(backlogId)
     this.#agenda.remove(backlogId)
     this.#table.health.forgetBacklog(backlogId)
-  }
-
-  #dropEverywhere(backlogId: string): void {
-    for (const worker of this.#table.workers.values()) {
-      worker.removeBacklog(backlogId)
-      // Tell workers without tasks in flight, too: they may keep results that will not be written now.
-      if (worker.linked) this.#effects.push({ type: 'drop', workerId: worker.workerId, backlogId })
-    }
   }
 
   /** Moves the tasks of absent workers, and reports backlogs that no node can run. */
@@ -348,7 +317,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
    */
   #nodeLinked(node: LinkedWorker): void {
     const { workerId, pools } = node
-    const usesLimits = [node, ...(pools ?? [])].map(each => this.#workerLinked(each)).includes(true)
+    const usesLimits = [node, ...(pools ?? [])]
+      .map(each => this.#adoptions.onLinked(each, this.#nowMs))
+      .includes(true)
     if (pools !== undefined)
       for (const other of this.#table.neighboursOf(workerId))
         if (!other.linked) this.#absences.onGone(other.workerId)
@@ -358,89 +329,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#forgetStalls()
   }
 
-  /** Returns whether the worker must drop tasks that count towards a limit. */
-  #workerLinked({ held, pools: _pools, ...linked }: LinkedWorker): boolean {
-    const { workerId, incarnation } = linked
-    const { workers } = this.#table
-    this.#table.stopAwaiting(workerId)
-    if (workers.has(workerId) && workers.get(workerId)!.incarnation !== incarnation)
-      this.#absences.onGone(workerId)
-    const heldIndexes = new Map(
-      held.map(({ backlogId, items }) => [backlogId, new Set(items.map(([index]) => index))]),
-    )
-    // The worker has returned these tasks, or they never arrived because the link broke.
-    const unsent = this.#takeInFlight(workers.get(workerId)).filter(
-      ([backlog, [index]]) => heldIndexes.get(backlog.spec.id)?.has(index) !== true,
-    )
-    for (const [backlog, item] of unsent.toReversed()) backlog.takeBack(item, workerId)
-    const worker = new WorkerLoad(
-      linked,
-      this.#table.neighboursOf(workerId).find(each => each.missingSinceMs === undefined)?.node,
-      demand => this.#table.precedence.applies(demand),
-    )
-    this.#table.add(worker)
-    worker.linkedAtMs = this.#nowMs
-    let usesLimits = false
-    for (const { backlogId, items } of held) {
-      const backlog = this.#wanted(backlogId, workerId)
-      if (backlog === undefined) continue
-      const unwanted: number[] = []
-      for (const item of items) {
-        const isElsewhere = this.#mayBeElsewhere(backlog, item, linked.wasGivenUp === true)
-        if (!isElsewhere && backlog.adopt(item, this.#nowMs)) hold(worker, backlog, item)
-        else unwanted.push(item[0])
-      }
-      usesLimits ||= unwanted.length > 0 && backlog.isLimited === true
-      this.#release(workerId, backlogId, unwanted, { isLost: true, awaitsCommit: isQueued(backlog) })
-      this.#recallIfPaused(backlog, [worker])
-      this.#tellLimit(backlogId, [worker])
-      // The next leader relies on the record of this node's tasks.
-      if (worker.isSelf && backlog.spec.queue !== undefined) this.#shortenBegun(worker, backlog)
-    }
-    for (const backlog of new Set(unsent.map(([each]) => each))) this.#shortenBegun(worker, backlog)
-    return usesLimits
-  }
-
-  /**
-   * Whether the worker must drop this attempt, because another worker may run the task. Two attempts would
-   * repeat each other's steps, or break an order or a limit. A job without a limit allows both, and the first
-   * result wins.
-   */
-  #mayBeElsewhere(backlog: Backlog, item: Item, wasGivenUp: boolean): boolean {
-    const { id, queue } = backlog.spec
-    if (queue === undefined && backlog.isLimited !== true) return false
-    if (!backlog.isExclusive(item)) return this.#table.isWithLinkedWorker(id, item[0])
-    if (this.#table.isInFlight(id, item[0])) return true
-    return wasGivenUp && !backlog.isAssigned(item[0]) && this.#absences.mayHideTasks(queue)
-  }
-
-  /** Returns the backlog if it still needs results. Otherwise, tells the worker to drop its tasks. */
-  #wanted(backlogId: string, workerId: string): Backlog | undefined {
-    const backlog = this.#agenda.touch(backlogId)?.backlog
-    if (backlog !== undefined && backlog.state !== 'cancelled') return backlog
-    return void this.#effects.push({
-      type: 'drop',
-      workerId,
-      backlogId,
-      isLost: backlog === undefined || undefined,
-    })
-  }
-
-  /** Removes and returns the tasks that only this worker had. */
-  #takeInFlight(worker: WorkerLoad | undefined): [Backlog, Item][] {
-    return (worker?.takeAll() ?? []).flatMap(([backlogId, items]) => {
-      const backlog = this.#agenda.touch(backlogId)?.backlog
-      const own = items.filter(
-        ([index]) => backlog?.isAssigned(index) && !this.#table.isInFlight(backlogId, index),
-      )
-      return own.map((item): [Backlog, Item] => [backlog!, item])
-    })
-  }
-
   #results({ workerId, backlogId, results }: DispatchEvent<Write> & { readonly type: 'results' }): void {
     const { workers, health } = this.#table
     const worker = workers.get(workerId)
-    const backlog = this.#wanted(backlogId, workerId)
+    const backlog = this.#notices.wanted(backlogId, workerId)
     if (backlog === undefined) return
     const isInFlight = (index: number): boolean => this.#table.isInFlight(backlogId, index)
     const from: Reporter = {
@@ -471,10 +363,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       worker.reportedAtMs = this.#nowMs
       if (!hasReturned) worker.progressAtMs = this.#nowMs
       if (!hasReturned) worker.isCongested = false
-      else this.#shortenBegun(worker, backlog)
+      else this.#notices.shortenBegun(worker, backlog)
       if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
     }
-    this.#release(workerId, backlogId, unneeded, { awaitsCommit })
+    this.#notices.release(workerId, backlogId, unneeded, { awaitsCommit })
   }
 
   /**
@@ -482,26 +374,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
    */
   #ignoresLate(backlog: Backlog, item: Item): boolean {
     if (isQueued(backlog)) return backlog.isExclusive(item)
-    return this.#mayBeElsewhere(backlog, item, true)
-  }
-
-  /**
-   * Records the tasks that the worker still has. With the old record, the next leader would count the other
-   * tasks as lost.
-   */
-  #shortenBegun(worker: WorkerLoad, { spec }: Backlog): void {
-    if (worker.isSelf || spec.hasOneAttempt || this.#agenda.peek(spec.id)!.begunBy.has(worker.workerId))
-      this.#effects.push({ type: 'keepBegun', backlogId: spec.id, begun: worker.begunOf(spec.id) })
-  }
-
-  #release(
-    workerId: string,
-    backlogId: string,
-    indexes: readonly number[],
-    { isLost, awaitsCommit }: ReleaseOptions = {},
-  ): void {
-    if (indexes.length > 0)
-      this.#effects.push({ type: 'release', workerId, backlogId, indexes, isLost, awaitsCommit })
+    return this.#adoptions.mayBeElsewhere(backlog, item, true)
   }
 
   #record(): void {
@@ -512,36 +385,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
 
   #recorded(zxid: bigint | undefined): void {
     for (const [backlogId, confirmation] of this.#commits.confirm(zxid)) {
-      this.#confirm(backlogId, confirmation)
+      this.#notices.confirm(backlogId, confirmation)
       if (confirmation.isOver) this.#forget(backlogId)
     }
-  }
-
-  /** Releases each result at every worker that has or had its task, and each failure at the worker that has reported it. */
-  #confirm(backlogId: string, { results, failures }: Omit<Confirmation, 'isOver'>): void {
-    const { workers } = this.#table
-    const byWorker = new Map<string, number[]>()
-    const tell = (workerId: string, index: number): unknown =>
-      byWorker.get(workerId)?.push(index) ?? byWorker.set(workerId, [index])
-    for (const { workerId, index } of results) tell(workerId, index)
-    // A worker that has linked again reports its failure again.
-    for (const { workerId, index } of failures)
-      if (workers.get(workerId)?.has(backlogId, index) === false) tell(workerId, index)
-    const cancelling = new Set<string>()
-    for (const { index, workerId } of results) {
-      for (const worker of this.#table.holdersOf(backlogId, index)) {
-        worker.remove(backlogId, index)
-        if (worker.workerId === workerId) continue
-        if (workerId === '') tell(worker.workerId, index)
-        else if (worker.linked) this.#release(worker.workerId, backlogId, [index], { isLost: true })
-        if (workerId === '' && worker.linked) cancelling.add(worker.workerId)
-      }
-    }
-    for (const [workerId, indexes] of byWorker)
-      if (workers.get(workerId)?.linked === true) this.#release(workerId, backlogId, indexes)
-    // Ask these workers for an answer, which proves that they have dropped the cancelled tasks.
-    for (const workerId of cancelling)
-      this.#effects.push({ type: 'recall', workerId, backlogIds: [], isStrict: true })
   }
 
   validate(): void {
@@ -575,18 +421,4 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       sickWorkers: [...workers.keys()].filter(workerId => health.isSick(workerId)),
     }
   }
-}
-
-type ReleaseOptions = Pick<
-  Extract<DispatchEffect<never>, { readonly type: 'release' }>,
-  'isLost' | 'awaitsCommit'
->
-
-function isQueued({ spec }: Backlog): true | undefined {
-  return spec.queue !== undefined || undefined
-}
-
-/** Notes an attempt that the worker already has, without a new assignment. */
-function hold(worker: WorkerLoad, backlog: Backlog, item: Item): void {
-  worker.put(backlog.spec, item, backlog.optionsOf(item[0]).priority ?? 0)
 }
