@@ -97,7 +97,7 @@ export class Agent {
     warnOfUnusedByAgent(options, logger)
     this.#logger = withFields(logger, { agent: this.id })
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
-    // The agent ends the sessions of many copies at once.
+    // Allow any number of listeners, because the agent ends the sessions of many copies at once.
     setMaxListeners(0, this.#closed.signal)
     this.#ports = new CopyPorts(options.ports)
     this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)

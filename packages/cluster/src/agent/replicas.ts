@@ -152,7 +152,7 @@ export class Replicas {
     })
   }
 
-  /** Pairs each node that does not give its copy its name with that name. */
+  /** Returns the further nodes of all running copies, each with its copy's name. */
   furtherNodes(): readonly FurtherNode[] {
     return this.running.flatMap(copy => {
       const name = this.nameOf(copy)

@@ -14,10 +14,10 @@ import type { WorkerLinks } from './worker-links.ts'
  * Changes within this time share one publication, because a thousand workers may go and return one by one.
  */
 const PUBLISH_MS = 50
-/** The absences of all jobs and workers must fit into one znode. */
+/** Limits the published jobs, because the absences of all jobs and workers must fit into one znode. */
 const MAX_PUBLISHED_JOBS = 1_000
 
-/** Like `WorkerAbsence`, without a clock. */
+/** Like `WorkerAbsence`, but its times are relative to now. */
 export interface Absence {
   readonly workerId: string
   readonly agoMs: number
@@ -39,7 +39,7 @@ export type QueueAbsences = Pick<AbsenceView, 'ofTask' | 'ofQueue' | 'ofReservat
 /** Tells people about absent workers. It decides nothing: `Absences` and `Leases` do. */
 export class AbsenceView {
   readonly #sources: AbsenceSources
-  /** Absent after a change, until somebody asks. */
+  /** A cache of the list. A change clears it, and the next read fills it. */
   #listed: readonly UnreachableWorker[] | undefined = []
   #logged: ReadonlySet<string> = new Set()
   #timer: Timer | undefined

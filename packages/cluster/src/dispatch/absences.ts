@@ -36,7 +36,7 @@ export interface AbsencePorts {
    * entry then proves no death.
    */
   readonly isStandIn: boolean
-  /** The worker has lost attempts that did not count. */
+  /** Called when the worker has lost attempts that do not count against their tasks. */
   readonly onSpared: (worker: WorkerLoad, backlog: Backlog) => void
 }
 
@@ -49,8 +49,8 @@ export class Absences {
   readonly #absentees = new Map<string, Absentee>()
   readonly #reservedJobs = new Set<string>()
   /**
-   * How each task of an absent worker counts as lost. This is decided once, or the tasks that move last would
-   * seem to have run alone.
+   * The `Loss` of each task of an absent worker. It is computed only once, or the tasks that move last would seem to
+   * have run alone.
    */
   readonly #losses = new WeakMap<WorkerLoad, readonly [HeldTask, Loss][]>()
   /**

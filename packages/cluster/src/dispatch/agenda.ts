@@ -11,11 +11,14 @@ export interface Entry {
   readonly begunBy: ReadonlySet<string>
   /** Why no node can run the tasks, as the operator was last told. */
   stalled: string | undefined
-  /** New tasks whose commit records that they begin on this worker of the leader's own node. Set until the next step. */
+  /**
+   * New tasks that are planned for this worker of the leader's own node. The commit of their add records that
+   * assignment. Set until the next step.
+   */
   foreseen?: { readonly workerId: string; readonly indexes: readonly number[] } | undefined
   /**
-   * How many further starts may use only idle slots. A task may have killed its worker before that reported
-   * the start.
+   * How many further starts may use only idle slots. A lost task may have killed its worker before the worker
+   * reported the start.
    */
   cautiousStarts: number
   /** The name of the task in another deployment. */
@@ -85,7 +88,7 @@ export class Agenda {
     return this.touch(id)!
   }
 
-  /** Returns all backlogs of a queue that has some. */
+  /** Returns all backlogs of a queue. The queue must have at least one. */
   ofQueue(queue: string): ReadonlySet<Entry> {
     return this.#byQueue.get(queue)!
   }
@@ -156,12 +159,15 @@ export class Agenda {
     return (orderOfA === undefined) === this.#isEndlessFirst ? -1 : 1
   }
 
-  /** This backlog has got workers. Backlogs with and without an `order` alternate, so that neither sort starves. */
+  /**
+   * Call this when a backlog has got workers. Backlogs with and without an `order` alternate, so that neither kind
+   * starves.
+   */
   passTurn({ order }: BacklogSpec): void {
     this.#isEndlessFirst = order !== undefined
   }
 
-  /** The tasks of this backlog's last turn have come back unused. */
+  /** Gives a backlog its turn back, because a worker has returned its tasks without running them. */
   returnTurn({ order }: BacklogSpec): void {
     this.#isEndlessFirst = order === undefined
   }

@@ -36,7 +36,7 @@ export class AttemptTable {
     return true
   }
 
-  /** A known index keeps its rank. */
+  /** If the table already has the index, its rank stays unchanged. */
   set(index: number, attempt: number, rank = 0): void {
     if (2 * this.size >= 1 << this.#bits) this.#grow()
     const at = this.#placeOf(index)

@@ -24,7 +24,7 @@ export interface BacklogSpec {
   readonly task: string
   /** See `JobRecord.handlerQueue`. */
   readonly handlerQueue?: string | undefined
-  /** The option of a job. Each task of a queue has its own. */
+  /** The option `attempts` of a job. Absent for a queue, where each task has its own. */
   readonly attempts?: number | undefined
   /** The labels that a worker needs. */
   readonly needs: readonly string[]
@@ -91,7 +91,7 @@ export interface Placement {
   placeSuspects?(supply: Supply, takers: readonly Taker[], nowMs: number): Taker[]
 }
 
-/** Where a task stands in its queue. A higher `priority` comes first, and then the lower of each further number. */
+/** Where a task stands in its queue. A higher `priority` comes first, then a lower `turn`, `position` and `arrival`. */
 export interface Rank {
   readonly index: number
   readonly priority: number
@@ -113,7 +113,7 @@ export interface Sibling {
   nextRank(): Rank | undefined
   /** Whether the queue has tasks that no backlog offers yet, because they are in the store. */
   readonly hasStored: boolean
-  /** Whether the worker could run such a task that precedes the next task. If so, the queue fetches it. */
+  /** Whether the worker could run a stored task that precedes the next task. If so, the queue fetches the stored task. */
   awaitsStored(runner: Runner): boolean
 }
 

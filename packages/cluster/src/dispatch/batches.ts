@@ -39,7 +39,7 @@ export class Batches {
   /** The last batch of each backlog on each worker. */
   readonly #open = new Map<Entry, Map<WorkerLoad, Batch>>()
   readonly #deliveries = new Map<WorkerLoad, Delivery>()
-  /** The workers that get a task of each backlog which must not begin twice. */
+  /** For each backlog, the workers that get an at-most-once task. Their assignments must be recorded first. */
   readonly #recorded = new Map<Entry, Set<WorkerLoad>>()
   readonly #nowMs: number
   /**
@@ -105,7 +105,7 @@ export class Batches {
     })
   }
 
-  /** Whether the worker gets only tasks of the backlog that the log has recorded for it. */
+  /** Whether the log has already recorded all tasks of this backlog that the worker gets in these batches. */
   #isForeseen(entry: Entry, worker: WorkerLoad): boolean {
     const { foreseen } = entry
     if (foreseen?.workerId !== worker.workerId) return false

@@ -73,7 +73,7 @@ class Holders {
     )
   }
 
-  /** Describes the need if only stuck attempts could meet it. */
+  /** Returns a description of the need if stuck attempts block it, and otherwise `undefined`. */
   causeOf(need: Need): string | undefined {
     if (need.type === 'outside') return undefined
     if (need.type === 'limit') {

@@ -42,7 +42,7 @@ export interface LinkedWorker {
 export interface Lapse {
   /** The queues whose longer leases still run. */
   readonly except: readonly string[]
-  /** The node keeps its recorded tasks until it is gone. */
+  /** The node has a grace from a stopping hub, so it keeps its recorded tasks until it is gone. */
   readonly hasGrace: boolean
 }
 
@@ -65,10 +65,10 @@ export type DispatchEvent<Write> =
     }
   /** These backlogs or their tasks are changing. Workers must return the tasks that they have not begun. */
   | { readonly type: 'backlogsRestricted'; readonly backlogIds: readonly string[] }
-  /** The parent of these tasks knows their function under this name. */
+  /** The parent of these tasks uses this other name for their function, as after a rename of its file. */
   | { readonly type: 'backlogRenamed'; readonly backlogId: string; readonly task: string }
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
-  /** What an earlier leader has stored. It comes after the stored jobs, and before the first worker. */
+  /** The claims that an earlier leader has stored. This event comes after the stored jobs, and before the first worker. */
   | { readonly type: 'claimsLoaded'; readonly claims: ModuleClaims }
   /** The leader assigns nothing until `registryRead`. Workers that it has not found yet may have tasks. */
   | { readonly type: 'registryAwaited' }

@@ -66,7 +66,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
   #nextRoundAtMs = -Infinity
-  /** An event has come during the pause between two rounds. */
+  /** An event has come during the pause between two rounds, so a round must follow the pause. */
   #isRoundOwed = false
   /** No timeout is running, so the leader can sleep. */
   #isIdle = false
@@ -113,7 +113,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     this.#isRoundOwed = nowMs < this.#nextRoundAtMs
     if (!this.#isRoundOwed && !('hasMore' in event && event.hasMore === true)) this.#visitWorkers(nowMs)
     this.#checkForeseen()
-    // `needsCheck` looks at all workers, so it waits for the round too.
+    // Do not ask `needsCheck` while a round is owed, because it looks at all workers.
     this.#isIdle =
       !this.#isRoundOwed &&
       this.#agenda.ready.length === 0 &&
@@ -304,7 +304,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
   }
 
-  /** Some worker may be able to run the tasks now. The next check finds the reasons that remain. */
+  /** Clears `stalled` for the backlogs that some worker can run now. The next check updates the other backlogs. */
   #forgetStalls(): void {
     const workers = [...this.#table.workers.values()]
     for (const entry of this.#agenda.ready)

@@ -25,9 +25,9 @@ import { OpenRecalls } from './open-recalls.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
 import { WorkerOutbox } from './worker-outbox.ts'
 
-/** How long a read waits for a worker's report of its starts. A frozen worker delays only the first read. */
+/** How long a query waits for a worker to report its starts. A frozen worker delays only the first query. */
 const REPORT_MS = 1_000
-/** A read that would have to ask more workers relies on their own reports of starts, which come within 200 ms. */
+/** `askForStarts` asks at most this many workers. Beyond that, it relies on their own reports, which come within 200 ms. */
 const MAX_ASKED_WORKERS = 64
 
 /** Where the backlogs of a dispatcher are stored. The store handles its own errors before it rejects. */
@@ -341,7 +341,7 @@ export class Dispatcher<Write> {
     this.step({ type: 'workerLinked', ...worker })
   }
 
-  /** Whether a worker means an earlier job that had the same id as a present job. */
+  /** Whether the worker refers to an earlier job that had the same id as a current job. */
   #isNamesake({ jobId, submittedAtMs }: JobName): boolean {
     return (
       submittedAtMs !== undefined &&

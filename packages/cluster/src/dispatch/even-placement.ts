@@ -1,12 +1,12 @@
 import type { Placement, Supply, Taker } from './backlog.ts'
 
 /**
- * How long a suspect waits for a suitable worker. A suspect that must run alone also has its node for only
- * this long, because it may never end. That period doubles whenever the suspect is lost together with other
+ * How long a suspect waits for a suitable worker. It also limits how long a suspect has a node to itself,
+ * because the suspect may never end. That period doubles whenever the suspect is lost together with other
  * tasks.
  */
 const TRIAL_MS = 10_000
-/** Each further loss divides the number of suspects that share a worker by this. */
+/** Each further loss of a suspect divides the number of suspects that may share its worker by this factor. */
 const NARROWING = 8
 
 /**

@@ -70,7 +70,7 @@ export class GroupCommit<Write> {
     this.#unwritten.delete(member)
   }
 
-  /** The backlog may have changed. */
+  /** Call this when the backlog may have changed. */
   update(backlogId: string): void {
     const member = this.#members.get(backlogId)
     if (member === undefined) return
@@ -103,7 +103,8 @@ export class GroupCommit<Write> {
   /** The transaction in flight is durable. */
   confirm(zxid: bigint | undefined): [backlogId: string, Confirmation][] {
     assert(this.#writing !== undefined, 'a write was in flight')
-    // A backlog may have been removed meanwhile, and another may have its id.
+    // Skip a backlog that was removed during the write. Compare the objects, because a new backlog may have the same
+    // id.
     const members = this.#writing.filter(member => this.#members.get(member.backlogId) === member)
     this.#writing = undefined
     for (const { backlogId } of members) this.#onChange(backlogId)

@@ -121,10 +121,7 @@ export class Holdings {
   }
 }
 
-/**
- * Returns the tenure of a queue's reserved tasks. Without a queue, it is that of the tasks with the shortest
- * lease.
- */
+/** Returns the tenure of a queue's reserved tasks. Without a queue, it applies to the tasks with the shortest lease. */
 export function supposedTenure(queue: string | undefined): Tenure {
   return { queue, isExclusive: true, outlastsLease: false, isKnown: false }
 }

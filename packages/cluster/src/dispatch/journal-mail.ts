@@ -1,7 +1,7 @@
 import { batchesOf } from '../base/link/link.ts'
 import type { LeaderMessage } from '../base/link/messages.ts'
 
-/** Durable entries of its journal, for a running attempt. */
+/** Durable journal entries, addressed to the running attempt that they belong to. */
 interface Letter {
   readonly workerId: string
   readonly backlogId: string

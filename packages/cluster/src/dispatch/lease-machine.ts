@@ -19,7 +19,7 @@ export const SILENT_MS = 3_000
  */
 export interface LeaseMemory {
   readonly id: string
-  /** When this process last heard each worker. It counts only while no other leader has written the record. */
+  /** When this process last heard each worker. These times are valid only until another leader writes the record. */
   heardAtMs: ReadonlyMap<string, number>
 }
 
@@ -90,7 +90,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
    * write.
    */
   readonly #lapsed: Set<string>
-  /** The terms that earlier answers have granted. No answer has granted them since `sinceMs`. */
+  /** Earlier lease terms, which workers may still hold. No answer has granted them since `sinceMs`. */
   #former: { readonly terms: LeaseTerms; readonly sinceMs: number }[] = []
   #wanted: LeaseTerms
   /** The wanted terms, once this leader has written them. */

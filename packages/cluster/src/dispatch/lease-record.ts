@@ -4,13 +4,13 @@ import { decodeRecord } from '../base/znodes/record-format.ts'
 
 /** What a leader tells the next leader about the leases that it has given. It writes this before it answers a renewal. */
 export interface LeaseRecord {
-  /** The `LeaseMemory` of the writer. */
+  /** The `LeaseMemory.id` of the leader that wrote the record. */
   readonly by: string
   /** No worker has a longer lease. */
   readonly terms: LeaseTerms
   /** The workers that were given up, and for how long each had been silent. No leader has answered them since. */
   readonly lapsed: readonly (readonly [nodeId: string, silentMs: number])[]
-  /** The workers that may rely on a grace. */
+  /** The workers with a "grace": a stopping hub has let them keep their recorded tasks beyond their lease. */
   readonly graced: readonly string[]
   /** Set if a hub has recorded the tasks of all workers at its stop. See `QueueLeader.termNumber`. */
   readonly recordedTerm?: string | undefined

@@ -35,7 +35,7 @@ export interface LeasesOptions extends Term {
   readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
   /** Default: the earlier leader's lease. Only a hub has this setting. */
   readonly leaseMs?: number | undefined
-  /** The upper limit of each lease, because no lease outlasts the seat of its worker. */
+  /** The hub's `--worker-timeout`. No lease outlasts it, because the hub then drops a silent worker. */
   readonly seatTimeoutMs?: number | undefined
   readonly leaseMemory?: LeaseMemory | undefined
   /** The queues whose settings have a lease. */
@@ -64,7 +64,7 @@ export class Leases {
   readonly #announced = deferred<void>()
   /** The workers that have a durable grace, and have not confirmed it. */
   readonly #unconfirmed = new Map<string, Deferred<void>>()
-  /** The queues whose lease is too long, with that lease. */
+  /** The queues whose lease has caused a warning for being too long, with that lease. */
   readonly #warned = new Map<string, number>()
   #record: LeaseRecord | undefined
   #hasZnode = false

@@ -13,8 +13,8 @@ import type { WorkerLoad } from './worker-load.ts'
 const PATIENCE_MS = 1_000
 
 /**
- * Hands out the slots of attempts that wait for other tasks. Only awaited tasks get them, because the next tasks in the usual
- * order would often wait too. `workers` are those that may get tasks.
+ * Hands out the slots of attempts that wait for other tasks. Only awaited tasks get them, because the next tasks in the
+ * usual order would often wait too. Only the `usable` workers get tasks.
  */
 export function lendSlots(
   agenda: Agenda,
@@ -34,10 +34,10 @@ export function lendSlots(
     const { waits } = worker
     const newest = waits.at(-1)!
     serve(waits, 0)
-    // Depth first, so that nested waits need one thread per level.
+    // Serve the newest wait beyond the lent slots. This is depth first, so nested waits need one thread per level.
     serve([newest], LENT_DEPTH)
     if (nowMs - newest.sinceMs < PATIENCE_MS) continue
-    // Half of the depth stays free, in case these tasks wait too.
+    // Serve all other waits, but only up to half of the depth, because the started tasks may wait too.
     serve(
       [...waits.toReversed(), ...workers.all.flatMap(other => (other === worker ? [] : other.waits))],
       LENT_DEPTH / 2,

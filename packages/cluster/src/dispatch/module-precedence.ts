@@ -20,11 +20,12 @@ const MAX_STORED_CLAIMS = 1_000
 type ModuleFunction = Pick<ModuleClaim, 'task' | 'labels'>
 
 /**
- * Keeps a job or a durable call from handlers while a task module has its task. A handler often has the name of the function
- * to which it passes its heavy work. A name that several queues have means none of their handlers, so it waits for a module.
+ * Gives task modules precedence over handlers for jobs and durable calls. A handler often has the name of the function
+ * to which it passes its heavy work. If handlers of several queues share a name, none gets the task, which waits for a
+ * module.
  *
- * Claims bridge the restart of a module's nodes. A job that a module could run stays with modules for good. A name stays
- * with its module for `SHORT_CLAIM_MS`, or for `CLAIM_MS` if a handler has had it at the same time.
+ * Claims bridge the restart of a module's nodes. A job that a module could run stays with modules for good. A name
+ * stays with its module for `SHORT_CLAIM_MS`, or for `CLAIM_MS` if a handler has had it at the same time.
  */
 export class ModulePrecedence {
   readonly #workers: ReadonlyMap<string, WorkerLoad>
@@ -34,7 +35,7 @@ export class ModulePrecedence {
   #names = new Map<string, ModuleClaim>()
   /** All jobs, by id. */
   readonly #jobs = new Map<string, BacklogSpec>()
-  /** By `order`, which only jobs have. */
+  /** The `order` of each job that stays with modules. Only jobs have an `order`. */
   readonly #claimedJobs = new Set<bigint | undefined>()
 
   constructor(workers: ReadonlyMap<string, WorkerLoad>) {
@@ -70,7 +71,7 @@ export class ModulePrecedence {
     return answer
   }
 
-  /** The workers may have changed. */
+  /** Clears the cache. Call this when the workers may have changed. */
   forget(): void {
     if (this.#answers.size > 0) this.#answers.clear()
   }
@@ -98,7 +99,8 @@ export class ModulePrecedence {
         return this.#claimJobs([spec])
       }
       case 'workerLinked':
-        // A crowd of handlers must not cost a review each, as long as no module has had a task.
+        // Skip the review while no name has a claim, and this node has no task module. Otherwise each of many
+        // handlers would cost a review.
         if (this.#names.size === 0 && functionsOf([event, ...(event.pools ?? [])]).size === 0) return false
         return [this.#claimJobs(this.#jobs.values()), this.#reviewNames(nowMs)].includes(true)
       case 'workerLeaving':

@@ -99,7 +99,8 @@ export class OpenAborts {
     const lapse = this.#lapses.get(nodeId)
     if (lapse === undefined || lapse.except.includes(queue)) return false
     if (holder !== undefined) return !lapse.hasGrace && !holder.outlastsLease
-    // Only recorded tasks outlast a lease, and this leader would know the holder of such a task.
+    // Without a known holder, the lapse ends the attempt: only recorded tasks outlast a lease, and they have a holder.
+    // The exception is an attempt that an earlier leader aborted, whose record is gone.
     return isInherited !== true || !(lapse.hasGrace || this.#ports.mayOutlastLease(nodeId, queue))
   }
 }

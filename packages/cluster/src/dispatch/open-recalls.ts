@@ -6,7 +6,7 @@ const PATIENCE_MS = 2_000
 
 interface OpenRecall {
   readonly sentAtMs: number
-  /** A recall without tasks only asks the worker for its news. */
+  /** A recall without tasks is a ping: it only makes the worker report and answer. */
   readonly hasTasks: boolean
   readonly answer: Deferred<void>
 }

@@ -22,7 +22,10 @@ const STALLED_CHECKS = { queues: 3, jobs: 20 }
  * recalls would add to it.
  */
 const MAX_STALLS_PER_CHECK = 8
-/** A worker also returns its queued tasks if they have turned out to fill this many windows. */
+/**
+ * The leader also recalls the queued tasks of a worker if their measured run time fills more than this many
+ * windows.
+ */
 const MAX_WINDOWS = 8
 
 type Recall = Extract<DispatchEffect<never>, { readonly type: 'recall' }>

@@ -110,19 +110,25 @@ class Round implements MergeRound {
         if (this.roomOf(entry, worker) <= 0) this.#floors.set(worker, entry.backlog.priority)
   }
 
-  /** Asks each sibling, because the agenda may not have heard yet that one with an earlier task is ready. */
+  /**
+   * Finds the siblings with ready tasks. It asks each sibling, because the agenda may not know yet that a
+   * sibling with an earlier task is ready.
+   */
   #gatherSiblings(first: Entry): void {
     const { spec, sibling } = first.backlog
     const entries: Entry[] = []
     for (const entry of this.#agenda.ofQueue(spec.queue!))
       if (entry === first || entry.backlog.readyCount(this.nowMs) > 0) entries.push(entry)
     const merge = entries.length > 1 || sibling!.hasStored ? new Merge(this, entries) : undefined
-    // Ranking can show that a key is at its limit.
+    // Touch the siblings, because ranking their tasks can find a key at its limit, which changes what is ready.
     if (merge !== undefined) for (const { backlog } of entries) this.#agenda.touch(backlog.spec.id)
     this.#siblings.set(spec.queue, { entries, merge })
   }
 
-  /** Siblings share their turn. But a task that an idle worker could not have run has used up no turn there. */
+  /**
+   * Returns the turn of a queue: the latest of its siblings. For an idle worker, only the siblings that it can run
+   * count.
+   */
   #turnOf(queue: string): number {
     const all = [...this.#agenda.ofQueue(queue)]
     const latestOf = (some: readonly Entry[]): number => Math.max(...some.map(({ backlog }) => backlog.turn))

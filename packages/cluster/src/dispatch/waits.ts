@@ -49,7 +49,7 @@ export function needsResolver(agenda: Agenda, needsOfTask: NeedsOfTask): NeedsOf
       if (jobId !== undefined) yield { type: 'backlog', backlogId: jobId }
       else if (task !== undefined) yield* needsOfTask(task)
       else if (queue === undefined) yield { type: 'outside' }
-      // The queue cannot become empty while this attempt runs.
+      // An attempt that waits for its own queue waits for itself, because the queue cannot become empty while it runs.
       else if (queue === spec.queue) yield { type: 'running', backlogId: spec.id, index }
       else {
         for (const { backlog } of agenda.ready)

@@ -78,7 +78,7 @@ export class WorkerHealth {
   }
 }
 
-/** If many tasks fail elsewhere as well, their inputs are the cause. */
+/** A worker is sick only if most tasks succeed elsewhere. Otherwise their inputs cause the failures. */
 function isSick({ tasks, failed, before }: Streak, all: Attempts): boolean {
   const succeededElsewhere = all.succeeded - before.succeeded
   const failedElsewhere = all.failed - before.failed - failed

@@ -74,7 +74,7 @@ interface WorkerPeer {
   hasLinked: boolean
   /** Whether the worker has been reported as gone since its last link. */
   isGone: boolean
-  /** Settles with the verdict on the present outage. */
+  /** Resolves when the `DeathWatch` has examined the current outage. */
   examined: Promise<void> | undefined
   reconnect: Timer | undefined
   /**
@@ -180,7 +180,10 @@ export class WorkerLinks {
     return this.#peers.get(workerId)?.isGone !== false
   }
 
-  /** The worker's lease has ended. Nothing on its link counts any more, so it must introduce itself again. */
+  /**
+   * Closes the link of a worker whose lease has ended. Later messages on that link are void, so the worker must link
+   * again.
+   */
   cut(workerId: string): void {
     const peer = this.#peers.get(workerId)
     if (peer?.isOpen !== true) return

@@ -27,8 +27,8 @@ const MAX_WINDOW_TASKS = 2048
  */
 const MAX_WINDOW_RESULT_CHARS = 8 * 1024 * 1024
 /**
- * Limits the windows of queued tasks on all workers together. In a large cluster, the leader would only
- * recall long windows again for idle workers.
+ * Limits the windows of queued tasks on all workers together. In a large cluster, long windows gain nothing,
+ * because the leader would recall their tasks for idle workers.
  */
 const MAX_CLUSTER_WINDOW_TASKS = 16_384
 /**
@@ -269,7 +269,7 @@ export class WorkerLoad {
     }
     const ownTasks = this.#inFlight.get(id)
     const own = (ownTasks?.attempts.size ?? 0) + takenBySiblings
-    // An urgent task must not wait for room behind the other tasks of its own backlog.
+    // Give extra room to a task with a higher priority, so that it does not wait behind the tasks of its own backlog.
     const overtaking = priority > (ownTasks?.priority ?? priority) ? this.slots : 0
     const room = Math.max(window - takenByPeers, Math.ceil(window / (peers + 1))) - own + overtaking
     return this.isSelf && room < (own - this.slots) * MIN_OWN_REFILL ? 0 : room

@@ -13,8 +13,8 @@ import type { QueueRuns } from './queue-runs.ts'
 import { encodeSchedule, type StoredSchedule } from './schedule-record.ts'
 
 /**
- * The most bytes of records in one transaction. It also has a second copy of each input, and servers take 1
- * MB.
+ * The most bytes of records in one transaction. The transaction also has a second copy of each input, and the
+ * servers accept only 1 MB.
  */
 const BATCH_RECORD_BYTES = 256 * 1024
 

@@ -39,7 +39,7 @@ export interface AgentRecord {
   readonly runsService?: boolean | undefined
 }
 
-/** A node of a copy that is named after another node. */
+/** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
 export type FurtherNode = readonly [nodeId: string, copyName: string]
 
 /** The record with the part that only the leader needs. */

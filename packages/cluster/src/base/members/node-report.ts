@@ -64,7 +64,10 @@ export interface NodeReport {
   /** The load of the whole machine since the last report, as a fraction of all cores. */
   readonly hostCpu: number
   readonly memoryBytes: number
-  /** Set if the next report may take this long, and not a second: the node is one of many without a port. */
+  /**
+   * The longest time until the next report. Absent: one second. Only a node that is one of many without a
+   * port sets it.
+   */
   readonly nextReportMs?: number | undefined
   /** The node's use of the cluster's store and of its `valueStore`. Absent without either, and up to the release 0.3.0. */
   readonly store?:

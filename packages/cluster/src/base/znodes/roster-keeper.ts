@@ -13,8 +13,8 @@ import { isConfirmed, isLost, lossOf, readRoster, removeEntry, singlesOf } from 
 const GATHER_MS = 100
 const ENTRIES_PER_WRITE = 100
 /**
- * The pause before the next look at the schedules, for each 100 of them. Each look lists all schedules, so
- * the pause keeps its share of the time small.
+ * The pause between two looks at the schedules, per 100 schedules. Each look lists all schedules, so a
+ * growing pause keeps the share of time for looks small.
  */
 const PAUSE_MS_PER_100_SCHEDULES = 100
 

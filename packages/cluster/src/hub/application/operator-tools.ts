@@ -49,7 +49,7 @@ export async function repairCluster(
   return found.map(withField)
 }
 
-/** A hub of 0.5.0 sends only the text. */
+/** Derives `isUnreadable` from the text of a finding, because a hub of 0.5.0 sends only the text. */
 function withField(finding: Finding): Finding {
   return fieldsInText(finding).isUnreadable === true ? { ...finding, isUnreadable: true } : finding
 }

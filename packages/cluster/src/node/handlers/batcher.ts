@@ -136,7 +136,10 @@ function withoutSteps({ context }: Member): Batch['tasks'][number] {
   return rest
 }
 
-/** Anything but a list or an error is no result, so that a function can return the promise of its insert. */
+/**
+ * Ends the tasks of a batch with what its function has returned. Anything but a list or an error counts as no
+ * result, so the function can simply return the promise of a database call.
+ */
 function settle(members: readonly Member[], results: unknown): void {
   if (results instanceof Error) throw results
   const list: readonly unknown[] = Array.isArray(results) ? results : members.map(() => undefined)

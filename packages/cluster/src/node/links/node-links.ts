@@ -138,7 +138,8 @@ export class NodeLinks {
         onMessage: (message, lines) => worker.onMessage(link, message, lines),
         onClose: error => {
           this.#links.delete(link)
-          // A dead leader refuses each attempt to connect. The owner of an offer decides when to warn of that.
+          // Do not log the errors of links that this node has opened, because a dead leader refuses each
+          // attempt to connect. The owner of the offer decides when to warn.
           if (error !== undefined && dialed === undefined) this.#logEnd(error)
           worker.onUnlinked(link)
           dialed?.onClose?.(error)

@@ -150,7 +150,7 @@ export class Fleet {
       ...agents.flatMap(({ copies }) => copies.map(({ name }) => [name, name] as const)),
     ])
     this.#runner.step({ type: 'agents', agents })
-    // A retiring copy may have got a further node.
+    // Tell the drained nodes again, because a retiring copy may have opened a further node.
     if (this.#retiring.size > 0) this.#tellDrained()
   }
 

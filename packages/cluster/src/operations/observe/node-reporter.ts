@@ -6,7 +6,10 @@ import { CONCLAVE_VERSION } from '../../base/members/version.ts'
 
 /** The time between two reports. */
 const REPORT_MS = 1_000
-/** The times for a node that is one of many. */
+/**
+ * The time between two reports of a node that is one of many: while its figures change, and while they do
+ * not.
+ */
 const SPARSE_MS = { busy: 5_000, idle: 15_000 }
 const SHARED_MEASUREMENT_MS = 100
 

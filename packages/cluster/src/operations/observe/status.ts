@@ -223,7 +223,9 @@ function leaderOf(
   )
 }
 
-/** Each change of the registry gives a new status, but changes only one of its workers. */
+/**
+ * Caches the decoded workers. Each change of the registry needs a new status, but changes only one worker.
+ */
 const decodedWorkers = new WeakMap<CachedZnode, WorkerInfo | undefined>()
 
 function workerOf(znode: CachedZnode): WorkerInfo | undefined {

@@ -485,8 +485,8 @@ function isRetriedRun({ error, attempts = 0 }: JournalEntry, before: JournalEntr
 }
 
 /**
- * Removes the deadline of a task. A flow that has begun must not stop half-way, and a person has chosen to
- * retry a dead letter.
+ * Removes the deadline of a flow that has begun, or of a dead letter. The flow must not stop half-way, and
+ * the dead letter runs again only if a person wants that.
  */
 function dropDeadline(details: Details): void {
   if (details.deadlineAtMs !== undefined) details.deadlineAtMs = undefined

@@ -39,7 +39,7 @@ export function tooManyKinds(last: 'labels' | 'options'): string {
 
 export const MALFORMED_ADD = 'the hub has refused the options of this task: pass them as plain values'
 
-/** Why an add is refused. Only after `room` is waiting of any use. */
+/** Why an add is refused. Waiting helps only if the kind is `room`. */
 export type RefusalKind = 'room' | 'queues' | 'kinds' | 'malformed'
 
 const REFUSAL_KINDS = new Map<string, RefusalKind>([
@@ -49,7 +49,10 @@ const REFUSAL_KINDS = new Map<string, RefusalKind>([
   [MALFORMED_ADD, 'malformed'],
 ])
 
-/** A leader sends each refusal as `full` with a reason, because old producers know no other form. So these reasons must never change. */
+/**
+ * Derives the kind of a refusal from its reason. A leader sends each refusal as `full` with a reason, because
+ * old producers know no other form. So the texts of these reasons must never change.
+ */
 export function refusalKindOf(reason: string): RefusalKind {
   return REFUSAL_KINDS.get(reason) ?? 'room'
 }

@@ -3,7 +3,7 @@ import { getRange, putChunks } from './object-parts.ts'
 import type { ByteRange, ChunkedObject, ObjectStore } from './object-store.ts'
 import { isStoreNotFound, storeNotFound } from './store-errors.ts'
 
-/** One place of a store. It uses the place, and calls an object missing, only if the cluster's marker is there. */
+/** Guards a place with the cluster's marker. Writes, deletes, lists and the answer "missing" all require the marker. */
 export class CheckedStore implements ObjectStore {
   readonly #store: ObjectStore
   readonly #location: string
@@ -14,7 +14,7 @@ export class CheckedStore implements ObjectStore {
     this.#location = location
   }
 
-  /** For probes, which must tell a failed write from a failed read of the marker. */
+  /** The store without the check of the marker. Probes must tell a failed write from a failed read of the marker. */
   get unchecked(): ObjectStore {
     return this.#store
   }

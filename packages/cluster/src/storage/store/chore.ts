@@ -4,7 +4,7 @@ export interface ChoreOptions {
   readonly clock: Clock
   /** The shortest pause between two runs. */
   readonly restMs: number
-  /** The pause after which the work runs although nobody has asked for it. */
+  /** Without a request, the work runs again after this time. */
   readonly everyMs: number
   readonly signal: AbortSignal
   readonly onFailure: (error: unknown) => void

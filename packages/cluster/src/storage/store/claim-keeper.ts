@@ -7,7 +7,7 @@ import { StoreHistory, type Standing } from './store-history.ts'
 import { LOOK_MS } from './store-keeping.ts'
 import type { PresentSetting } from './store-setting.ts'
 
-/** A busy leader claims its place this often. */
+/** The shortest time between two background claims of a leader. */
 const BUSY_MS = 1_000
 export const IDLE_CLAIM_MS = 300_000
 
@@ -18,7 +18,7 @@ export class StoreClaimKeeper {
   readonly #term: Term
   readonly #history: StoreHistory
   readonly #chore: Chore
-  /** Calls take turns, so that they share a claim, and prepare only one new place. */
+  /** Serializes the calls, so that they share one claim and prepare only one new place. */
   readonly #limiter = new Limiter(1)
   #changes = 0
   #last = { changes: -1, version: -1, atMs: -Infinity }
@@ -44,23 +44,29 @@ export class StoreClaimKeeper {
     })
   }
 
-  /** Call this when the cluster needs an object. Until then, the store gets no requests. */
+  /** Starts the regular claims. Call this once the cluster needs an object, so that an unused store gets no requests. */
   start(): void {
     if (!this.#chore.isStarted) this.#chore.request()
   }
 
-  /** Call this when the cluster needs other objects than before. */
+  /** Requests a new claim. Call this when the set of objects that the cluster needs has changed. */
   renew(): void {
     this.#changes++
     this.#chore.request()
   }
 
-  /** Resolves to `undefined` unless the place belongs to this history. The setting then changes. Throws the errors of the store. */
+  /**
+   * Resolves to `undefined` if the place is lost or the setting is outdated. A new setting follows in both cases.
+   * Throws the errors of the store.
+   */
   verify(setting: PresentSetting, signal: AbortSignal): Promise<Standing | undefined> {
     return this.#limiter.run(signal, () => this.#verify(setting, signal))
   }
 
-  /** Like `verify`, but it asks nothing after the first claim of the term. */
+  /**
+   * Like `verify`, but sends no request after the first claim of the term. Resolves to whether the term has claimed a
+   * place.
+   */
   async claimOnce(setting: PresentSetting, signal: AbortSignal): Promise<boolean> {
     const hasClaimed = (): boolean => this.firstAtMs < Infinity
     const claim = async (): Promise<boolean> =>

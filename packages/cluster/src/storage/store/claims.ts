@@ -1,11 +1,12 @@
-// A copy of the servers' data has the same setting as its original. Claims tell the two apart. A claim is an empty object with a
-// unique name. The servers record the name first, and the store gets the object afterwards. So a claim that the servers do not know
-// comes from another history. Each writer lists the claims after its own write, so of two rivals at least one sees the other.
+// A copy of the servers' data has the same setting as its original. Each of the two is a "history", and claims tell
+// them apart. A claim is an empty object with a unique name. The servers record the name first, and the store gets the
+// object afterwards. So a claim that the servers do not know comes from another history, a "rival". Each writer lists
+// the claims after its own write, so at least one of two rivals sees the other.
 
 import { isCount, isRecord } from '@conclave/core'
 import { HISTORY } from './object-names.ts'
 
-/** A forgotten claim causes a needless copy of the store, but no loss. */
+/** Older pending claims are forgotten, and then look like a rival's. That costs a copy of the store, but loses nothing. */
 const MAX_PENDING = 256
 
 export interface StoreClaim {
@@ -16,9 +17,9 @@ export interface StoreClaim {
 
 /** What the servers know of their history's claims. */
 export interface StoreClaims {
-  /** The last claim after which the store has shown no rival. The writer of any other claim up to this number has lost. */
+  /** The number of the last claim whose writer saw no rival. Any rival with a claim up to this number has lost. */
   readonly confirmed: number
-  /** The last later claim of each writer. The store may have these claims, or get them at any time. */
+  /** Each writer's newest claim above `confirmed`. The store may have these claims, or get them at any time. */
   readonly pending: readonly StoreClaim[]
 }
 
@@ -35,7 +36,7 @@ export function claimsAmong(names: readonly string[]): StoreClaim[] {
   })
 }
 
-/** Read `known` after the list, so that it includes the claims of the cluster's other processes. */
+/** Read `known` after `listed`, so that `known` includes the claims of the cluster's other processes. */
 export function hasRival(known: StoreClaims, listed: readonly StoreClaim[]): boolean {
   return listed.some(
     ({ number, writer }) =>

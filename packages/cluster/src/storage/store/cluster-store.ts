@@ -29,9 +29,9 @@ import {
 } from './store-setting.ts'
 import { below, isS3, openBucket } from './store-url.ts'
 
-/** The limit of a request for one page. */
+/** The timeout of a request for one page. */
 export const REQUEST_MS = 30_000
-/** The limit of a list, which takes one request of S3 for each 1,000 objects. */
+/** The timeout of a list. It is long, because S3 needs one request for each 1,000 objects. */
 export const LIST_MS = 600_000
 /** The timeout of a command's first request. It shows whether the store answers at all, before a list that may take minutes. */
 export const ANSWER_MS = 10_000
@@ -45,7 +45,7 @@ export interface ClusterStoreOptions extends ClusterZnodes {
   readonly openS3?: OpenS3 | undefined
   /** The default store in the data folder of the embedded server. */
   readonly storeFolder?: string | undefined
-  /** Deletes unused objects without their waiting time. In a simulation, kept objects would hide a wrong delete. */
+  /** Deletes unused objects at once. Simulations need this, because a kept object would hide a wrong delete. */
   readonly deletesAtOnce?: boolean | undefined
 }
 
@@ -64,7 +64,7 @@ export class ClusterStore {
   readonly #options: ClusterStoreOptions
   /** By location. */
   readonly #places = new Map<string, CheckedStore>()
-  /** By URL. A store that fails for a long time gets one empty folder, and not one for each attempt. */
+  /** The id of each unfinished `prepare`, by URL. A retry reuses the id, so that failures leave only one empty folder. */
   readonly #unmarkedIds = new Map<string, string>()
   readonly #closing = new AbortController()
 
@@ -137,7 +137,7 @@ export class ClusterStore {
       if (!isS3(url)) {
         await platform.disk.makeFolder(below(url, id))
         await platform.disk.syncFolder(url)
-        // This sync may fail, because the parent folder may be readable only by root.
+        // Ignore a failure of this sync, because the parent folder may be readable only by root.
         await platform.disk.syncFolder(dirname(url)).catch(() => {})
       }
       await store.mark(Buffer.from(`${JSON.stringify({ cluster: layout.cluster, id })}\n`), limit)
@@ -173,7 +173,10 @@ export class ClusterStore {
     return store
   }
 
-  /** Returns all objects of a setting that has a place. Pass each call to `request`. Throws like `at`. */
+  /**
+   * Returns one view of all places of a setting, which must have a `place`. Wrap each call in `request`. Throws like
+   * `at`.
+   */
   open(setting: StoreSetting): ObjectStore {
     const [first, ...earlier] = placesOf(setting).map(place => this.at(place))
     return layered(
@@ -199,7 +202,7 @@ export class ClusterStore {
     })
   }
 
-  /** Resolves to `Infinity` for a bucket, and if the system does not tell. */
+  /** Resolves to `Infinity` for a bucket, or if the free space is unknown. */
   async freeBytesAt(place: StoreLocation, signal: AbortSignal): Promise<number> {
     const location = this.locationOf(place)
     if (isS3(location)) return Infinity
@@ -253,7 +256,7 @@ export class ClusterStore {
   async #decode({ data, stat: { version } }: Znode, birth: string | undefined): Promise<PresentSetting> {
     const setting = decodeSetting(data, this.#options.layout.store)
     const { place, home = this.defaultUrl } = setting
-    // A copy of a data folder has its own copy of the default store.
+    // Ignore a move if the place is the default store, because a copy of a data folder has its own copy of that store.
     const hasMoved = place?.isDefault !== true && home !== (this.defaultUrl ?? home)
     // Look for the original's folder, because claims do not reveal an original that has been stopped since the copy.
     const hasOriginal =

@@ -26,7 +26,7 @@ export class CommandObjects {
   readonly location: string
   readonly #store: ClusterStore
   readonly #setting: StoreSetting
-  /** Each request in flight listens to it. */
+  /** A copy of the caller's signal without a listener limit, because each request in flight adds a listener. */
   readonly #signal: AbortSignal
   #firstAnswer: Promise<void> | undefined
 
@@ -101,7 +101,7 @@ export class CommandObjects {
     return (await this.read(name)).found
   }
 
-  /** Yields in the order of the names, while this many reads are in flight. */
+  /** Yields the objects in the order of their names, with up to `inFlight` reads at once. */
   async *readAll(names: readonly string[], inFlight: number): AsyncGenerator<StoredObject> {
     for (const [, read] of readAhead(names, inFlight, name => this.read(name))) yield await read
   }
@@ -116,7 +116,10 @@ export class CommandObjects {
     return unreadable((error as Error).cause ?? error)
   }
 
-  /** A large value can take as long as a list. */
+  /**
+   * Sends a request to the store. The default timeout is that of a list, because a large value can take as
+   * long.
+   */
   async #send<T>(
     request: (objects: ObjectStore, limit: AbortSignal) => Promise<T>,
     timeoutMs = LIST_MS,

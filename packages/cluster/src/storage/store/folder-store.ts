@@ -7,7 +7,7 @@ import { storeNotFound } from './store-errors.ts'
 const UNFINISHED = 'unfinished'
 /** An unfinished file of this age belongs to a process that has died. */
 const ABANDONED_MS = 3_600_000
-/** Node.js has four threads for files, DNS and compression. A network drive that hangs must not get them all. */
+/** Fewer than the four threads that Node.js has for files, DNS and compression. A hung drive must not block them all. */
 const MAX_IN_FLIGHT = 3
 const MAX_STREAMS = 2
 /**
@@ -20,10 +20,13 @@ const SYNC_BYTES = 16 * 1024 * 1024
 export class FolderStore implements ObjectStore {
   readonly #platform: Pick<Platform, 'disk' | 'clock' | 'random'>
   readonly #root: string
-  /** Oldest first. */
+  /** Limits the disk operations in flight. The oldest waiting operation starts first. */
   readonly #limiter = new Limiter(MAX_IN_FLIGHT)
   readonly #streams = new Limiter(MAX_STREAMS)
-  /** The reads that the disk has not answered, by name. All attempts at a file that hangs take one turn together. */
+  /**
+   * The reads in flight, by name. A further read of the same file waits for the first, so a file that hangs
+   * blocks only one turn of the limiter.
+   */
   readonly #reads = new Map<string, Promise<unknown>>()
 
   constructor(platform: Pick<Platform, 'disk' | 'clock' | 'random'>, folder: string) {
@@ -35,7 +38,7 @@ export class FolderStore implements ObjectStore {
     return this.#limiter.run(signal, () => this.#write(name, file => writeDurably(file, data, 0)))
   }
 
-  /** It takes a turn for each chunk, so that pages and small values pass in between. */
+  /** Each chunk waits for the limiter separately, so that pages and small values pass in between. */
   putChunks(name: string, { chunks }: ChunkedObject, signal: AbortSignal): Promise<void> {
     const fill = async (file: DiskFile): Promise<void> => {
       let [position, synced] = [0, 0]

@@ -7,13 +7,13 @@ import type { StoreLocation } from './store-setting.ts'
 import type { KeepingRules } from './unused-objects.ts'
 
 export const SIZES_IN_FLIGHT = 16
-/** The size of an object that the store cannot measure: about one page. Such an object must not block the deletion of others. */
+/** The assumed size of an object whose measuring fails: about one page. The failure must not block other deletions. */
 const ASSUMED_BYTES = 2 ** 20
 
 export const DELETED_EARLY =
   'unused objects are deleted early, so older snapshots of the servers may not restore whole'
 
-/** Returns the present rules of a place that has no readers. */
+/** Returns the current rules for keeping the unused objects of a place. It assumes that the place has no readers. */
 export async function readRules(
   term: Term,
   store: ClusterStore,

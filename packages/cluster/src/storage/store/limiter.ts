@@ -11,7 +11,7 @@ export class Limiter {
     this.#maxWeight = maxWeight
   }
 
-  /** An aborted request keeps its turn until it has really ended. */
+  /** An abort rejects at once, but a running request counts towards the limit until it has ended. */
   async run<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
     signal.throwIfAborted()
     if (!this.#take(1)) await this.#wait(1, signal)
@@ -21,7 +21,7 @@ export class Limiter {
     )
   }
 
-  /** Resolves when it is the caller's turn. Dispose of the turn once. A caller that is too heavy gets its turn alone. */
+  /** Resolves when `weight` fits. Dispose of the result once, to free the weight. A weight above the limit runs alone. */
   async enter(weight: number, signal: AbortSignal): Promise<Disposable> {
     signal.throwIfAborted()
     if (!this.#take(weight)) await this.#wait(weight, signal)

@@ -17,9 +17,12 @@ import type { PresentSetting } from './store-setting.ts'
 import { dueAmong, UnusedObjects, type KeepingRules, type Limit } from './unused-objects.ts'
 
 const REST_MS = 1_000
-/** The pause between two saves of the list grows by this much for each entry, up to five minutes. */
+/** The pause between two saves of `HELD` grows by this much per entry. `MAX_UNUSED` entries make five minutes. */
 const SAVE_MS_PER_ENTRY = 3
-/** Entries of earlier terms wait this long for a sweep to confirm them. By then, the sweeps have found all unused objects. */
+/**
+ * An inherited entry is dropped unless a sweep confirms it within this time. By then, sweeps have found all unused
+ * objects.
+ */
 const INHERIT_MS = 3_600_000
 const WARN_MS = 3_600_000
 
@@ -29,17 +32,20 @@ export interface DeleterParts {
   readonly retries: Retries
   /** Aborts when the term ends. */
   readonly signal: AbortSignal
-  /** Resolves when all objects are in the cluster's own place. During a move, the copy would bring deleted objects back. */
+  /**
+   * Resolves when all objects are in the cluster's own place. Deletions wait for that, because a move would
+   * copy the deleted objects back.
+   */
   readonly untilSettled: (signal: AbortSignal) => Promise<PresentSetting>
-  /** Further objects are unused or gone. */
+  /** Called when more objects may have become unused, or have been deleted. */
   readonly onDeleted: () => void
 }
 
-/** The unused objects at a location, and what the store knows of them. */
+/** The unused objects of one place. `saved` describes the last write of their list, `HELD`. */
 interface Book {
   readonly location: string
   readonly unused: UnusedObjects
-  /** Since when some entries wait for a sweep to confirm them. */
+  /** When the unconfirmed entries began to wait for a sweep. See `INHERIT_MS`. */
   doubtedAtMs: number
   saved: { readonly revision: number; readonly atMs: number }
 }
@@ -49,7 +55,9 @@ export class ObjectDeleter {
   readonly #parts: DeleterParts
   readonly #claims: StoreClaimKeeper
   readonly #chore: Chore
-  /** Unused pages, and used objects, that the book does not know yet. */
+  /**
+   * The changes that the book does not know yet: pages that have become unused, and objects that are in use.
+   */
   readonly #unnamed = new Set<string>()
   readonly #used = new Set<string>()
   #book: Book | undefined
@@ -80,7 +88,7 @@ export class ObjectDeleter {
     }
   }
 
-  /** Resolves when the term may write pages. If the place is another history's, it rejects when `signal` aborts for the next setting. */
+  /** Resolves when the term may write pages. If the place is lost, it waits until the next setting aborts `signal`. */
   async awaitClaim(setting: PresentSetting, signal: AbortSignal): Promise<void> {
     if (!(await this.#claims.claimOnce(setting, signal))) await orAborted(deferred().promise, signal)
   }
@@ -91,7 +99,10 @@ export class ObjectDeleter {
     this.review()
   }
 
-  /** Call this when the setting has changed. A value may have got a new owner since the last sweep. */
+  /**
+   * Call this when the setting has changed. A new sweep must confirm each unused value, because it may have a new
+   * owner.
+   */
   doubtValues(): void {
     if (this.#book === undefined) return
     this.#book.unused.doubt(name => !isPage(name))
@@ -103,13 +114,16 @@ export class ObjectDeleter {
     if (this.#chore.isStarted) this.#chore.request()
   }
 
-  /** No record may ever name these pages again. */
+  /** Marks these pages as unused. No record may ever name them again. */
   removePages(names: readonly string[]): void {
     for (const name of names) if (!this.isUnused(name)) this.#unnamed.add(name)
     if (names.length > 0) this.#chore.request()
   }
 
-  /** Resolves to the values that stay. A value can get a new owner, so only a later call deletes them. */
+  /**
+   * Deletes those of these unused values that are due, and resolves to the others. Only a later call deletes
+   * the others, because a value can get a new owner meanwhile.
+   */
   async removeValues(names: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { retries, untilSettled, onDeleted } = this.#parts
     const staying = new Set(names)
@@ -117,7 +131,8 @@ export class ObjectDeleter {
       const setting = await untilSettled(signal)
       const book = await this.#bookOf(setting, signal)
       await this.#enter(book, names, setting, signal)
-      // If the store opens again, a value that has returned keeps its name. So it goes only with the whole place.
+      // Delete no value from a closing store. If the store reopens, a value that the nodes took back needs the same
+      // name again. So such values are deleted only with the whole place.
       if (setting.isClosing === true) return
       for (const name of await this.#deleteDue(book, each => staying.has(each), setting, signal))
         staying.delete(name)
@@ -138,7 +153,7 @@ export class ObjectDeleter {
       await this.#deleteDue(book, isPage, setting, signal)
     } finally {
       if (book.unused.revision !== revision || book.unused.size !== size) onDeleted()
-      // After a failure, the next leader only keeps the objects longer.
+      // Ignore a failed save. It only makes the next leader keep the objects longer.
       await this.#save(book, setting).catch(() => {})
     }
   }
@@ -162,7 +177,10 @@ export class ObjectDeleter {
     return (this.#book = { location, unused, doubtedAtMs, saved: { revision: 0, atMs: -Infinity } })
   }
 
-  /** An object's time begins after a claim. So each copy of the servers that needs the object has that time to notice the claim. */
+  /**
+   * Claims the place, and then adds the objects to the book, which starts their keeping time. So a copy of the cluster
+   * that needs an object has that time to notice the claim.
+   */
   async #enter(
     book: Book,
     names: readonly string[],

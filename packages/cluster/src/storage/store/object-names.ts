@@ -24,13 +24,16 @@ export function pageObjectOf(firstTicket: number, number: number): string {
   return `${PAGES}/${firstTicket}-${number}`
 }
 
-/** Returns the first ticket of the term that has written the page, or `undefined` for a file of somebody else. */
+/** Returns the first ticket of the term that has written the page, or `undefined` if the name is not a page's. */
 export function termOfObject(name: string): number | undefined {
   const digits = /^pages\/(\d+)-\d+$/.exec(name)?.[1]
   return digits === undefined ? undefined : Number(digits)
 }
 
-/** The id of a job can contain any character. Each other byte becomes `_` and two hexadecimal digits. */
+/**
+ * Returns the name of a value's object. A job's id can contain any character, so each byte except letters,
+ * digits and `-` becomes `_` and two hexadecimal digits.
+ */
 export function valueObjectOf(owner: string, hash: string): string {
   const escaped = owner.replace(/[^A-Za-z0-9-]/gu, character =>
     Buffer.from(character).toString('hex').replace(/../g, '_$&'),
@@ -38,7 +41,7 @@ export function valueObjectOf(owner: string, hash: string): string {
   return `${VALUES}/${escaped}.${hash}`
 }
 
-/** Returns `undefined` for a file of somebody else. */
+/** Returns `undefined` if the name is not a value's. */
 export function valueOfObject(name: string): { readonly owner: string; readonly hash: string } | undefined {
   const [, escaped, hash] = /^values\/((?:[A-Za-z0-9-]|_[0-9a-f]{2})+)\.([0-9a-f]{64})$/.exec(name) ?? []
   if (escaped === undefined || hash === undefined) return undefined

@@ -20,7 +20,7 @@ export interface ScannedObject {
   readonly whole: Uint8Array | undefined
 }
 
-/** A store without ranges returns all of the rest. */
+/** If the store lacks `getRange`, the result has all bytes from the offset on, and so may exceed the range. */
 export async function getRange(
   store: ObjectStore,
   name: string,
@@ -31,7 +31,7 @@ export async function getRange(
   return (await store.get(name, signal))?.subarray(range.offset)
 }
 
-/** A store without `putChunks` needs one copy of the object in the memory. */
+/** If the store lacks `putChunks`, this buffers the whole object in memory. */
 export async function putChunks(
   store: ObjectStore,
   name: string,
@@ -89,7 +89,7 @@ export async function copyInParts(
   )
 }
 
-/** Like `partsOf`, but it throws for a missing object, so that no copy of it is empty. */
+/** Like `partsOf`, but throws for a missing object. A caller would otherwise write an empty copy. */
 export function partsOfPresent(read: RangeReader): AsyncGenerator<Uint8Array, void, undefined> {
   return partsOf(async range => (await read(range)) ?? vanished())
 }

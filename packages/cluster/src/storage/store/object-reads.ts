@@ -3,13 +3,13 @@ import { Limiter } from './limiter.ts'
 import { BACKOFF, SLOW_MS } from './retries.ts'
 
 /**
- * An object counts as unreadable after this many strikes. A failure is one strike, and `SLOW_MS` of silence two. One
- * failure may be the end of an outage.
+ * An object counts as unreadable after this many strikes. A failure is one strike, and `SLOW_MS` of silence is two. A
+ * single failure proves nothing, because an outage may have ended just before the check of the store.
  */
 const MAX_STRIKES = 3
 /** The timeout of the request that checks whether the store answers at all. */
 const CHECK_MS = SLOW_MS / 2
-/** The limit for repeated reads. Thousands of objects may fail, and their retries must leave connections for the other reads. */
+/** Limits the retries of unreadable objects. Thousands may fail, and must leave connections for the other reads. */
 const MAX_RETRIES_IN_FLIGHT = 4
 
 export interface ObjectReadsOptions {

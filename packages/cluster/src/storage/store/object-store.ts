@@ -1,4 +1,4 @@
-/** An object whose bytes can be read once. @internal */
+/** An object whose chunks can be iterated only once. @internal */
 export interface ChunkedObject {
   readonly bytes: number
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
@@ -19,13 +19,19 @@ export interface ObjectStore {
   put(name: string, data: Uint8Array, signal: AbortSignal): Promise<void>
   /** Resolves to `undefined` if there is no such object. */
   get(name: string, signal: AbortSignal): Promise<Uint8Array | undefined>
-  /** Like `put`, for an object that should not be in the memory as a whole. Without this method, it has to be. @internal */
+  /** Like `put`, but streams the object. Without this method, the cluster buffers the whole object. @internal */
   putChunks?(name: string, object: ChunkedObject, signal: AbortSignal): Promise<void>
-  /** Like `get`, for a range. The result is shorter at the end of the object. Without this method, the cluster reads the object. @internal */
+  /**
+   * Like `get`, for a range. The result is shorter at the end of the object. Without this method, the cluster reads the
+   * whole object. @internal
+   */
   getRange?(name: string, range: ByteRange, signal: AbortSignal): Promise<Uint8Array | undefined>
-  /** Resolves to the bytes of an object, or to `undefined` if there is none. Without this method, the cluster reads the object. */
+  /**
+   * Resolves to the size in bytes, or to `undefined` for a missing object. Without this method, the cluster reads the
+   * object.
+   */
   sizeOf?(name: string, signal: AbortSignal): Promise<number | undefined>
-  /** Some of the objects may be gone already. */
+  /** Ignores objects that do not exist. */
   delete(names: readonly string[], signal: AbortSignal): Promise<void>
   /** Yields the names of the objects directly in this folder, with the folder's name and a slash in front. */
   list(folder: string, signal: AbortSignal): AsyncIterable<string>

@@ -1,4 +1,5 @@
-// A cluster that still needs the objects of an earlier place leaves a note there. The owner of that place deletes nothing meanwhile.
+// A "reader" is a cluster that still needs the objects of an earlier place. It leaves a note with the time there. While
+// the note is fresh, the owner of that place deletes nothing.
 
 import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { HISTORY } from './object-names.ts'
@@ -8,7 +9,7 @@ import type { StoreLocation, StoreSetting } from './store-setting.ts'
 const READER = `${HISTORY}/reader-`
 export const RENEW_READER_MS = 60_000
 export const ACTIVE_READER_MS: number = 10 * RENEW_READER_MS
-/** A reader's note counts for this long without progress, because somebody may have deleted the reader's cluster. */
+/** A note that is not renewed expires after this time, because somebody may have deleted the reader's cluster. */
 export const STALLED_READER_MS: number = 7 * 86_400_000
 
 export type Readers = 'none' | 'active' | 'stalled'

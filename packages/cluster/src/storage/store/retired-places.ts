@@ -1,4 +1,5 @@
-// A restore and `store off` give up a whole place. Snapshots and copies of the servers may still need it, so it goes like an unused object.
+// A restore and `store off` give up a whole place. Snapshots and copies of the servers may still need the place, so it
+// is kept and deleted by the rules for an unused object.
 
 import type { Term } from '../../base/znodes/duty.ts'
 import { inParallel } from '../../base/znodes/in-parallel.ts'
@@ -17,10 +18,13 @@ import { readStoreHold } from './store-hold.ts'
 import type { PresentSetting, RetiredLocation, StoreLocation } from './store-setting.ts'
 import { decodeUnused, dueAmong } from './unused-objects.ts'
 
-/** No history can claim a place after this claim. */
+/** A claim with the highest number. Every history sees it as a rival's, so none can claim the place afterwards. */
 const LAST_CLAIM = objectOfClaim({ number: Number.MAX_SAFE_INTEGER, writer: 'retired' })
 
-/** Resolves to `undefined` if the place belongs to another history. Throws the errors of the store. */
+/**
+ * Claims and measures the place, for `StoreSetting.retired`. Resolves to `undefined` if the place is lost or the
+ * setting is outdated. Throws the errors of the store.
+ */
 export async function retire(
   source: ClusterZnodes,
   store: ClusterStore,
@@ -69,7 +73,7 @@ export async function clearIfDue(
     if (early !== undefined)
       term.logger.log('warn', DELETED_EARLY, { limit: early, location: store.locationOf(place) })
     const names = [...(await objectsAt(store, place, signal)), HELD]
-    // The claims go after the marker, because no cluster uses a place without a marker.
+    // Delete the claims only after the marker. They keep other clusters out until the missing marker does.
     const history = await store.request(REQUEST_MS, signal, limit => listAll(objects, HISTORY, limit))
     for (const rest of [names, [MARKER], history])
       while (rest.length > 0)

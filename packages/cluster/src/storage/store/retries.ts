@@ -2,10 +2,10 @@ import { Backoff, messageOf, sleep, type Platform } from '@conclave/core'
 import { DeposedError } from '../../base/znodes/deposed-error.ts'
 
 export const BACKOFF = { baseMs: 100, maxMs: 5_000 }
-/** A request for one page that takes this long counts as trouble. */
+/** A request for one page that takes this long is reported as `trouble`. */
 export const SLOW_MS = 2_000
 
-/** Repeats the requests of a term until the store answers, and knows why they wait. */
+/** Repeats the requests of a term until the store answers. `trouble` says why a request still waits. */
 export class Retries {
   readonly #platform: Pick<Platform, 'clock' | 'random'>
   readonly #onChange: () => void
@@ -21,7 +21,7 @@ export class Retries {
     return this.#troubles.values().next().value
   }
 
-  /** Rejects only when the signal aborts, and with `DeposedError`. Without `slowMs`, only a failure is trouble. */
+  /** Rejects only if the signal aborts, or with `DeposedError`. Without `slowMs`, only a failure sets `trouble`. */
   async run<T>(send: () => Promise<T>, signal: AbortSignal, slowMs?: number): Promise<T> {
     const { clock, random } = this.#platform
     const backoff = new Backoff(random, BACKOFF)

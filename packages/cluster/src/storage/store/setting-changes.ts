@@ -12,8 +12,9 @@ interface MoveOptions {
 }
 
 /**
- * Returns the setting that has the store at this URL, or `undefined` if the present setting has. No object is lost, unless
- * `abandons` gives up those that are not at the URL. Throws the errors of the store at that URL.
+ * Returns a setting that puts the store at this URL, or `undefined` if it is already there. The setting keeps
+ * all objects. With `abandons`, it gives up the objects that are not at the URL. Throws the errors of the
+ * store at that URL.
  */
 export async function settingAt(
   store: ClusterStore,
@@ -35,7 +36,8 @@ export async function settingAt(
   if (!(await store.has(same, signal)))
     return { place: await store.prepare(url, signal), earlier: abandons ? [] : placesOf(present), unseen }
   if (abandons) return { place: same, earlier: [] }
-  // Somebody has moved the objects, or has copied them. A copy lacks what the cluster has written since.
+  // The cluster's place exists at the new URL, so somebody has moved or copied it there. A copy lacks the later writes,
+  // so the leader must still copy from the old place.
   const remains = await store.has(own, signal).catch(() => true)
   const earlier = present.earlier.filter(place => store.locationOf(place) !== store.locationOf(same))
   const moved = { place: same, earlier, unseen }

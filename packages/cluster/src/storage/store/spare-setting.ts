@@ -1,4 +1,4 @@
-// Only the setting tells where the objects of a cluster are. So each change also writes a spare.
+// Only the setting tells where the objects of a cluster are. So each change also writes a copy to a spare znode.
 
 import type { TransactionOp } from '@conclave/client'
 import { codeOf } from '@conclave/core'
@@ -34,7 +34,8 @@ export async function healSetting(source: ClusterZnodes): Promise<string | undef
     const { path, version } = broken
     const check = { op: 'check', path: intact.path, expectedVersion: intact.version! } as const
     if (!(await isWritten(source.zk.multi([check, putOp(path, intact.data, version)])))) continue
-    // The child `storedValues` was lost with the setting. Creating it needlessly only costs a sweep that finds no value.
+    // Create the child `storedValues` again, which was lost with the setting. At worst, that costs a sweep that finds
+    // nothing.
     if (version === undefined && path === source.layout.store)
       await source.zk.ensurePath(source.layout.storedValues)
     return path
@@ -44,7 +45,7 @@ export async function healSetting(source: ClusterZnodes): Promise<string | undef
 interface Copy {
   readonly path: string
   readonly data: Uint8Array | null
-  /** -1 if the znode is missing. */
+  /** Absent if the znode is missing. */
   readonly version?: number
   readonly problem?: string
 }

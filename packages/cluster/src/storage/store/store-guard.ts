@@ -5,7 +5,10 @@ import { REQUEST_MS, type ClusterStore } from './cluster-store.ts'
 import { isStoreNotFound } from './store-errors.ts'
 import { decodeSetting, NO_STORE, placesOf, type StoreLocation, type StoreSetting } from './store-setting.ts'
 
-/** A new node waits this long for the first answer of the store. A store that hangs must not leave the cluster without a leader. */
+/**
+ * If the store has not answered after this time, the node may lead. A hung store must not leave the cluster without a
+ * leader.
+ */
 const FIRST_ANSWER_MS = 1_000
 const LOOK_AGAIN = { baseMs: 500, maxMs: 10_000 }
 
@@ -61,7 +64,7 @@ export class StoreGuard {
     store.meter.location = setting.place && store.urlOf(setting.place)
     store.meter.forgetFailure()
     if (setting.place === undefined || !canLead) return this.#permit()
-    // It rejects only when the setting changes, or the node leaves.
+    // The check rejects only when the setting changes, or the node leaves.
     this.#check(placesOf(setting), this.#checking.signal).catch(() => {})
   }
 
@@ -70,7 +73,8 @@ export class StoreGuard {
     try {
       return znode === undefined ? NO_STORE : decodeSetting(znode.data, this.#options.layout.store)
     } catch {
-      // The leader reports a damaged setting, and runs all that needs no store.
+      // A damaged setting does not keep the node from leading. The leader reports it, and does all work that needs no
+      // store.
       return NO_STORE
     }
   }

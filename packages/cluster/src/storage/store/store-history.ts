@@ -48,7 +48,7 @@ export class StoreHistory {
     this.#store = store
   }
 
-  /** Changes nothing. */
+  /** Checks for a rival, without writing a claim. */
   async look(setting: PresentSetting, signal: AbortSignal | undefined): Promise<Standing> {
     const store = this.#store
     const names = await store.request(REQUEST_MS, signal, limit =>
@@ -71,7 +71,7 @@ export class StoreHistory {
     const claim = before.claims.pending.at(-1)!
     await store.request(REQUEST_MS, signal, limit => place.put(objectOfClaim(claim), Buffer.alloc(0), limit))
     const after = await this.#update(setting, known => withConfirmed(known, claim), signal)
-    // The previous claim stays, because a list that runs now may miss the new claim.
+    // Keep the previously confirmed claim, because a concurrent list may miss the new claim.
     const old = claimsAmong(after.names).filter(({ number }) => number < before.claims.confirmed)
     if (after.state === 'own' && old.length >= MAX_OLD_CLAIMS)
       await store

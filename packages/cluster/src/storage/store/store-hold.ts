@@ -5,7 +5,7 @@ import { ClusterLayout, type ClusterZnodes } from '../../base/znodes/layout.ts'
 import { isWritten } from '../../base/znodes/requests.ts'
 
 export interface StoreHold {
-  /** When somebody last asked for the hold, and when it ends. Both follow the clock of the servers. */
+  /** When somebody last asked for the hold, by the servers' clock, and when the hold ends, by the requester's clock. */
   readonly atMs: number
   readonly untilMs: number
 }
@@ -18,7 +18,7 @@ export async function readStoreHold({ zk, layout }: ClusterZnodes): Promise<Stor
   return untilMs > zk.platform.clock.wallMs() ? { atMs: znode.stat.mtime, untilMs } : undefined
 }
 
-/** Holds the store for at least this time, and resolves to the end of the hold. With 0, it ends all holds. */
+/** Keeps unused objects from deletion for at least `forMs`, and resolves to the end of this hold. 0 ends all holds. */
 export async function holdStore(source: ClusterZnodes, forMs: number): Promise<number> {
   const { zk, layout } = source
   for (;;) {

@@ -5,14 +5,14 @@ import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
 
 /** The leader looks this often for a rival, and for objects that are due. */
 export const LOOK_MS = 10_000
-/** An unused object stays at least this long. So a running cluster can notice that its copy has claimed the place. */
+/** The time that a running cluster gets to notice its copy's claim, before the copy deletes an object. */
 export const NOTICE_MS: number = 3 * LOOK_MS
 
 /** How long a store keeps the objects that its cluster no longer needs. */
 export interface StoreKeeping {
-  /** A snapshot of the servers restores whole for this time. Default: a day. */
+  /** Unused objects stay this long, so a snapshot of the servers up to this age restores completely. Default: a day. */
   readonly forMs: number
-  /** Beyond this size of all unused objects, the oldest go earlier. Default: 100 GiB. */
+  /** If all unused objects together exceed this size, the oldest are deleted early. Default: 100 GiB. */
   readonly maxBytes: number
 }
 

@@ -10,14 +10,17 @@ export class StoreMeter {
   location: string | undefined
   /** Why this node does not lead. */
   refusal: string | undefined
-  /** What the present term waits for. Other requests may succeed meanwhile. */
+  /** Why a request of the current term fails or hangs. Other requests may succeed meanwhile. */
   #termTrouble: string | undefined
   /** The pages that the present term cannot read, although the store answers. */
   unreadablePages: readonly string[] = []
   onTrouble: (() => void) | undefined
   #valueTrouble: { readonly name: string; readonly reason: string; readonly untilMs: number } | undefined
   readonly #clock: Clock
-  /** Oldest first. A network drive that is gone often hangs instead of failing. */
+  /**
+   * The requests in flight, oldest first. The report has the greatest age, because a lost drive often hangs without an
+   * error.
+   */
   readonly #inFlight = new Set<{ readonly startMs: number }>()
   #requests = 0
   #failures = 0
@@ -60,7 +63,7 @@ export class StoreMeter {
     }
   }
 
-  /** The store works again, or the cluster has another store. */
+  /** Call this when the store works again, or the cluster has another store. */
   forgetFailure(): void {
     this.#lastFailure = undefined
   }

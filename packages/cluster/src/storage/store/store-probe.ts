@@ -12,10 +12,16 @@ const PROBES = 'probes'
 /** All nodes share this name, so a store that cannot delete keeps only one probe. */
 const SHARED_PROBE = `${PROBES}/node`
 const CONTENT = Buffer.from('probe\n')
-/** The probe of the last failure. A leader tries again and again, and must not fill a bucket that cannot delete. */
+/**
+ * The name of each bucket's last failed probe. A retry reuses the name, so it cannot fill a bucket that refuses
+ * deletes.
+ */
 const leftovers = new WeakMap<ObjectStore, string>()
 
-/** What a node tries at a place. A place with an empty id is the URL of a store that the cluster has yet to get. */
+/**
+ * The options of `probeStore`. A place with an empty id stands for the URL of a store that the cluster does not have
+ * yet.
+ */
 export interface Probe {
   readonly timeoutMs: number
   /** Further objects to read. */
@@ -36,7 +42,7 @@ export async function probeStore(
     within(store.clock, 'a request to the store', { timeoutMs, signal: store.signal }, async limit =>
       send(limit),
     ).catch((error: unknown) => (failures[what] = messageOf(error)))
-  // Nothing may be written to an empty mount point.
+  // Check the marker of a folder's place first, so that the probe writes nothing to an empty mount point.
   const target = () => (place.id === '' || isS3(place.url) ? store.at(place).unchecked : store.at(place))
   const written = attempt('write', limit => target().put(SHARED_PROBE, CONTENT, limit))
   await Promise.all([
@@ -51,7 +57,7 @@ export async function probeStore(
   return failures
 }
 
-/** Throws unless a bucket carries out each request that a cluster needs. A folder shows that when it gets its marker. */
+/** Throws unless a bucket can write, read, list and delete. A folder needs no test: writing its marker is the test. */
 export async function proveStore(
   store: ClusterStore,
   url: string,

@@ -3,7 +3,7 @@ import { CHANGED } from '../../base/znodes/damage.ts'
 import { decodeRecord, encodeRecord } from '../../base/znodes/record-format.ts'
 import { isClaims, type StoreClaims } from './claims.ts'
 
-/** The objects of one cluster are in `<url>/<id>`. So clusters can share a URL. */
+/** A "place": the folder or prefix `<url>/<id>`, which has the objects of one cluster. So clusters can share a URL. */
 export interface StoreLocation {
   readonly url: string
   readonly id: string
@@ -26,9 +26,9 @@ export interface StoreSetting {
   readonly place?: StoreLocation | undefined
   /** The leader copies the objects of these places to `place`. It changes no object there, because another cluster may own them. */
   readonly earlier: readonly StoreLocation[]
-  /** Earlier folders that the host of `store set` lacks. If the leader lacks them too, somebody has moved them. */
+  /** Earlier folders that the host of `store set` could not see. If the leader cannot either, somebody has moved them. */
   readonly unseen?: readonly StoreLocation[] | undefined
-  /** The last earlier places, for the operator. */
+  /** The places from which the leader last copied the objects. They are kept only to inform the operator. */
   readonly copiedFrom?: readonly StoreLocation[] | undefined
   /** The places that the cluster has given up. An update that omits this field leaves the list unchanged. */
   readonly retired?: readonly RetiredLocation[] | undefined
@@ -37,8 +37,8 @@ export interface StoreSetting {
   /** Identifies the cluster that owns `place`. See `birthOf`. */
   readonly birth?: string | undefined
   /**
-   * The default store of the owner. If this folder still exists after the data have a new folder, they were copied and not
-   * moved.
+   * The default store of the cluster that wrote the setting. If the data have a new folder and the old data folder
+   * still exists, they were copied and not moved.
    */
   readonly home?: string | undefined
 }
@@ -46,7 +46,10 @@ export interface StoreSetting {
 /** A setting as it was read. */
 export interface PresentSetting extends StoreSetting {
   readonly version: number
-  /** The setting has come with a copy of another cluster, which may still use `place`. Only claims reveal other copies. */
+  /**
+   * This cluster is a copy, and its original may still use `place`. Some copies go undetected here: only claims reveal
+   * them.
+   */
   readonly isCopied: boolean
 }
 

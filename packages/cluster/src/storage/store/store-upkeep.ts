@@ -25,7 +25,7 @@ export interface UpkeepParts {
   readonly isUnused: (name: string) => boolean
 }
 
-/** Carries out what one version of the setting asks of the leader. Each step changes the setting, which ends this object's work. */
+/** Does the leader's work for one version of the setting. Each step ends with a new version, which gets a new instance. */
 export class StoreUpkeep {
   readonly #parts: UpkeepParts
   readonly #setting: PresentSetting | undefined
@@ -51,7 +51,7 @@ export class StoreUpkeep {
     }
     const { place } = setting
     const url = place && store.urlOf(place)
-    // The data folder has moved, and processes without `embedded:` must find it, too.
+    // Record the new location of a moved data folder, because processes without `embedded:` must find it too.
     if (place !== undefined && (url !== place.url || (store.defaultUrl ?? setting.home) !== setting.home))
       return this.#change(() => ({ ...setting, place: { ...place, url: url! } }))
     if (wantedUrl !== undefined && wantedUrl !== url) {

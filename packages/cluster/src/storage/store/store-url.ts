@@ -25,7 +25,8 @@ function parseStoreUrl(text: string): string {
     throw new UsageError('the store must be a folder, or s3://bucket/prefix')
   if (isS3(text)) return text.replace(/^(s3:\/\/[^?]*?)\/*(?=\?|$)/, '$1')
   if (text.startsWith('file:///')) return resolve(fileURLToPath(text))
-  // One letter is a drive of Windows. The rest of the text may contain a password.
+  // A scheme has at least two letters, because one letter is a Windows drive. The error names only the scheme, because
+  // the rest may contain a password.
   const scheme = /^[a-z][a-z0-9+]+:(?=\/)/i.exec(text)?.[0]
   if (scheme !== undefined)
     throw new UsageError(`a store cannot be this URL with '${scheme}'; name a folder, or s3://bucket/prefix`)

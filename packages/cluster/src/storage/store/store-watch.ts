@@ -5,7 +5,10 @@ import type { StoreLocation } from './store-setting.ts'
 
 const PROBE_MS = 3_000
 const MAX_PROBED_OBJECTS = 2
-/** A leader resigns only if another node wins this many probes in a row. A flaky store can favour any node for a moment. */
+/**
+ * A leader resigns only if one node does better in this many probes in a row. A flaky store can favour any node
+ * briefly.
+ */
 const ROUNDS = 3
 const ROUND_MS = 300
 const LOOK_AGAIN_MS = 3_000
@@ -17,7 +20,7 @@ export interface StoreWatchOptions {
   readonly logger: Logger
   /** The option `store` of this node. */
   readonly wantedUrl: string | undefined
-  /** Lets the nodes that could take over run the probe, and resolves to their answers by their ids. None unless this node leads. */
+  /** Asks the other candidates to run the probe, and resolves to their answers by node id. Empty unless this node leads. */
   readonly askCandidates: (
     place: StoreLocation,
     probe: Probe,
@@ -29,8 +32,9 @@ export interface StoreWatchOptions {
 }
 
 /**
- * Probes the store after a failure, until it works again. A leader resigns for a candidate that can do all that the leader can,
- * and more. So an outage for all changes no leader. The node stays a candidate, and leads again if the others die.
+ * Probes the store after a failure, until it works again. A leader resigns for a candidate that can do all that the
+ * leader can, and more. So an outage that hits all nodes changes no leader. The node stays a candidate, and leads again
+ * if the others die.
  */
 export class StoreWatch {
   readonly #options: StoreWatchOptions
@@ -100,7 +104,10 @@ export class StoreWatch {
   }
 }
 
-/** Two nodes with different faults are not comparable, so neither resigns for the other. */
+/**
+ * Whether the other node has only some of this node's failures. Two nodes with different failures are not
+ * comparable, so neither resigns for the other.
+ */
 function isBetter(theirs: Failures, own: Failures): boolean {
   const failed = Object.keys(theirs)
   return failed.length < Object.keys(own).length && failed.every(what => what in own)

@@ -1,6 +1,6 @@
 import type { Problem } from '../../base/znodes/damage.ts'
 
-/** What a read has found. `problem` is `MISSING` or `CHANGED`. */
+/** The data of an object, or why it is unusable. For `TermObjects.read`, `problem` is `MISSING` or `CHANGED`. */
 export type Found = { readonly data: Buffer } | Problem
 
 /**
@@ -10,13 +10,13 @@ export type Found = { readonly data: Buffer } | Problem
 export interface TermObjects {
   /** Whether pages may move there: the cluster has a store, and all its nodes can use stores. */
   readonly isOpen: boolean
-  /** Whether all pages must return, because the operator has taken the store away. */
+  /** Whether all pages must move back to the servers, because the operator has turned the store off. */
   readonly isClosing: boolean
   /** Why the store answers no read now. A failed write or delete is only an `obstacle`. */
   readonly trouble: string | undefined
   /** The objects that fail or hang although the store answers, with the reasons. Their reads go on. */
   readonly unreadable: ReadonlyMap<string, string>
-  /** Why no page moves there now, for the error of a full queue. */
+  /** Why no page can move to the store now. The error of a full queue includes this text. */
   readonly obstacle?: string | undefined
   /** Calls the listener when one of these five has changed. */
   onChange(listener: () => void): void
@@ -28,6 +28,6 @@ export interface TermObjects {
   remove(names: readonly string[]): void
   /** Removes the objects of earlier terms, except these. Call it once, with all that the loaded ledger names. */
   sweep(named: ReadonlySet<string>): void
-  /** Names an object for people. */
+  /** Returns the path or URL of an object, for messages. */
   describe(name: string): string
 }

@@ -25,7 +25,7 @@ export const FIRST_SWEEP_MS = 3_000
 
 export interface TermStoreOptions extends Term {
   readonly firstTicket: number
-  /** Without it, the term behaves as in a cluster without a store. */
+  /** If absent, the term behaves as in a cluster without a store. */
   readonly store?: ClusterStore | undefined
   /** The store that the cluster gets if it has none, or only the default. */
   readonly storeUrl?: string | undefined
@@ -122,7 +122,7 @@ export class TermStore implements TermObjects, Duty {
     return this.#hasOldNode === true ? 'the store stays unused until all nodes are upgraded' : undefined
   }
 
-  /** Resolves when `isOpen` and `isClosing` hold. It asks only ZooKeeper. */
+  /** Resolves when `isOpen` and `isClosing` are up to date. It asks only ZooKeeper. */
   start(): Promise<void> {
     const { store, zk, layout } = this.#options
     if (store === undefined) return Promise.resolve()
@@ -130,7 +130,7 @@ export class TermStore implements TermObjects, Duty {
       this.#isFollowing = true
       const read = (watch: Watcher): Promise<PresentSetting | undefined> =>
         this.#readSetting(store, watch).catch((error: unknown) => {
-          // A damaged setting stops only what needs the store.
+          // Let the term start anyway. A damaged setting stops only the work that needs the store.
           this.#started.resolve()
           throw error
         })
@@ -237,7 +237,7 @@ export class TermStore implements TermObjects, Duty {
     })
   }
 
-  /** Makes one attempt, and another one if the cluster gets another store meanwhile. */
+  /** Makes one attempt, and repeats it only if the setting changes meanwhile. */
   async #send<T>(
     fits: (setting: PresentSetting | undefined) => boolean,
     request: (store: ClusterStore, setting: PresentSetting, limit: AbortSignal) => Promise<T>,
@@ -294,7 +294,10 @@ export class TermStore implements TermObjects, Duty {
     this.#started.resolve()
   }
 
-  /** `true` is no reason to delete the page, because a later term may have written it. */
+  /**
+   * Whether another term wrote the page, and the loaded ledger lacks it. Do not delete a page for this: a later term
+   * may own it.
+   */
   #isOrphan(name: string): boolean {
     const { firstTicket } = this.#options
     return (termOfObject(name) ?? firstTicket) !== firstTicket && this.#named?.has(name) === false

@@ -3,18 +3,18 @@ import type { Readers } from './place-readers.ts'
 import type { StoreHold } from './store-hold.ts'
 import type { StoreKeeping } from './store-keeping.ts'
 
-/** A hold also covers the objects of the following hour, so that a copy of the servers' files can take that long. */
+/** A hold also covers objects written up to this long after its start, because copying the servers' files takes time. */
 export const COPY_MS = 3_600_000
 /** Bounds the leader's memory, and the list in the store. */
 export const MAX_UNUSED = 100_000
-/** The free space of a disk that no unused object may take. */
+/** Unused objects are deleted early to keep this much of a disk free. */
 export const RESERVE_BYTES: number = 256 * 2 ** 20
 
 /** An object, or a whole place, that only snapshots of the servers may need. */
 export interface Unused {
   readonly sinceMs: number
   readonly bytes: number
-  /** The end of the hold under which it has become unused, or 0. A later hold's snapshot cannot name it. */
+  /** The end of the hold that was active when it became unused, or 0. The snapshot of a later hold cannot need it. */
   readonly heldUntilMs: number
 }
 
@@ -24,15 +24,16 @@ export interface KeepingRules extends StoreKeeping {
   readonly readers: Readers
   /** `Infinity` for a bucket. */
   readonly freeBytes: number
-  /** No limit deletes anything that has been unused for a shorter time. */
+  /** An unused object stays for at least this time, even if a limit is exceeded. */
   readonly minMs: number
 }
 
 export type Limit = 'free space' | 'size' | 'number'
 
 /**
- * Decides what goes now. `unused` has the oldest first. `early` names the limit for which something goes before its time. Unused objects
- * take at most half of the space that a disk would have free without them, so the cluster has room until the next decision.
+ * Returns the objects to delete now. `unused` has the oldest first. `early` names the limit that forces an early
+ * deletion. Unused objects take at most half of the space that a disk would have free without them, so the cluster has
+ * room until the next decision.
  */
 export function dueAmong<T extends Unused>(
   unused: readonly T[],
@@ -100,14 +101,14 @@ export function decodeUnused(data: Uint8Array | undefined): ListedObject[] {
  * `add` in this term.
  */
 export class UnusedObjects {
-  /** Counts the changes of `encode`. */
+  /** Increases whenever the result of `encode` changes. */
   revision = 0
   readonly #unused = new Map<string, UnusedObject>()
   readonly #inherited: Map<string, ListedObject>
-  /** The objects that existed when the snapshot of the hold at this time was complete. */
+  /** The objects that existed once the snapshot for the hold of `atMs` was complete. */
   #covered: { readonly atMs: number; readonly names: ReadonlySet<string> } | undefined
 
-  /** Takes what `encode` has returned in an earlier term. Without that, the objects only stay longer. */
+  /** `data` is an earlier term's result of `encode`. Without `data`, the ages restart, so objects only stay longer. */
   constructor(data: Uint8Array | undefined) {
     this.#inherited = new Map(decodeUnused(data).map(entry => [entry.name, entry]))
   }
@@ -138,7 +139,7 @@ export class UnusedObjects {
     if (sinceMs !== known?.sinceMs) this.revision++
   }
 
-  /** These objects are deleted, or in use again. */
+  /** Call this for objects that are deleted, or in use again. */
   forget(names: Iterable<string>): void {
     for (const name of names) if (this.#unused.delete(name) || this.#inherited.delete(name)) this.revision++
   }
@@ -161,7 +162,7 @@ export class UnusedObjects {
     return nowMs >= atMs + COPY_MS && this.#covered?.atMs !== atMs
   }
 
-  /** Takes the names of all objects in the store. No snapshot of this hold names a later object. */
+  /** Limits the hold to `names`, which are all objects in the store. The hold's snapshots cannot need a later object. */
   cover({ atMs }: StoreHold, names: readonly string[]): void {
     this.#covered = { atMs, names: new Set(names) }
   }

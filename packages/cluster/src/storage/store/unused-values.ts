@@ -15,7 +15,7 @@ export interface ListedValue {
   readonly hash: string
 }
 
-/** A value is in neither list if nobody has answered for its owner. */
+/** A value is in neither list if the request about its owner has failed. */
 export interface Verdict<Value> extends SweepGuard {
   readonly used: readonly Value[]
   readonly unused: readonly Value[]
@@ -31,7 +31,7 @@ export interface UnusedValuesOptions<Value> extends ClusterZnodes {
 /** A number is the time at which the present job of that id was submitted. */
 type OwnerState = 'used' | 'unused' | number
 
-/** What a value is to the job that was submitted at this time. */
+/** Whether a value belongs to the job that was submitted at this time, and not to an earlier job with the same id. */
 interface Finding {
   readonly submittedAtMs: number
   readonly isUsed: boolean
@@ -40,7 +40,10 @@ interface Finding {
 /** Decides for every sweep which large values nobody needs, under rules 3 and 4 of `deletion.ts`. */
 export class UnusedValues<Value extends ListedValue> {
   readonly #options: UnusedValuesOptions<Value>
-  /** From the last call. A sweep reads a value only after another job has taken the id of its owner. */
+  /**
+   * The findings of the last call. They spare a sweep from reading a value, until another job takes the id of its
+   * owner.
+   */
   #findings = new Map<string, Finding>()
 
   constructor(options: UnusedValuesOptions<Value>) {
@@ -68,7 +71,7 @@ export class UnusedValues<Value extends ListedValue> {
     return { ...guard, used, unused }
   }
 
-  /** The cluster may have no leader, and its queues may still be loading. */
+  /** A failed request leaves all owners undecided. The cluster may have no leader, or its queues may still be loading. */
   async #askQueues(owners: readonly string[]): Promise<Map<string, OwnerState | undefined>> {
     const answer = owners.length === 0 ? [] : await this.#options.unusedOwners(owners).catch(() => undefined)
     if (answer === undefined) return new Map()

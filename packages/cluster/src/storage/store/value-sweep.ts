@@ -25,7 +25,7 @@ interface ValueObject extends ListedValue {
 export interface SweptValues {
   /** Returns which of these owners the queues no longer know. */
   unusedOwners(owners: readonly string[]): Promise<readonly string[]>
-  /** Resolves when the nodes keep the value as in a cluster without a store. */
+  /** Moves a value to the disks of the nodes, as in a cluster without a store. */
   takeBack(owner: string, value: AsyncIterable<Uint8Array>): Promise<void>
 }
 
@@ -33,7 +33,7 @@ export interface ValueSweepParts {
   readonly term: Term
   readonly store: ClusterStore
   readonly values: SweptValues
-  /** Resolves to those objects that stay for snapshots of the servers. */
+  /** Deletes the objects that are due. Resolves to the others, which stay for snapshots of the servers. */
   readonly remove: (names: readonly string[], signal: AbortSignal) => Promise<ReadonlySet<string>>
   /** See `UnusedObjects`. */
   readonly markUsed: (names: readonly string[]) => void

@@ -46,7 +46,7 @@ export class CopiesMachine implements Machine<CopiesEvent, CopiesEffect> {
   readonly #alone = new Map<string, number>()
   /** The nodes that this round has not asked yet. */
   #unasked: string[] = []
-  /** The values that this round has still to copy. Unknown until all nodes have been asked. */
+  /** The values that this round must still copy. `undefined` until all nodes have been asked. */
   #due: string[] | undefined
   #hasOtherHosts = false
   /** When this round has listed the nodes. */

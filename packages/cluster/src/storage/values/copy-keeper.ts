@@ -23,7 +23,7 @@ export interface CopyKeeperOptions extends ClusterSource {
 
 const NOTHING: CopiesEvent = { type: 'listed', values: [], nodeIds: [] }
 
-/** The results of effects that have failed. */
+/** The event that stands for each effect's failure. */
 const FAILED: Readonly<Record<CopiesEffect['type'], CopiesEvent>> = {
   list: { type: 'unlisted' },
   ask: { type: 'answered', values: [] },
@@ -108,7 +108,10 @@ export class CopyKeeper {
     return { type: 'listed', values, nodeIds: [...this.#others.keys()] }
   }
 
-  /** Resolves to the names of the values that stay only for another history. */
+  /**
+   * Removes unused files. Resolves to the names of those that stay, because a copy or the original of the cluster may
+   * need them.
+   */
   async #sweepFiles(): Promise<ReadonlySet<string>> {
     const { files, marks, store } = this.#options
     const listed = await files.files()

@@ -1,6 +1,7 @@
-// A copy of the servers' data has the id of its original, so on one host both use the same folder of large values. A value's name
-// includes its hash, so only a sweep can do harm there. Each node keeps a mark beside the folder, and renews it under a new name, which
-// the servers record first. A mark that the servers do not know comes from another history, and lists the files that it can do without.
+// A copy of the servers' data has the id of its original, so on one host both use the same folder of large values. A
+// value's name includes its hash, so only a sweep can do harm there. Each node therefore keeps a "mark" beside the
+// folder: a file that lists the values which its cluster no longer needs. The node renews the mark under a new name,
+// which the servers record first. So a mark that the servers do not know comes from another history.
 
 import { parseJson, uuid } from '@conclave/core'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
@@ -8,7 +9,7 @@ import { type ListedValue, keyOf } from '../store/unused-values.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { LOOK_MS } from './copies-machine.ts'
 
-/** A running node renews its mark within this time. */
+/** A mark older than this is "silent". A running node renews its mark sooner. */
 export const SILENT_MS: number = 3 * LOOK_MS
 const TOUCH_MS = 1_000
 /**
@@ -18,7 +19,10 @@ const TOUCH_MS = 1_000
 const MAX_MARKS = 2_000
 /** The suffix of a mark whose node has left. */
 const ENDED = '.ended'
-/** The suffix of the list of the files that were there when a mark had fallen silent. */
+/**
+ * The suffix of a file beside a silent mark. The file lists the values that existed when a sweep first found
+ * the mark silent.
+ */
 const COVERS = '.covers'
 
 interface Mark {
@@ -32,7 +36,10 @@ export class FolderMarks {
   readonly #source: ClusterSource
   readonly #folder: string
   #own: string | undefined
-  /** The marks at the first look. The servers of a fresh copy know those of the original, whose nodes may still run. */
+  /**
+   * The marks at the first look. They may be foreign though the servers know them: a fresh copy knows the marks of its
+   * original, whose nodes may still run.
+   */
   #inherited: ReadonlySet<string> | undefined
   #renewal: Promise<void> = Promise.resolve()
   #touchedAtMs = -Infinity
@@ -80,7 +87,7 @@ export class FolderMarks {
     return needed
   }
 
-  /** The next node of this host need not wait for the mark to fall silent. Never rejects. */
+  /** Ends the mark, so that the next node of this host need not wait for `SILENT_MS`. Never rejects. */
   async end(): Promise<void> {
     this.#hasEnded = true
     await this.#showEnd()

@@ -28,9 +28,9 @@ interface Heir {
 }
 
 /**
- * Makes sure that two hosts that stay have each of these values. Returns the values that no such host has in the end.
- *
- * Nodes that leave together cannot rely on each other: each says so before it asks, and then accepts no more copies.
+ * Copies each of these values to two hosts that stay in the cluster. Returns the values that no such host has in the
+ * end. Nodes that leave together never rely on each other, because each refuses copies before it begins its own
+ * hand-over.
  */
 export async function handOver(options: HandOverOptions, all: readonly string[]): Promise<readonly string[]> {
   const { zk, files, client, self, signal } = options
@@ -70,7 +70,7 @@ export async function handOver(options: HandOverOptions, all: readonly string[])
   return own.filter(name => copiesOf(name) === 0 && stillHere.has(name))
 }
 
-/** Leaves out the values of removed jobs. Only a leader knows which values of queues are needed, so all of them count. */
+/** Leaves out the values of removed jobs. It keeps all values of queues, because only a leader knows which are needed. */
 async function withJobs(
   { zk, layout }: HandOverOptions,
   names: readonly string[],
@@ -83,7 +83,7 @@ async function withJobs(
   return names.filter(name => existing.has(splitName(name).jobId))
 }
 
-/** Asks all hosts at once, and the nodes of each host until one of them stays. */
+/** Finds one node per host that answers and is not leaving. It asks the hosts in parallel, and a host's nodes in turn. */
 async function findHeirs(
   client: ValueClient,
   places: readonly ValueHolder[],
@@ -102,7 +102,10 @@ async function findHeirs(
   return heirs.filter(heir => heir !== undefined)
 }
 
-/** The hash spreads the values evenly, and lets all nodes choose the same hosts for a value. */
+/**
+ * Orders the heirs by the value's hash. That spreads the values evenly, and all nodes choose the same hosts for a
+ * value.
+ */
 function inOrderFor(name: string, heirs: readonly Heir[]): readonly Heir[] {
   const first = Number.parseInt(splitName(name).hash.slice(0, 8), 16) % heirs.length
   return [...heirs.slice(first), ...heirs.slice(0, first)]
@@ -111,7 +114,7 @@ function inOrderFor(name: string, heirs: readonly Heir[]): readonly Heir[] {
 async function give({ files, client }: HandOverOptions, heir: Heir, name: string): Promise<void> {
   if (heir.hasFailed || heir.values.has(name)) return
   const { jobId, hash } = splitName(name)
-  // Another leaving node may have sent it meanwhile.
+  // Ask again, because another leaving node may have sent the value meanwhile.
   const found = await client.find(heir.place, [name])
   try {
     const hasIt =
@@ -121,7 +124,7 @@ async function give({ files, client }: HandOverOptions, heir: Heir, name: string
     // A node of 0.2.0 refuses the values of queues, and still takes those of jobs.
     else if (found === undefined || !isQueuedOwner(jobId)) heir.hasFailed = true
   } catch (error) {
-    // The job has been removed meanwhile.
+    // Ignore a missing file. Its job has been removed meanwhile.
     if (!(error instanceof ValueStorageError)) throw error
   }
 }

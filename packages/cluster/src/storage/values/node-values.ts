@@ -22,10 +22,10 @@ import type { ValueStore } from './value-store.ts'
 import { clusterFolderOf } from './values-folder.ts'
 import { watchedStore } from './watched-store.ts'
 
-/** Ends a hand-over to a host whose disk hangs. */
+/** The timeout of a hand-over, in case the disk of another host hangs. */
 const MAX_HAND_OVER_MS = 10 * 60_000
 
-/** The delay after a hand-over that a drained node could not finish. */
+/** The delay before a drained node is asked again to finish its hand-over. */
 const ASK_AGAIN_MS = 5_000
 
 export interface NodeValuesOptions extends ValueSource {
@@ -64,7 +64,8 @@ export class NodeValues implements SweptValues {
     this.#downloads = new StoreDownloads(options.zk.platform.clock)
     this.#files = new ValueFiles(zk.platform.disk, this.folder)
     this.#marks = new FolderMarks(options, this.folder)
-    // A task fails for good without its input, so it waits longer than a reader, who can ask again.
+    // Wait longer for an absent host than other readers do. They can ask again, but a task fails for good without its
+    // input.
     this.#client = new ValueClient({ ...options, valueStore: store }, RESTART_MS)
     this.#keeper = new CopyKeeper({
       ...options,
@@ -108,8 +109,8 @@ export class NodeValues implements SweptValues {
   }
 
   /**
-   * Lets the nodes with this id or machine name hand over their values. Resolves when each has done so or has left. Rejects only
-   * when the signal aborts.
+   * Asks the nodes with this id or machine name to hand over their values. Resolves when each has done so or has left.
+   * Rejects only when the signal aborts.
    */
   async awaitHandOver(name: string, signal: AbortSignal): Promise<void> {
     const { zk, logger } = this.#options
@@ -121,7 +122,7 @@ export class NodeValues implements SweptValues {
     }
   }
 
-  /** The servers have lost or replaced the cluster. */
+  /** Call this when the servers have lost or replaced the cluster. */
   reclaimFolder(): void {
     reclaimFolder(this.#options, this.#files, this.#closing.signal).catch((error: unknown) => {
       // This fails while the cluster's root is missing. The failure of the next term causes another attempt.

@@ -17,7 +17,10 @@ export interface FailedSearch {
 /** Decides how long readers wait for hosts that may have a value. */
 export class Patience {
   readonly #awayMs: number
-  /** When a read last gave up on each host. Otherwise each value of a lost host would cost the same wait again. */
+  /**
+   * When a read last gave up on each host. Later reads do not wait for that host, or each of its values would cost a
+   * wait.
+   */
   readonly #givenUp = new Map<string, number>()
 
   /** `awayMs` is the wait for a host that has left the cluster. */
@@ -35,7 +38,7 @@ export class Patience {
     return true
   }
 
-  /** The host is back, so its next absence is worth a wait. */
+  /** Call this when a host has answered. Reads then wait for the host again if it goes away. */
   answered(host: string): void {
     this.#givenUp.delete(host)
   }

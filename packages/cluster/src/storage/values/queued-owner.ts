@@ -4,7 +4,10 @@ export { isQueuedOwner, QUEUED_PREFIX }
 
 const RESULT_PREFIX = `${QUEUED_PREFIX}result-`
 
-/** Also owns the large values of the task's steps, and the large inputs of its children. */
+/**
+ * Returns the owner of a task's large result. It also owns the large values of the task's steps, and the
+ * large inputs of its children.
+ */
 export function resultOwnerOf(taskId: string): string {
   return RESULT_PREFIX + taskId
 }

@@ -15,8 +15,9 @@ export interface ReclaimOptions extends ValueSource {
 }
 
 /**
- * Call this when the servers have lost or replaced the cluster. A restore that was there before this node has given the cluster
- * another id, and has put the values into the folder of that id. The node copies them, and brings its own id back.
+ * Call this when the servers have lost or replaced the cluster. If a restore ran before this node reconnected, the
+ * cluster has a new id, and its values are in the folder of that id. The node copies them to its own folder, and
+ * restores its own id.
  */
 export async function reclaimFolder(
   options: ReclaimOptions,

@@ -13,16 +13,16 @@ import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { concat, hashOf } from './stored-values.ts'
 import type { ValueKey } from './value-reference.ts'
 
-/** What all copies may take of the servers' memory. */
+/** The limit for all copies together, because the servers keep them in memory. */
 export const MAX_SERVER_COPY_BYTES = 64 * 1024 * 1024
 /** A smaller copy counts with this size, so that the names of all copies fit into one reply. */
 const MIN_COUNTED_BYTES = 32 * 1024
 /** Parts are small, because Apache's server keeps its last 500 transactions in its heap. */
 const PART_BYTES = 128 * 1024
-/** A larger value is refused without compression, because it would hardly shrink enough. */
+/** A larger value is refused at once, because compression would hardly shrink it enough. */
 const MAX_RAW_BYTES = 8 * MAX_SERVER_COPY_BYTES
 
-/** One value. Its parts are the children of a znode whose name has these fields. */
+/** The copy of one value: a znode whose name has these fields, and whose children are the parts. */
 interface Copy {
   readonly path: string
   readonly owner: string
@@ -30,7 +30,7 @@ interface Copy {
   readonly storedBytes: number
 }
 
-/** `full`: other copies take the room. `tooLarge`: the value would not fit without them. */
+/** `full`: other copies take up the room. `tooLarge`: the value would not fit even alone. */
 export type CopyOutcome = 'kept' | 'full' | 'tooLarge'
 
 /** Keeps compressed copies of large values on the servers, for values that only one host has. */
@@ -61,12 +61,13 @@ export class ServerCopies {
     const data = await promisify(deflateRaw)(await concat(chunks), { level: 1 })
     if (data.length > maxBytes) return 'tooLarge'
     const path = `${this.#folder}/${encodeURIComponent(owner)}.${hash}.${data.length}`
-    // The name reserves the room, so writers that count at the same time see each other.
+    // Create the znode first. Its name has the size, and so reserves the room: concurrent writers count each
+    // other.
     await untilAnswered(this.#zk, () => this.#zk.ensurePath(path), signal)
     const copies = await this.list(signal)
     const isBegun = (await untilAnswered(this.#zk, () => this.#zk.exists(path), signal))?.numChildren !== 0
     if (!isBegun && bytesOf(copies) > maxBytes) {
-      // Another writer of the same value may have begun meanwhile.
+      // Give up the reservation. The delete fails if another writer of the same value has added a part meanwhile.
       await untilAnswered(this.#zk, () => this.#zk.delete(path)).catch(ignoring('NO_NODE', 'NOT_EMPTY'))
       return 'full'
     }
@@ -99,7 +100,10 @@ export class ServerCopies {
     return value && hashOf(value) === hash ? value : undefined
   }
 
-  /** Reads all copies. A copy that is being written lacks parts too, but nobody has deleted one of them. */
+  /**
+   * Reads all copies. It skips an incomplete copy from which no part was deleted, because a node may still be writing
+   * it.
+   */
   async findDamage(signal: AbortSignal | undefined): Promise<Damage[]> {
     const found: Damage[] = []
     for (const { path, owner, hash, storedBytes } of await this.list(signal)) {
@@ -108,7 +112,7 @@ export class ServerCopies {
       const isWhole = stat.numChildren >= storedBytes / PART_BYTES
       if (!isWhole && stat.cversion === stat.numChildren) continue
       if ((await this.read(owner, { hash }, signal)) !== undefined) continue
-      // A node may be removing it.
+      // Skip a copy whose parts have changed during the read, because a node may be removing it.
       if ((await this.#zk.exists(path))?.pzxid !== stat.pzxid) continue
       const lost = 'a copy of a large value, which then exists only on its host'
       found.push({ path, problem: isWhole ? CHANGED : 'lacks a part', lost })

@@ -49,7 +49,7 @@ export async function findSingleCopies(
     .filter(({ port }) => port !== 0)
   const lists = await Promise.all(places.map(list))
   if (lists.includes(undefined)) return undefined
-  /** `null` for a value with several copies. */
+  /** The only host of each value, or `null` if several hosts have the value. */
   const hosts = new Map<string, string | null>()
   for (const [at, { host }] of places.entries())
     for (const name of lists[at]!) hosts.set(name, hosts.has(name) && hosts.get(name) !== host ? null : host)

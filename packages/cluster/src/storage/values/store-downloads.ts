@@ -10,9 +10,12 @@ const RETRY_MS = 5_000
 /** Fetches the values of queued tasks from the store. A value that fails or hangs postpones its task, which frees the slot. */
 export class StoreDownloads {
   readonly #clock: Clock
-  /** The downloads that have outlasted their tasks. They go on for the next attempts. */
+  /** The downloads whose tasks have stopped waiting. They continue, so that the next attempt finds the value. */
   readonly #overdue = new Set<string>()
-  /** Overdue downloads that have failed for good. The next attempt waits for that error, or its task would never end. */
+  /**
+   * Overdue downloads that have failed for good. The next attempt downloads without a timeout, so that it gets the
+   * error. Otherwise its task would be postponed forever.
+   */
   readonly #failed = new Set<string>()
 
   constructor(clock: Clock) {

@@ -27,7 +27,7 @@ import type { ValueKey, ValueReference } from './value-reference.ts'
 /** A value that the store has not taken in this time goes to the disks of the nodes. A large value gets more time. */
 export const PUT_MS = 5_000
 const BYTES_PER_MS = 2_000
-/** After a failure, values go to the disks at once for this long. */
+/** After a failed upload, new values go straight to the disks for this long. */
 export const REST_MS = 30_000
 /** A process that writes values claims the place at most this often. */
 const CLAIM_MS = 10_000
@@ -94,7 +94,10 @@ export class StoredValues {
     })
   }
 
-  /** Like `get`, with one part at a time in the memory. It checks a larger value first, and `parts` reads it again, which can fail. */
+  /**
+   * Like `get`, but holds only one part at a time in memory. A value of several parts is read twice: first to
+   * check its hash, and then by `parts`. The second read can fail.
+   */
   stream(owner: string, { hash }: Pick<ValueKey, 'hash'>, signal?: AbortSignal): Promise<StoredValue> {
     return this.#find(owner, hash, signal, async (objects, name, location) => {
       const read: RangeReader = range =>
@@ -115,8 +118,8 @@ export class StoredValues {
   }
 
   /**
-   * Returns those values of a host that depend on the disks of the nodes, because the store does not have them. With `uploads`, it
-   * first puts them there.
+   * Returns the values of a host that the store lacks, so that only the nodes' disks have them. With `uploads`, it
+   * first tries to upload them.
    */
   async onlyOnDisks(
     files: ValueFiles,
@@ -141,7 +144,8 @@ export class StoredValues {
     for (const name of unknown()) {
       const { jobId, hash } = splitName(name)
       const object = valueObjectOf(jobId, hash)
-      // An object with a copy among the damaged objects does not count, because a repair leaves the damaged object in its place.
+      // Treat an object with a copy in `SET_ASIDE` as missing. It is damaged, and a repair leaves the damaged object in
+      // place.
       if (objects.has(object) && !objects.has(setAsideOf(object))) known.add(name)
     }
     for (const name of uploads ? unknown() : []) {
@@ -213,7 +217,10 @@ export class StoredValues {
     return this.#soon(announce, signal).catch(() => false)
   }
 
-  /** A copy of the cluster must not write to the place of its original, whose leader would sweep the value. */
+  /**
+   * Like `#openSetting`, but claims the place first. A copy of the cluster must not write to the place of its original,
+   * whose leader would sweep the value.
+   */
   async #claimedSetting(signal: AbortSignal | undefined): Promise<PresentSetting | undefined> {
     const setting = await this.#openSetting(signal)
     if (setting === undefined) return undefined

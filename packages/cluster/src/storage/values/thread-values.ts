@@ -10,7 +10,10 @@ export type ValueQuestion =
   | { readonly type: 'share'; readonly jobId: string; readonly key: ValueKey }
   /** The thread needs a value in the folder. */
   | { readonly type: 'obtain'; readonly jobId: string; readonly reference: ValueReference }
-  /** A thread without a folder hands over the text itself. It gets the text for `obtain`. */
+  /**
+   * A thread without a folder sends the text of a value. Such a thread also gets the text as the answer to
+   * `obtain`.
+   */
   | { readonly type: 'put'; readonly jobId: string; readonly text: string }
 
 /** The large values of a node without a folder. */

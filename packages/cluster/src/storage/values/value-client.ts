@@ -52,7 +52,7 @@ export interface ValueSource extends ClusterZnodes {
   /** If set, values go to this store instead of the cluster's store or other hosts. */
   readonly valueStore?: ValueStore | undefined
   readonly storedValues?: StoredValues | undefined
-  /** Whether the process only passes values on, so that `read` should hold none as a whole. */
+  /** Whether the process only passes values on. `read` then streams values from the store, and does not buffer them. */
   readonly isRelay?: boolean | undefined
   /** `parse` refuses larger values. Only a hub has such a limit. */
   readonly maxParsedBytes?: number | undefined
@@ -175,7 +175,10 @@ export class ValueClient {
     }
   }
 
-  /** Puts a value into the cluster's store. Calls `elsewhere` if that is not possible now, and if there is a `valueStore`. */
+  /**
+   * Puts a value into the cluster's store. Calls `elsewhere` if that is not possible now, or if there is a
+   * `valueStore`.
+   */
   keep(
     jobId: string,
     chunks: Chunks,
@@ -211,7 +214,10 @@ export class ValueClient {
     return reference
   }
 
-  /** Gives a value that only one host has a copy on the servers, if that leaves half of their room to adds. */
+  /**
+   * Copies a value to the servers if only one host has it. It uses only half of the room there: the rest is for task
+   * inputs.
+   */
   async tryToProtect(
     owner: string,
     reference: ValueReference,
@@ -261,7 +267,7 @@ export class ValueClient {
     })
   }
 
-  /** Lets a node hand over its values. Returns `undefined` if the node cannot be reached. */
+  /** Asks a node to hand over its values. Returns `undefined` if the node cannot be reached. */
   requestHandOver(place: ValueHolder): Promise<ValueReply | undefined> {
     return this.#visit(place, async link => (await link.request({ type: 'handOver' })).reply)
   }
@@ -280,8 +286,8 @@ export class ValueClient {
   }
 
   /**
-   * First the nodes that stored the value, then other nodes on their hosts, and then all others. A node that stored it and has
-   * left the cluster comes last: it answers only while it hands over, or has lost its session.
+   * Yields the nodes to ask: those that stored the value, other nodes on their hosts, and then all others. A node that
+   * stored the value and has left comes last. It answers only during its hand-over, or after losing its session.
    */
   async *#placesOf({ places }: ValueReference): AsyncGenerator<ValueHolder> {
     const known = (this.#nodes ?? (await this.nodes())).map(({ place }) => place)

@@ -116,8 +116,9 @@ export class ValueFiles {
   }
 
   /**
-   * Removes the unused files, and calls `forget` with the key of each in a `ValueStore` before. A restore may write a file of the
-   * same name while this process pauses. So each file first gets a name of its own, and goes only if the verdict holds after that.
+   * Removes the unused files, each after a call of `forget` with its key in a `ValueStore`. A restore may write a file
+   * of the same name while this process pauses. So the sweep first gives each file a unique name, and removes it only
+   * if the verdict still holds.
    */
   async sweep(
     { used, unused, holds }: Omit<Verdict<ValueFile>, 'check'>,
@@ -226,7 +227,7 @@ function pathOf(folder: string, jobId: string, hash: string): string {
   throw new ValueStorageError(`'${jobId}.${hash}' cannot be a value of a job`)
 }
 
-/** Other nodes of this host remove files, too. */
+/** Ignores a missing file, because other nodes of this host remove files too. */
 function unlessAbsent(error: unknown): void {
   if (codeOf(error) !== 'ENOENT') throw error
 }

@@ -13,9 +13,9 @@ export interface ValueNode {
   readonly place: ValueHolder
   /** The names by which people drain it: its id, and the name of its machine. */
   readonly names: readonly string[]
-  /** The copies on a drained node can be read, but do not count. */
+  /** The copies on a drained node can be read, but other nodes do not rely on them. */
   readonly isDrained: boolean
-  /** Differs for a later process with the same id, whose disk may be empty. */
+  /** Identifies this process. A later process with the same node id has another value, because its disk may be empty. */
   readonly membership: string
 }
 

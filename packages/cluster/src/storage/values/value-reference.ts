@@ -1,6 +1,6 @@
 import type { Endpoint } from '@conclave/core'
 
-/** Larger values stay on the disks of the nodes. The servers store a reference to them. */
+/** Larger values go to a store, or to the disks of the nodes. The servers keep only a reference. */
 export const MAX_INLINE_BYTES = 256 * 1024
 
 /** Identifies a value within its job. */
@@ -15,7 +15,7 @@ export interface ValueHolder extends Endpoint {
   readonly nodeId: string
 }
 
-/** Stands for a large value in a segment. */
+/** What the servers keep in place of a large value. */
 export interface ValueReference extends ValueKey {
   /** Empty if the value is in the cluster's store, or in a `ValueStore`. */
   readonly places: readonly ValueHolder[]

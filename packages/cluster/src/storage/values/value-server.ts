@@ -13,7 +13,10 @@ export interface ServedValues {
   /** Rejects if this node cannot use the place. */
   readonly findStore: (place: StoreLocation) => Promise<void>
   readonly probeStore: (place: StoreLocation, probe: Probe) => Promise<Failures>
-  /** Puts a written value into the `valueStore`. With such a store, nobody replaces or hands over the copies on disks. */
+  /**
+   * Puts a written value into the `valueStore`, if any. With such a store, nodes do not replicate or hand over their
+   * files.
+   */
   readonly keepInStore: (jobId: string, hash: string) => Promise<void>
   readonly onWritten: () => void
   readonly isLeaving: () => boolean
@@ -93,7 +96,8 @@ export function serveValues(values: ServedValues, sendAny: ServiceSender): Servi
         send({ type: 'failed', reason: messageOf(error) })
       })
     },
-    // A write in flight may still create the file. The sweep removes the file with its job if this fails.
+    // Abandon the file only after the write in flight, which may still create it. If that fails, the sweep
+    // removes the file with its job.
     onClose: () => void answering.then(() => writer?.abandon()).catch(() => {}),
   }
 }

@@ -13,7 +13,7 @@ export interface ValueStore {
   delete(key: string): Promise<void>
 }
 
-/** Throws `UsageError`. Otherwise, only the first large value would show the mistake. */
+/** Throws `UsageError` if a method is missing. Without this check, only the first large value would show the mistake. */
 export function checkValueStore(store: Partial<ValueStore>): void {
   for (const name of ['put', 'get', 'delete'] as const) {
     if (typeof store[name] !== 'function') throw new UsageError(`valueStore.${name} must be a function`)

@@ -35,12 +35,13 @@ export async function usableFolder(disk: Disk, given: string | undefined): Promi
   return folder
 }
 
-/** Also removes the probes of nodes that were killed in the middle of this. */
+/** Writes and removes a probe file. It also removes the probes that killed nodes have left. */
 async function tryToWrite(disk: Disk, folder: string): Promise<void> {
   const own = `${PROBE}${process.pid}-${process.hrtime.bigint()}`
   const file = await disk.open(`${folder}/${own}`, 'create')
   await file.close()
-  // A probe may belong to another user, or another node may remove it first. Some folders cannot be listed.
+  // Ignore errors: the folder may not be listable, a probe may belong to another user, or another node may remove it
+  // first.
   for (const name of await disk.list(folder).catch(() => [own]))
     if (name.startsWith(PROBE)) await disk.remove(`${folder}/${name}`).catch(() => {})
 }

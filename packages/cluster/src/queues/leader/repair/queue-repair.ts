@@ -99,7 +99,10 @@ export class QueueRepair {
     if (!this.#signal.aborted && this.#note(damage)) this.#publishSoon()
   }
 
-  /** Withdraws the report about an object that is readable or unused. `isOutdated` limits it to one cause. */
+  /**
+   * Withdraws the report about an object that is readable or unused. With `isOutdated`, it withdraws only a
+   * report that passes this test.
+   */
   withdraw(path: string, isOutdated: (loss: Loss) => boolean = () => true): void {
     const known = this.#known.get(path)
     if (known === undefined || !isOutdated(known)) return

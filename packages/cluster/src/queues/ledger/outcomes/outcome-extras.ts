@@ -6,7 +6,8 @@ import type { TaskTable } from '../tasks/task-table.ts'
 export function keepsInput(tasks: TaskTable, row: Row): boolean {
   const details = tasks.details[row]
   const { keepDetails, failureTask } = tasks.kinds[row]!.queue.settings
-  // An expired task leaves no dead letter from which a failure task could read the input.
+  // An expired task also keeps its input for a failure task, because it leaves no dead letter with that
+  // input.
   if (details?.hasExpired === true) return keepDetails === true || failureTask !== undefined
   return details?.history !== undefined && keepDetails === true
 }
