@@ -183,30 +183,36 @@ export class ValueWriter {
 
   /** Throws `ValueStorageError` if the disk is full. */
   async append(chunk: Uint8Array): Promise<void> {
-    try {
-      this.#file ??= await this.#create()
-      await this.#file.write(chunk, this.#bytes)
-    } catch (error) {
-      if (codeOf(error) !== 'ENOSPC') throw error
-      throw new ValueStorageError(`a large value does not fit on the disk: ${this.#folder} is full`, error)
-    }
+    await this.#withFile(file => file.write(chunk, this.#bytes))
     this.#hash.update(chunk)
     this.#bytes += chunk.length
   }
 
-  async finish(): Promise<ValueKey> {
-    await this.#file!.sync()
-    await this.#file!.close()
-    this.#file = undefined
-    const key = { hash: this.#hash.digest('hex'), bytes: this.#bytes }
-    await this.#disk.rename(this.#unfinished, pathOf(this.#folder, this.#jobId, key.hash))
-    await this.#disk.syncFolder(folderOf(this.#folder, this.#jobId))
-    return key
+  /** Throws like `append`, because some file systems report a full disk only at the sync. */
+  finish(): Promise<ValueKey> {
+    return this.#withFile(async file => {
+      await file.sync()
+      this.#file = undefined
+      await file.close()
+      const key = { hash: this.#hash.digest('hex'), bytes: this.#bytes }
+      await this.#disk.rename(this.#unfinished, pathOf(this.#folder, this.#jobId, key.hash))
+      await this.#disk.syncFolder(folderOf(this.#folder, this.#jobId))
+      return key
+    })
   }
 
   async abandon(): Promise<void> {
     await this.#file?.close()
     await this.#disk.remove(this.#unfinished).catch(unlessAbsent)
+  }
+
+  async #withFile<T>(use: (file: DiskFile) => Promise<T>): Promise<T> {
+    try {
+      return await use((this.#file ??= await this.#create()))
+    } catch (error) {
+      if (codeOf(error) !== 'ENOSPC') throw error
+      throw new ValueStorageError(`a large value does not fit on the disk: ${this.#folder} is full`, error)
+    }
   }
 
   async #create(): Promise<DiskFile> {

@@ -58,6 +58,19 @@ test('values - a full disk is reported, and nothing is left behind', async () =>
   expect(await disk.list('/values')).toEqual([])
 })
 
+test('values - a disk that is full only at the sync is reported, too', async () => {
+  const disk = new SimulatedDisk()
+  const writer = new ValueFiles(disk, '/values').writer('job')
+  await writer.append(Buffer.from('text'))
+  disk.failure = 'ENOSPC'
+  await expect(writer.finish()).rejects.toThrow('/values is full')
+})
+
+test('values - a value without chunks is empty', async () => {
+  const files = new ValueFiles(new SimulatedDisk(), '/values')
+  expect(await files.write('job', [])).toMatchObject({ bytes: 0 })
+})
+
 test('values - a name that would leave the folder is refused', async () => {
   const files = new ValueFiles(new SimulatedDisk(), '/values')
   await expect(files.read('../job', 'a'.repeat(64), 0)).rejects.toThrow(ValueStorageError)
