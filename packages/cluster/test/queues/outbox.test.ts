@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BATCH_BYTES } from '../../src/queues/model/limits.ts'
+import { BATCH_BYTES, refusalKindOf } from '../../src/queues/model/limits.ts'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
 import { MAX_FRAME_ITEMS, Outbox, type Entry } from '../../src/queues/client/outbox.ts'
 
@@ -124,4 +124,14 @@ test('outbox - an add is over with its answer, so that the upload of its input c
   const { entries } = outbox.cut(HEAD, 0)!
   outbox.answered([[1, 'full', 'no room']], 0)
   expect(entries.map(({ isOver }) => isOver)).toEqual([true, false])
+})
+
+test.for([
+  ['the cluster has 1000 queues with tasks or settings', 'queues'],
+  ['the cluster has tasks with 10000 different combinations of queue, name and labels', 'kinds'],
+  ['the cluster has tasks with 10000 different combinations of queue, name and options', 'kinds'],
+  ['the hub has refused the options of this task: pass them as plain values', 'malformed'],
+  ['any other reason', 'room'],
+])('outbox - a released leader\'s refusal "%s" has the kind %s', ([reason, kind]) => {
+  expect(refusalKindOf(reason)).toBe(kind)
 })
