@@ -145,7 +145,7 @@ export class Leader {
       clock: platform.clock,
       logger,
       fence,
-      isHub: options.seatTimeoutMs !== undefined,
+      leadsWithoutWorkers: options.seatTimeoutMs !== undefined,
       work: () => this.#work(),
       isLinked: workerId => dispatcher.isLinked(workerId),
       knowsTasksOf: workerId => dispatcher.knowsTasksOf(workerId),

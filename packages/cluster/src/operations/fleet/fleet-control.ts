@@ -50,9 +50,9 @@ export class FleetControl {
     this.#trail = new AuditTrail(zk, layout, logger)
   }
 
-  async scale(target: number | FleetTarget | null, isHub: boolean): Promise<void> {
+  async scale(target: number | FleetTarget | null, leadsWithoutWorkers: boolean): Promise<void> {
     const limits = limitsOfTarget(target)
-    if (limits?.min === 0 && !isHub)
+    if (limits?.min === 0 && !leadsWithoutWorkers)
       throw new UsageError(
         'a minimum of 0 needs the URL of a hub, because otherwise a node must stay to lead',
       )

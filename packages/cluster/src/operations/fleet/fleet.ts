@@ -19,8 +19,8 @@ export interface FleetOptions extends ClusterSource {
   readonly fence: TransactionOp
   /** The leader's own node. */
   readonly nodeId: string
-  /** Whether the leader is a hub. Without a hub, the fleet keeps at least one node, so that the cluster has a leader. */
-  readonly isHub: boolean
+  /** Whether the leader runs outside the fleet, as a hub does. Otherwise the fleet keeps at least one node, so that the cluster has a leader. */
+  readonly leadsWithoutWorkers: boolean
   readonly work: () => FleetWork
   readonly isLinked: (workerId: string) => boolean
   /** A worker counts as occupied while its tasks are unknown. */
@@ -122,7 +122,7 @@ export class Fleet {
       })
     this.#drained = settings.drained
     const { target } = settings
-    this.#target = target?.min === 0 && !this.#options.isHub ? { ...target, min: 1 } : target
+    this.#target = target?.min === 0 && !this.#options.leadsWithoutWorkers ? { ...target, min: 1 } : target
     this.#tellDrained()
     this.#runner.step({ type: 'settings', settings: { ...settings, target: this.#target } })
   }
