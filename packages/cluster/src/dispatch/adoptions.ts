@@ -76,7 +76,7 @@ export class Adoptions {
       this.#notices.release(workerId, backlogId, unwanted, { isLost: true, awaitsCommit: isQueued(backlog) })
       this.#notices.recallIfPaused(backlog, [worker])
       this.#notices.tellLimit(backlogId, [worker])
-      // The next leader relies on the record of this node's tasks.
+      // Record the queued tasks of the leader's own node, because the next leader relies on that record.
       if (worker.isSelf && backlog.spec.queue !== undefined) this.#notices.shortenBegun(worker, backlog)
     }
     for (const backlog of new Set(unsent.map(([each]) => each))) this.#notices.shortenBegun(worker, backlog)

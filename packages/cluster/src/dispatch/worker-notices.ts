@@ -51,7 +51,7 @@ export class WorkerNotices {
     const tell = (workerId: string, index: number): unknown =>
       byWorker.get(workerId)?.push(index) ?? byWorker.set(workerId, [index])
     for (const { workerId, index } of results) tell(workerId, index)
-    // A worker that has linked again reports its failure again.
+    // Skip a worker that holds the task again. After a new link, such a worker reports its failure once more.
     for (const { workerId, index } of failures)
       if (workers.get(workerId)?.has(backlogId, index) === false) tell(workerId, index)
     const cancelling = new Set<string>()
