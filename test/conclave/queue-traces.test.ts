@@ -108,7 +108,7 @@ test('traces - a bulk add has one span to which the attempts only link, and a re
   expect(exporter.getFinishedSpans().at(-1)!.status).toEqual({ code: SpanStatusCode.ERROR, message: 'USAGE' })
 })
 
-test('traces - carry tracestate and baggage to handlers and their children', async () => {
+test('traces - carry tracestate and baggage to handlers and their children', { tags: ['slow'] }, async () => {
   const queue = scene.cluster.queue('baggage')
   const look = () => [
     trace.getActiveSpan()!.spanContext().traceState?.serialize() ?? null,

@@ -48,6 +48,7 @@ function services(...args: readonly string[]): TestProcess {
 describe('conclave services', () => {
   test.concurrent(
     'register - a program is an instance while it is healthy, and the command has its exit code',
+    { tags: ['slow'] },
     async () => {
       const port = await freePort()
       const watcher = services('watch', 'web', '--json')
@@ -129,7 +130,7 @@ describe('conclave services', () => {
     },
   )
 
-  test.concurrent('invalid input - one sentence, and nothing is started', async () => {
+  test.concurrent('invalid input - one sentence, and nothing is started', { tags: ['slow'] }, async () => {
     const unknown = services('maintenance', 'web', 'b')
     const missing = services('register', 'web', '--', 'no-such-program')
     const check = services('register', 'web', '--check', 'tcp://web', '--', 'node', '-e', 'console.log(1)')

@@ -158,29 +158,33 @@ test('test cluster - a start that fails leaves nothing open', async () => {
   await assertClean()
 })
 
-test('test cluster - handlers see the mocks and fake timers of the test, and their waits are skipped', async () => {
-  await using local = await testCluster()
-  vi.useFakeTimers()
-  try {
-    const send = vi.fn((to: string) => `sent to ${to}`)
-    const queue = local.cluster.queue('reminders')
-    const task = await queue.add('remind', 'ada')
-    await local.settle()
-    await queue.work({
-      async remind(to: string, { sleep, step }) {
-        await sleep('wait', DAY)
-        return step('send', () => send(to))
-      },
-      hang: (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)),
-    })
-    await local.settle()
-    expect((await task.info()).state).toBe('parked')
-    expect(send).not.toHaveBeenCalled()
-    await local.skip(DAY)
-    expect(await task.result()).toBe('sent to ada')
-    expect(send).toHaveBeenCalledOnce()
-    await queue.add('hang')
-  } finally {
-    vi.useRealTimers()
-  }
-})
+test(
+  'test cluster - handlers see the mocks and fake timers of the test, and their waits are skipped',
+  { tags: ['slow'] },
+  async () => {
+    await using local = await testCluster()
+    vi.useFakeTimers()
+    try {
+      const send = vi.fn((to: string) => `sent to ${to}`)
+      const queue = local.cluster.queue('reminders')
+      const task = await queue.add('remind', 'ada')
+      await local.settle()
+      await queue.work({
+        async remind(to: string, { sleep, step }) {
+          await sleep('wait', DAY)
+          return step('send', () => send(to))
+        },
+        hang: (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)),
+      })
+      await local.settle()
+      expect((await task.info()).state).toBe('parked')
+      expect(send).not.toHaveBeenCalled()
+      await local.skip(DAY)
+      expect(await task.result()).toBe('sent to ada')
+      expect(send).toHaveBeenCalledOnce()
+      await queue.add('hang')
+    } finally {
+      vi.useRealTimers()
+    }
+  },
+)

@@ -74,7 +74,7 @@ describe('jobs', () => {
     expect((await api(`/jobs/${id}`)).status).toBe(404)
   })
 
-  test('jobs - failures are counted by their kind', async () => {
+  test('jobs - failures are counted by their kind', { tags: ['slow'] }, async () => {
     const { id } = (await (
       await api('/jobs?task=fails&attempts=1', { method: 'POST', body: '1\n2' })
     ).json()) as {
@@ -254,7 +254,7 @@ test('servers - their load, and the sessions as far as the server tells', async 
   })
 })
 
-test('read-only - the gateway says so, and refuses every change', async () => {
+test('read-only - the gateway says so, and refuses every change', { tags: ['slow'] }, async () => {
   await using readOnly = await startGateway(cluster, { readOnly: true })
   const ask = (path: string, options?: RequestInit): Promise<Response> =>
     fetch(`${readOnly.url}/api/v1${path}`, options)
@@ -327,7 +327,7 @@ test('description - each reference leads to a schema, counted from the root of t
   expect(names).toEqual(expect.arrayContaining(['Problem', 'NewTask', 'TaskError']))
 })
 
-test('description - the replies match its schemas', async () => {
+test('description - the replies match its schemas', { tags: ['slow'] }, async () => {
   const { paths } = withLocalSchemas<ApiDocument>(await (await api('/openapi.json')).text())
   const reads = Object.entries(paths).flatMap(([path, { get }]) => {
     const schema = get?.responses[200]?.content['application/json']?.schema

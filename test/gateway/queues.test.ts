@@ -35,7 +35,7 @@ const read = async (path: string) => (await ask('GET', path)).body
 const add = async (queue: string, task: object): Promise<string> =>
   (await ask('POST', `/queues/${queue}/tasks`, task)).body.id
 
-test('a task is added, and has a result', async () => {
+test('a task is added, and has a result', { tags: ['slow'] }, async () => {
   const added = await ask('POST', '/queues/plain/tasks', { task: 'echo', input: { n: 1 } })
   const { id } = added.body
   expect([added.status, added.body]).toEqual([201, { id, isDuplicate: false }])
@@ -219,7 +219,7 @@ test('failures arrive as server-sent events', async () => {
   ])
 })
 
-test('metrics and troubles show dead letters and stalled tasks', async () => {
+test('metrics and troubles show dead letters and stalled tasks', { tags: ['slow'] }, async () => {
   await read(`/tasks/${await add('watched', { task: 'needsFile', input: scene.path('never') })}/result`)
   await add('watched', { task: 'echo', needs: ['gpu'] })
   const lines = [
@@ -284,7 +284,7 @@ describe('a cluster without nodes', () => {
     expect(await empty.cluster.queues.exist()).toBe(false)
   })
 
-  test('adding works, and a scrape says that no leader answers', async () => {
+  test('adding works, and a scrape says that no leader answers', { tags: ['slow'] }, async () => {
     await using idle = await open('idle')
     expect((await idle.ask('POST', '/queues/q/tasks', { task: 'echo' })).status).toBe(201)
     const [metrics, queues] = await Promise.all([

@@ -10,17 +10,21 @@ import { hubScene, TASKS } from './support/scene.ts'
 
 afterEach(() => void vi.unstubAllEnvs())
 
-test('settings - a URL with its quotes leads the library and the commands to the hub', async () => {
-  await using scene = await hubScene()
-  const CONCLAVE_CONNECT = `'${scene.url}'\r`
-  vi.stubEnv('CONCLAVE_CONNECT', CONCLAVE_CONNECT)
-  await using cluster = await connectCluster()
-  await cluster.queue('q').add('run')
-  expect(await (await scene.connect()).queue('q').count()).toBe(1)
-  await using zk = await client.ZooKeeper.connect(CONCLAVE_CONNECT)
-  await zk.create('/note', 'on the hub')
-  expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).stdout).toBe('on the hub')
-})
+test(
+  'settings - a URL with its quotes leads the library and the commands to the hub',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await hubScene()
+    const CONCLAVE_CONNECT = `'${scene.url}'\r`
+    vi.stubEnv('CONCLAVE_CONNECT', CONCLAVE_CONNECT)
+    await using cluster = await connectCluster()
+    await cluster.queue('q').add('run')
+    expect(await (await scene.connect()).queue('q').count()).toBe(1)
+    await using zk = await client.ZooKeeper.connect(CONCLAVE_CONNECT)
+    await zk.create('/note', 'on the hub')
+    expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).stdout).toBe('on the hub')
+  },
+)
 
 test('settings - a program takes servers, credentials and the session timeout from the variables of the commands', async () => {
   await using folder = temporaryFolder()
@@ -56,7 +60,7 @@ test.each([
   await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
 })
 
-test('settings - the variables of a hub may have quotes', async () => {
+test('settings - the variables of a hub may have quotes', { tags: ['slow'] }, async () => {
   await using folder = temporaryFolder()
   const env = { CONCLAVE_HUB_DATA: '"data"', CONCLAVE_HUB_BACKUPS: "'saved'", CONCLAVE_HUB_PORT: '"0"' }
   await using hub = start(['hub'], env, folder.path)

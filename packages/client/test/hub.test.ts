@@ -87,7 +87,7 @@ async function tunnels(onStream, secret = '') {
   }
 }
 
-test('tunnel - a heartbeat leaves with the next frame, or else alone', async () => {
+test('tunnel - a heartbeat leaves with the next frame, or else alone', { tags: ['slow'] }, async () => {
   let heard = ''
   using pair = await tunnels((_, stream) => stream.start({ onData: bytes => (heard += bytes), onClose() {} }))
   const [first, second] = [pair.open('first'), pair.open('second')]
@@ -105,22 +105,26 @@ test('tunnel - a heartbeat leaves with the next frame, or else alone', async () 
   await eventually(() => heard === 'abc')
 })
 
-test('tunnel - a small message waits behind at most one window of a large value', async () => {
-  let largeBytes = 0
-  const before = deferred<number>()
-  using pair = await tunnels((service, stream) =>
-    stream.start({
-      onData: bytes => (service === 'large' ? (largeBytes += bytes.length) : before.resolve(largeBytes)),
-      onClose() {},
-    }),
-  )
-  const large = pair.open('large')
-  expect(large.write(Buffer.alloc(16_000_000))).toBe(false)
-  large.end()
-  pair.open('small').write(Buffer.of(1))
-  expect(await before.promise).toBe(WINDOW_BYTES)
-  await eventually(() => largeBytes === 16_000_000)
-})
+test(
+  'tunnel - a small message waits behind at most one window of a large value',
+  { tags: ['slow'] },
+  async () => {
+    let largeBytes = 0
+    const before = deferred<number>()
+    using pair = await tunnels((service, stream) =>
+      stream.start({
+        onData: bytes => (service === 'large' ? (largeBytes += bytes.length) : before.resolve(largeBytes)),
+        onClose() {},
+      }),
+    )
+    const large = pair.open('large')
+    expect(large.write(Buffer.alloc(16_000_000))).toBe(false)
+    large.end()
+    pair.open('small').write(Buffer.of(1))
+    expect(await before.promise).toBe(WINDOW_BYTES)
+    await eventually(() => largeBytes === 16_000_000)
+  },
+)
 
 test('tunnel - a paused reader holds its stream back, and gets all bytes before the end', async () => {
   const value = Buffer.from(Array.from({ length: 3 * WINDOW_BYTES }, (_, n) => n % 251))

@@ -296,16 +296,20 @@ describe('helpers', () => {
     await zk.ensurePath('/')
   })
 
-  test('deleteRecursive - it takes a few transactions, each far below the limit of a request', async () => {
-    await zk.create('/wide')
-    const paths = Array.from({ length: 1_000 }, (_, i) => `/wide/${String(i).padStart(500, '0')}`)
-    await Promise.all(paths.map(path => zk.create(path)))
-    const answered = (operation: string): number => zk.metrics.operations[operation]?.answered ?? 0
-    const before = [answered('multi'), answered('delete')]
-    await zk.deleteRecursive('/wide')
-    expect(await zk.exists('/wide')).toBeNull()
-    expect([answered('multi'), answered('delete')]).toEqual([before[0]! + 8, before[1]])
-  })
+  test(
+    'deleteRecursive - it takes a few transactions, each far below the limit of a request',
+    { tags: ['slow'] },
+    async () => {
+      await zk.create('/wide')
+      const paths = Array.from({ length: 1_000 }, (_, i) => `/wide/${String(i).padStart(500, '0')}`)
+      await Promise.all(paths.map(path => zk.create(path)))
+      const answered = (operation: string): number => zk.metrics.operations[operation]?.answered ?? 0
+      const before = [answered('multi'), answered('delete')]
+      await zk.deleteRecursive('/wide')
+      expect(await zk.exists('/wide')).toBeNull()
+      expect([answered('multi'), answered('delete')]).toEqual([before[0]! + 8, before[1]])
+    },
+  )
 
   test('deleteRecursive - it removes a tree, also one that others are pulling at', async () => {
     for (let i = 0; i < 5; i++) await zk.ensurePath(`/tree/${i}/x/y`)
@@ -314,17 +318,21 @@ describe('helpers', () => {
     await zk.deleteRecursive('/tree')
   })
 
-  test('walk - each znode comes before those below it, and what is not there does not come', async () => {
-    for (let i = 0; i < 150; i++) await zk.ensurePath(`/w/${i % 15}/${i}`)
-    const seen = new Set<string>()
-    for await (const { path, stat, children } of zk.walk('/w')) {
-      expect(path === '/w' || seen.has(path.slice(0, path.lastIndexOf('/')))).toBe(true)
-      expect(children).toHaveLength(stat.numChildren)
-      seen.add(path)
-    }
-    expect(seen.size).toBe(1 + 15 + 150)
-    for await (const { path } of zk.walk('/none')) expect.unreachable(path)
-  })
+  test(
+    'walk - each znode comes before those below it, and what is not there does not come',
+    { tags: ['slow'] },
+    async () => {
+      for (let i = 0; i < 150; i++) await zk.ensurePath(`/w/${i % 15}/${i}`)
+      const seen = new Set<string>()
+      for await (const { path, stat, children } of zk.walk('/w')) {
+        expect(path === '/w' || seen.has(path.slice(0, path.lastIndexOf('/')))).toBe(true)
+        expect(children).toHaveLength(stat.numChildren)
+        seen.add(path)
+      }
+      expect(seen.size).toBe(1 + 15 + 150)
+      for await (const { path } of zk.walk('/none')) expect.unreachable(path)
+    },
+  )
 
   test('export and import - a subtree arrives elsewhere with its data and ACLs, without what belongs to a session', async () => {
     await zk.ensurePath('/from/b')

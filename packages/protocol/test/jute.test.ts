@@ -112,36 +112,40 @@ describe('jute', () => {
     expect(reader.skip(Buffer.from('00', 'hex'))).toBe(false)
   })
 
-  test('writer - any sequence of values is read back, whatever the buffer had to grow to', () => {
-    const value = fc.oneof(
-      fc.record({ kind: fc.constant('int32' as const), value: fc.integer() }),
-      fc.record({ kind: fc.constant('int64' as const), value: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n) }),
-      fc.record({
-        kind: fc.constant('string' as const),
-        value: fc.string({ unit: 'binary', maxLength: 200 }),
-      }),
-      fc.record({ kind: fc.constant('bytes' as const), value: fc.uint8Array({ maxLength: 2000 }) }),
-    )
-    fc.assert(
-      fc.property(fc.array(value), values => {
-        const reader = new JuteReader(
-          written(writer => {
-            for (const each of values) {
-              if (each.kind === 'int32') writer.int32(each.value)
-              else if (each.kind === 'int64') writer.int64(each.value)
-              else if (each.kind === 'string') writer.string(each.value)
-              else writer.bytes(each.value)
-            }
-          }),
-        )
-        for (const each of values) {
-          const read = each.kind === 'bytes' ? Uint8Array.from(reader.bytes()!) : reader[each.kind]()
-          expect(read).toEqual(each.value)
-        }
-        reader.finish()
-      }),
-    )
-  })
+  test(
+    'writer - any sequence of values is read back, whatever the buffer had to grow to',
+    { tags: ['slow'] },
+    () => {
+      const value = fc.oneof(
+        fc.record({ kind: fc.constant('int32' as const), value: fc.integer() }),
+        fc.record({ kind: fc.constant('int64' as const), value: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n) }),
+        fc.record({
+          kind: fc.constant('string' as const),
+          value: fc.string({ unit: 'binary', maxLength: 200 }),
+        }),
+        fc.record({ kind: fc.constant('bytes' as const), value: fc.uint8Array({ maxLength: 2000 }) }),
+      )
+      fc.assert(
+        fc.property(fc.array(value), values => {
+          const reader = new JuteReader(
+            written(writer => {
+              for (const each of values) {
+                if (each.kind === 'int32') writer.int32(each.value)
+                else if (each.kind === 'int64') writer.int64(each.value)
+                else if (each.kind === 'string') writer.string(each.value)
+                else writer.bytes(each.value)
+              }
+            }),
+          )
+          for (const each of values) {
+            const read = each.kind === 'bytes' ? Uint8Array.from(reader.bytes()!) : reader[each.kind]()
+            expect(read).toEqual(each.value)
+          }
+          reader.finish()
+        }),
+      )
+    },
+  )
 
   test('writer - what was detached stays as it was, whatever is written afterwards', () => {
     const writer = new JuteWriter(4)

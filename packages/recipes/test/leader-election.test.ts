@@ -108,22 +108,26 @@ describe('leader election', () => {
     expect(first.signal.reason).toMatchObject({ reason: 'sessionLost' })
   })
 
-  test('cut off - the lease ends before the session can have expired, by the own clock', async () => {
-    const proxy = await FaultProxy.start(server.endpoint)
-    const client = await connect(proxy.connectString)
-    const lease = await election(client).campaign()
-    proxy.refuse()
-    proxy.cut()
-    const deadlineMs = client.sessionDeadlineMs
-    await eventually(() => lease.signal.aborted, { everyMs: 1 })
-    expect(performance.now()).toBeLessThan(deadlineMs)
-    expect(lease.signal.reason).toMatchObject({ reason: 'unproven' })
-    proxy.heal()
-    // The candidate has withdrawn, so its znode disappears after the reconnect.
-    await eventually(async () => (await candidates()) === 0)
-    await client.close()
-    await proxy.close()
-  })
+  test(
+    'cut off - the lease ends before the session can have expired, by the own clock',
+    { tags: ['slow'] },
+    async () => {
+      const proxy = await FaultProxy.start(server.endpoint)
+      const client = await connect(proxy.connectString)
+      const lease = await election(client).campaign()
+      proxy.refuse()
+      proxy.cut()
+      const deadlineMs = client.sessionDeadlineMs
+      await eventually(() => lease.signal.aborted, { everyMs: 1 })
+      expect(performance.now()).toBeLessThan(deadlineMs)
+      expect(lease.signal.reason).toMatchObject({ reason: 'unproven' })
+      proxy.heal()
+      // The candidate has withdrawn, so its znode disappears after the reconnect.
+      await eventually(async () => (await candidates()) === 0)
+      await client.close()
+      await proxy.close()
+    },
+  )
 
   test('short cut - a leader that is back in time still leads', async () => {
     const proxy = await FaultProxy.start(server.endpoint)

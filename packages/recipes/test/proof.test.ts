@@ -62,23 +62,27 @@ describe('on a follower', () => {
     'the way to the leader': ['out'],
   } as const
 
-  test.each(Object.entries(CUTS))('%s cut at any time - never two holders', async (_, directions) => {
-    const other = await connect(simulated)
-    for (let cutAfterMs = 0; cutAfterMs < TIMEOUT_MS / 2; cutAfterMs += 131) {
-      const client = await connect(follower)
-      const first = await new Lock(client.zk, '/right').acquire()
-      await pass(cutAfterMs)
-      const second = contend(other)
-      follower.hold(...directions)
-      await pass(1.5 * TIMEOUT_MS, () => expect(first.isHeld() && second.lease?.isHeld()).not.toBe(true))
-      expect(first.signal.reason).toMatchObject({ reason: 'unproven' })
-      await client.zk.detach()
-      follower.heal()
-      await pass(2 * TIMEOUT_MS)
-      expect(second.lease!.isHeld()).toBe(true)
-      await second.lease!.release()
-    }
-  })
+  test.each(Object.entries(CUTS))(
+    '%s cut at any time - never two holders',
+    { tags: ['slow'] },
+    async (_, directions) => {
+      const other = await connect(simulated)
+      for (let cutAfterMs = 0; cutAfterMs < TIMEOUT_MS / 2; cutAfterMs += 131) {
+        const client = await connect(follower)
+        const first = await new Lock(client.zk, '/right').acquire()
+        await pass(cutAfterMs)
+        const second = contend(other)
+        follower.hold(...directions)
+        await pass(1.5 * TIMEOUT_MS, () => expect(first.isHeld() && second.lease?.isHeld()).not.toBe(true))
+        expect(first.signal.reason).toMatchObject({ reason: 'unproven' })
+        await client.zk.detach()
+        follower.heal()
+        await pass(2 * TIMEOUT_MS)
+        expect(second.lease!.isHeld()).toBe(true)
+        await second.lease!.release()
+      }
+    },
+  )
 
   test('healthy - many leases share about eight writes per timeout, and have most of it left', async () => {
     const { zk, sent } = await connect(follower)

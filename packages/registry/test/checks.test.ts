@@ -97,25 +97,29 @@ test("checks - a check cannot write with the rights of the process's owner", asy
   expect(catalog.size).toBe(0)
 })
 
-test('checks - one of two processes runs each check, and the other takes over', async () => {
-  const first = await serving()
-  const second = await serving({}, first.engine)
-  await Promise.all([first.catalog.sync(), second.catalog.sync()])
-  const calls: string[] = []
-  let status = 200
-  const { url } = await webServer((request, response) =>
-    response.writeHead(status).end(void calls.push(request.url!)),
-  )
-  const ids = Array.from({ length: 12 }, (_, i) => `web-${i}`)
-  const register = (id: string, intervalMs: number) =>
-    first.durable.register(web(id, { checks: [{ id, probe: http(`${url}/${id}`, { intervalMs }) }] }))
-  const allAre = (health: string) =>
-    eventually(() => first.catalog.service('web').instances.every(each => each.health === health))
-  for (const id of ids) await register(id, 3_600_000)
-  await allAre('passing')
-  expect(calls.toSorted()).toEqual(ids.map(id => `/${id}`).toSorted())
-  for (const id of ids) await register(id, 1_000)
-  await second.server.close()
-  status = 500
-  await allAre('critical')
-})
+test(
+  'checks - one of two processes runs each check, and the other takes over',
+  { tags: ['slow'] },
+  async () => {
+    const first = await serving()
+    const second = await serving({}, first.engine)
+    await Promise.all([first.catalog.sync(), second.catalog.sync()])
+    const calls: string[] = []
+    let status = 200
+    const { url } = await webServer((request, response) =>
+      response.writeHead(status).end(void calls.push(request.url!)),
+    )
+    const ids = Array.from({ length: 12 }, (_, i) => `web-${i}`)
+    const register = (id: string, intervalMs: number) =>
+      first.durable.register(web(id, { checks: [{ id, probe: http(`${url}/${id}`, { intervalMs }) }] }))
+    const allAre = (health: string) =>
+      eventually(() => first.catalog.service('web').instances.every(each => each.health === health))
+    for (const id of ids) await register(id, 3_600_000)
+    await allAre('passing')
+    expect(calls.toSorted()).toEqual(ids.map(id => `/${id}`).toSorted())
+    for (const id of ids) await register(id, 1_000)
+    await second.server.close()
+    status = 500
+    await allAre('critical')
+  },
+)

@@ -152,20 +152,24 @@ test('dns - other questions get an error, and are not forwarded', async () => {
   expect(ask('consul', 'A', edns(512, 1)).additionals).toMatchObject([{ extendedRcode: 1 }])
 })
 
-test('dns - a large answer is shuffled and truncated over UDP, and Node.js gets all of it over TCP', async () => {
-  const { durable, ask, server } = await start()
-  await Promise.all(
-    Array.from({ length: 400 }, (_, i) => durable.register(web(`w${i}`, { port: 1_000 + i }))),
-  )
-  const plain = ask('web.service.consul', 'SRV')
-  expect([plain.flag_tc, plain.data.length, plain.bytes <= 512]).toEqual([true, 10, true])
-  expect(ask('web.service.consul', 'SRV').data).not.toEqual(plain.data)
-  expect(ask('web.service.consul', 'SRV', edns(1_232)).data).toHaveLength(26)
-  expect(ask('web.service.consul').data).toEqual(['127.0.0.1'])
-  const resolver = new Resolver()
-  resolver.setServers([`127.0.0.1:${server.endpoints.dns!.port}`])
-  expect(new Set((await resolver.resolveSrv('web.service.consul')).map(({ port }) => port)).size).toBe(400)
-})
+test(
+  'dns - a large answer is shuffled and truncated over UDP, and Node.js gets all of it over TCP',
+  { tags: ['slow'] },
+  async () => {
+    const { durable, ask, server } = await start()
+    await Promise.all(
+      Array.from({ length: 400 }, (_, i) => durable.register(web(`w${i}`, { port: 1_000 + i }))),
+    )
+    const plain = ask('web.service.consul', 'SRV')
+    expect([plain.flag_tc, plain.data.length, plain.bytes <= 512]).toEqual([true, 10, true])
+    expect(ask('web.service.consul', 'SRV').data).not.toEqual(plain.data)
+    expect(ask('web.service.consul', 'SRV', edns(1_232)).data).toHaveLength(26)
+    expect(ask('web.service.consul').data).toEqual(['127.0.0.1'])
+    const resolver = new Resolver()
+    resolver.setServers([`127.0.0.1:${server.endpoints.dns!.port}`])
+    expect(new Set((await resolver.resolveSrv('web.service.consul')).map(({ port }) => port)).size).toBe(400)
+  },
+)
 
 test('dns - without a quorum it gives the last answer, and marks it as stale', async () => {
   const { durable, ask, proxy, catalog } = await start()

@@ -175,7 +175,7 @@ test("eureka - every value fits the type that Java's clients have for it", async
   )
 })
 
-test('eureka - a lease ends without renewals', async () => {
+test('eureka - a lease ends without renewals', { tags: ['slow'] }, async () => {
   const { eureka, catalog } = await serving()
   expect((await eureka('POST', 'apps/ORDERS', spring({ leaseInfo: { durationInSecs: 1 } }))).status).toBe(204)
   await eventually(() => catalog.size === 0)

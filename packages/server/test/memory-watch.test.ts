@@ -91,6 +91,7 @@ test.each([
 
 test.each([ArrayBuffer, SharedArrayBuffer])(
   'memory - the gauge counts a buffer of %o only while it lives',
+  { tags: ['slow'] },
   Kind => {
     const gauge = new MemoryGauge(() => {})
     gauge.close()

@@ -77,7 +77,7 @@ test(
   },
 )
 
-test('calls - errors say what happened, and whether the task may have run', async () => {
+test('calls - errors say what happened, and whether the task may have run', { tags: ['slow'] }, async () => {
   const failure = await cluster.call('fails', 1).catch((error: unknown) => error)
   expect(failure).toBeInstanceOf(CallFailedError)
   expect(failure).toMatchObject({

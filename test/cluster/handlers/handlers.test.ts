@@ -51,7 +51,7 @@ describe('handlers', () => {
     await scene[Symbol.asyncDispose]()
   })
 
-  test('see their own task as running, and the tasks behind it as waiting', async () => {
+  test('see their own task as running, and the tasks behind it as waiting', { tags: ['slow'] }, async () => {
     const queue = cluster.queue('held')
     await work(
       'held',
@@ -236,6 +236,7 @@ describe('handlers', () => {
 
   test.each([true, false])(
     'logs, large values and reports reach other processes with lead: %s',
+    { tags: ['slow'] },
     async lead => {
       await work('keeps a leader', () => {})
       await using other = await connectCluster({ connect: scene.connect })

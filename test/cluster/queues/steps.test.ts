@@ -24,15 +24,19 @@ describe.each(MODES)('steps on one slot, with $mode', ({ threads }) => {
   const add = (task: string, input?: unknown, options = {}) =>
     scene.cluster.queue('flows').add(task, input, options)
 
-  test('a flow runs each step and each child once, and holds no slot while it waits', async () => {
-    const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
-    await parked(task, 'approved')
-    expect(await (await add('echo', 1)).result()).toBe(1)
-    await task.send('approved', 'Ada')
-    const images = ['small a', 'small b']
-    expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
-    expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
-  })
+  test(
+    'a flow runs each step and each child once, and holds no slot while it waits',
+    { tags: ['slow'] },
+    async () => {
+      const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
+      await parked(task, 'approved')
+      expect(await (await add('echo', 1)).result()).toBe(1)
+      await task.send('approved', 'Ada')
+      const images = ['small a', 'small b']
+      expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
+      expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
+    },
+  )
 
   test('a task that ends its thread goes on behind its recorded steps', async () => {
     expect(await (await add('exitsOnce', { trace: scene.path('exits') })).result()).toBe('last')

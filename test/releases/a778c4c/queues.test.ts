@@ -31,7 +31,7 @@ describe.each(['paged', 'logged'])('%s tasks of a778c4c', name => {
   const task = label => cluster.task(ids[name][label])
   const resultsOf = (...labels) => Promise.all(labels.map(label => task(label).result()))
 
-  test('outcomes - are found, and a remembered dedup key still holds', async () => {
+  test('outcomes - are found, and a remembered dedup key still holds', { tags: ['slow'] }, async () => {
     expect(await task('succeeded').result()).toEqual(old(0))
     await expect(task('cancelled').result()).rejects.toMatchObject({ code: 'TASK_CANCELLED' })
     const again = await cluster.queue(name).add('halts', 9, { dedupKey: 'kept' })

@@ -36,7 +36,7 @@ describeEachEngine('sessions', fixture => {
     expect([...(await zk.getChildren('/')).children].sort()).toEqual(['mine', 'stays'])
   })
 
-  test('sessions - a silent session expires with its ephemeral znodes', async () => {
+  test('sessions - a silent session expires with its ephemeral znodes', { tags: ['slow'] }, async () => {
     const zk = await fixture.connect()
     await using proxy = await FaultProxy.start(fixture.server.endpoint)
     const owner = await ZooKeeper.connect(fixture.connectString.replace(/^[^/]+/, proxy.connectString), {

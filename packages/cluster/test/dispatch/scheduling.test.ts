@@ -86,23 +86,27 @@ test.each([
   expect(countOf(assignments(driver.tick(1)))).toBe(2)
 })
 
-test('priority - an important job with long tasks runs although many short tasks wait', () => {
-  const { driver, first } = started(100_000, {})
-  let effects = driver.step(results(first[0]!, '1'))
-  for (let i = 0; i < 10; i++) effects = driver.step(results(assignments(effects)[0]!, '1'))
-  const important = job('important', 4, { order: 2n, options: { priority: 1 } })
-  const [next] = assignments(driver.load(important))
-  expect(next).toMatchObject({
-    spec: { id: 'important' },
-    priority: 1,
-    items: [
-      [0, 1],
-      [1, 1],
-      [2, 1],
-      [3, 1],
-    ],
-  })
-})
+test(
+  'priority - an important job with long tasks runs although many short tasks wait',
+  { tags: ['slow'] },
+  () => {
+    const { driver, first } = started(100_000, {})
+    let effects = driver.step(results(first[0]!, '1'))
+    for (let i = 0; i < 10; i++) effects = driver.step(results(assignments(effects)[0]!, '1'))
+    const important = job('important', 4, { order: 2n, options: { priority: 1 } })
+    const [next] = assignments(driver.load(important))
+    expect(next).toMatchObject({
+      spec: { id: 'important' },
+      priority: 1,
+      items: [
+        [0, 1],
+        [1, 1],
+        [2, 1],
+        [3, 1],
+      ],
+    })
+  },
+)
 
 test('labels - only a worker with all of them gets the tasks', () => {
   const { driver, first } = started(1, { needs: ['gpu', 'ssd'] })

@@ -69,26 +69,34 @@ async function abandonedJob(coordination: SimulatedCoordination) {
 const endsOf = (...runs: (readonly [count: number, end: number])[]): Uint8Array =>
   Uint8Array.from(runs.flatMap(([count, end]) => Array<number>(count).fill(end)))
 
-test('checkpoint - the next leader reads it instead of the first results, and the segments after it', async () => {
-  await using coordination = await SimulatedCoordination.start()
-  const { zk, layout, summarized, load } = await abandonedJob(coordination)
-  const complete = await load()
-  const ends = endsOf([3, succeeded], [1, failed], [ENDED - 4, succeeded], [TASKS - ENDED, none])
-  expect(complete).toMatchObject({ ends, nextSegment: ENDED })
-  // Only somebody who reads these segments notices the damage.
-  for (let segment = 0; segment < summarized; segment++)
-    await zk.setData(layout.resultSegment('j', segment), 'damaged')
-  expect(await load()).toMatchObject({ ends, nextSegment: ENDED, resultBytes: complete.resultBytes })
-  await zk.setData(layout.resultSegment('j', summarized), 'damaged')
-  await expect(load()).rejects.toMatchObject({ code: 'CORRUPT_SEGMENT' })
-})
+test(
+  'checkpoint - the next leader reads it instead of the first results, and the segments after it',
+  { tags: ['slow'] },
+  async () => {
+    await using coordination = await SimulatedCoordination.start()
+    const { zk, layout, summarized, load } = await abandonedJob(coordination)
+    const complete = await load()
+    const ends = endsOf([3, succeeded], [1, failed], [ENDED - 4, succeeded], [TASKS - ENDED, none])
+    expect(complete).toMatchObject({ ends, nextSegment: ENDED })
+    // Only somebody who reads these segments notices the damage.
+    for (let segment = 0; segment < summarized; segment++)
+      await zk.setData(layout.resultSegment('j', segment), 'damaged')
+    expect(await load()).toMatchObject({ ends, nextSegment: ENDED, resultBytes: complete.resultBytes })
+    await zk.setData(layout.resultSegment('j', summarized), 'damaged')
+    await expect(load()).rejects.toMatchObject({ code: 'CORRUPT_SEGMENT' })
+  },
+)
 
-test('checkpoint - a retried job runs its failed tasks again, also those in the checkpoint', async () => {
-  await using coordination = await SimulatedCoordination.start()
-  const { load } = await abandonedJob(coordination)
-  const { ends } = await load({ retriedFrom: ENDED })
-  expect(ends).toEqual(endsOf([3, succeeded], [1, none], [ENDED - 4, succeeded], [TASKS - ENDED, none]))
-})
+test(
+  'checkpoint - a retried job runs its failed tasks again, also those in the checkpoint',
+  { tags: ['slow'] },
+  async () => {
+    await using coordination = await SimulatedCoordination.start()
+    const { load } = await abandonedJob(coordination)
+    const { ends } = await load({ retriedFrom: ENDED })
+    expect(ends).toEqual(endsOf([3, succeeded], [1, none], [ENDED - 4, succeeded], [TASKS - ENDED, none]))
+  },
+)
 
 test('checkpoint - there is none if the tasks have ended in a very irregular order', () => {
   const codes = Uint8Array.from({ length: 30_000 }, (_, index) => index % 2)

@@ -133,7 +133,7 @@ test('empty - ends all tasks and waits, and keeps the settings', async () => {
   expect(scene.begun).toEqual(['bad', 'runs'])
 })
 
-test('remove - forgets a queue for good, and a later add creates it again', async () => {
+test('remove - forgets a queue for good, and a later add creates it again', { tags: ['slow'] }, async () => {
   await using scene = await startScene(
     (input, { signal }) => (input === 'hangs' ? sleep(scene.world.simulated.clock, HOUR_MS, signal) : input),
     RARE_FOLDS,

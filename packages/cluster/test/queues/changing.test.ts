@@ -86,19 +86,23 @@ test('change - of the input costs a task neither its turn nor its place in an or
   expect(scene.begun).toEqual([10, 2, 3, 4])
 })
 
-test('change - gives each of many tasks its own priority, and keeps their other options', async () => {
-  await using scene = await startScene(() => Promise.reject(new Error('again')))
-  const { queue, does } = scene
-  await does(queue.configure({ isPaused: true, concurrency: 1 }))
-  const inputs = Array.from({ length: 30 }, (_, at) => at)
-  const tasks = await does(queue.addMany(inputs.map(input => ({ task: 'work', input, attempts: 2 }))))
-  await does(Promise.all(tasks.map((task, priority) => task.change({ priority }))))
-  await scene.takeOver()
-  await does(queue.resume())
-  await does(Promise.allSettled(tasks.map(task => task.result())))
-  expect([...new Set(scene.begun)]).toEqual(inputs.toReversed())
-  expect(scene.begun).toHaveLength(60)
-})
+test(
+  'change - gives each of many tasks its own priority, and keeps their other options',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await startScene(() => Promise.reject(new Error('again')))
+    const { queue, does } = scene
+    await does(queue.configure({ isPaused: true, concurrency: 1 }))
+    const inputs = Array.from({ length: 30 }, (_, at) => at)
+    const tasks = await does(queue.addMany(inputs.map(input => ({ task: 'work', input, attempts: 2 }))))
+    await does(Promise.all(tasks.map((task, priority) => task.change({ priority }))))
+    await scene.takeOver()
+    await does(queue.resume())
+    await does(Promise.allSettled(tasks.map(task => task.result())))
+    expect([...new Set(scene.begun)]).toEqual(inputs.toReversed())
+    expect(scene.begun).toHaveLength(60)
+  },
+)
 
 test('change - leaves a running task alone, also if the leader is new', async () => {
   await using scene = await startScene()

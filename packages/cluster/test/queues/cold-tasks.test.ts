@@ -141,16 +141,20 @@ describe('a task on a shelf', () => {
     expect([await scene.endOf(scene.cold), await scene.endOf(tasks[30]!)]).toEqual(['changed', 'n30'])
   })
 
-  test('fails its waits, and can be retried and discarded, if it is a dead letter', async () => {
-    await using scene = await startCold('dead')
-    const { does, tasks, cold } = scene
-    expect([await scene.endOf(cold), await does(cold.cancel())]).toEqual(['TASK_FAILED', false])
-    expect(await does(tasks[10]!.discard())).toBe(true)
-    expect(await scene.endOf(tasks[10]!)).toBe('TASK_NOT_FOUND')
-    expect([await does(cold.retry({ input: 'good' })), await scene.endOf(cold)]).toEqual([true, 'good'])
-    expect([await does(tasks[30]!.retry()), await scene.endOf(tasks[30]!)]).toEqual([true, 'TASK_FAILED'])
-    expect(scene.runsOf('bad30')).toBe(2)
-  })
+  test(
+    'fails its waits, and can be retried and discarded, if it is a dead letter',
+    { tags: ['slow'] },
+    async () => {
+      await using scene = await startCold('dead')
+      const { does, tasks, cold } = scene
+      expect([await scene.endOf(cold), await does(cold.cancel())]).toEqual(['TASK_FAILED', false])
+      expect(await does(tasks[10]!.discard())).toBe(true)
+      expect(await scene.endOf(tasks[10]!)).toBe('TASK_NOT_FOUND')
+      expect([await does(cold.retry({ input: 'good' })), await scene.endOf(cold)]).toEqual([true, 'good'])
+      expect([await does(tasks[30]!.retry()), await scene.endOf(tasks[30]!)]).toEqual([true, 'TASK_FAILED'])
+      expect(scene.runsOf('bad30')).toBe(2)
+    },
+  )
 
   test.for(['link', 'inbox', 'dead store'] as const)('gets its events in order: %s', async way => {
     await using scene = await startCold('waiting', { prefix: 'wait' })
@@ -165,20 +169,26 @@ describe('a task on a shelf', () => {
     expect(await scene.endOf(cold)).toEqual([1, 2])
   })
 
-  test('never starts after a cancellation from the inbox, which frees its dedup key', async () => {
-    await using scene = await startCold('waiting')
-    const { does, queue, cold, producer } = scene
-    await scene.stop()
-    await does(sendCommand(producer.connection, { type: 'cancel', id: parseTaskId(cold.id)! }, '', undefined))
-    const next = await does(queue.add('work', 'next', { dedupKey: 'd20' }))
-    await scene.start()
-    await scene.drain()
-    expect([await scene.endOf(cold), await scene.endOf(next), scene.runsOf('n20')]).toEqual([
-      'TASK_CANCELLED',
-      'next',
-      0,
-    ])
-  })
+  test(
+    'never starts after a cancellation from the inbox, which frees its dedup key',
+    { tags: ['slow'] },
+    async () => {
+      await using scene = await startCold('waiting')
+      const { does, queue, cold, producer } = scene
+      await scene.stop()
+      await does(
+        sendCommand(producer.connection, { type: 'cancel', id: parseTaskId(cold.id)! }, '', undefined),
+      )
+      const next = await does(queue.add('work', 'next', { dedupKey: 'd20' }))
+      await scene.start()
+      await scene.drain()
+      expect([await scene.endOf(cold), await scene.endOf(next), scene.runsOf('n20')]).toEqual([
+        'TASK_CANCELLED',
+        'next',
+        0,
+      ])
+    },
+  )
 })
 
 describe('an add beside shelves', () => {
@@ -188,7 +198,7 @@ describe('an add beside shelves', () => {
     expect([await scene.endOf(task), scene.reads()]).toEqual(['new', 0])
   })
 
-  test('reads each shelf once for a replay, and writes none', async () => {
+  test('reads each shelf once for a replay, and writes none', { tags: ['slow'] }, async () => {
     await using scene = await startCold('remembered', { count: 200 })
     const { world, queue, does, tasks } = scene
     const pages = world.store.pages()

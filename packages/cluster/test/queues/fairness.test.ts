@@ -109,13 +109,17 @@ test.each<[string, (at: number) => NewTask]>([
   ['timeoutMs', at => ({ timeoutMs: 1 + at })],
   ['attempts', at => ({ attempts: 2 + at })],
   ['backoff', at => ({ backoff: { delayMs: 1 + at } })],
-])('own options - 12,000 tasks with another %s each leave room for other queues', (_name, task) => {
-  const rig = new LeaderRig()
-  rig.add(many(12_000, task))
-  rig.add([{ queue: 'other' }])
-  expect(rig.ledger.tasks.count).toBe(12_001)
-  expect(rig.driver.machine.inspect().backlogs).toHaveLength(MAX_VARIANTS + 2)
-})
+])(
+  'own options - 12,000 tasks with another %s each leave room for other queues',
+  { tags: ['slow'] },
+  (_name, task) => {
+    const rig = new LeaderRig()
+    rig.add(many(12_000, task))
+    rig.add([{ queue: 'other' }])
+    expect(rig.ledger.tasks.count).toBe(12_001)
+    expect(rig.driver.machine.inspect().backlogs).toHaveLength(MAX_VARIANTS + 2)
+  },
+)
 
 test('own options - short tasks with different priorities share their messages', () => {
   const rig = new LeaderRig()

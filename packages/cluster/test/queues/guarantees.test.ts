@@ -148,6 +148,7 @@ test('concurrency - a cancelled task keeps its place until its attempt is aborte
 
 test.for(['pause', 'cancel'])(
   '%s - resolves only when a distant worker has given its tasks up',
+  { tags: ['slow'] },
   async what => {
     await using scene = await start(2)
     const { world, producer, runsOf } = scene
@@ -220,7 +221,7 @@ test.for([{ keyConcurrency: 1 }, { keyRateLimit: { max: 1, durationMs: 3_000 } }
   },
 )
 
-test('full queue - refuses clearly, holds up no other queue, and drains', async () => {
+test('full queue - refuses clearly, holds up no other queue, and drains', { tags: ['slow'] }, async () => {
   await using scene = await start(2)
   const { world, producer, untilOver } = scene
   await world.passing(producer.queue().configure({ maxBytes: 1_000, isPaused: true }))
@@ -325,29 +326,33 @@ test('result - fails if the queues cannot be opened, also if another call has be
   expect(ends).toMatchObject([{ reason: { code: 'NEWER_FORMAT' } }, { reason: { code: 'NEWER_FORMAT' } }])
 })
 
-test('result - gives up a task that no node knows, and those behind it, unless its caller has set a limit', async () => {
-  await using scene = await start(2)
-  const { world, producer, untilOver } = scene
-  const unknown = producer.add({ task: 'wrok', orderKey: 'k' })
-  const [behind, slow] = [producer.add({ orderKey: 'k' }), producer.add({ runMs: 100_000 })]
-  const delayed = producer.add({ task: 'wrok', delayMs: 600_000 })
-  await world.advance(1_000)
-  const waits = Promise.allSettled([unknown.task!.result(), unknown.task!.result({ timeoutMs: 90_000 })])
-  await world.advance(58_000)
-  expect(unknown.result).toBeUndefined()
-  await untilOver(slow)
-  expect([unknown, behind, slow, delayed].map(({ result }) => result)).toMatchObject([
-    'TASK_STALLED',
-    'TASK_STALLED',
-    { serial: 2 },
-    undefined,
-  ])
-  expect(await waits).toMatchObject([
-    { reason: { message: expect.stringContaining("because no node has the task 'wrok'; the nodes have") } },
-    { reason: { code: 'TIMEOUT' } },
-  ])
-  expect(await world.passing(unknown.task!.info())).toMatchObject({ state: 'waiting' })
-})
+test(
+  'result - gives up a task that no node knows, and those behind it, unless its caller has set a limit',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await start(2)
+    const { world, producer, untilOver } = scene
+    const unknown = producer.add({ task: 'wrok', orderKey: 'k' })
+    const [behind, slow] = [producer.add({ orderKey: 'k' }), producer.add({ runMs: 100_000 })]
+    const delayed = producer.add({ task: 'wrok', delayMs: 600_000 })
+    await world.advance(1_000)
+    const waits = Promise.allSettled([unknown.task!.result(), unknown.task!.result({ timeoutMs: 90_000 })])
+    await world.advance(58_000)
+    expect(unknown.result).toBeUndefined()
+    await untilOver(slow)
+    expect([unknown, behind, slow, delayed].map(({ result }) => result)).toMatchObject([
+      'TASK_STALLED',
+      'TASK_STALLED',
+      { serial: 2 },
+      undefined,
+    ])
+    expect(await waits).toMatchObject([
+      { reason: { message: expect.stringContaining("because no node has the task 'wrok'; the nodes have") } },
+      { reason: { code: 'TIMEOUT' } },
+    ])
+    expect(await world.passing(unknown.task!.info())).toMatchObject({ state: 'waiting' })
+  },
+)
 
 test('result - waits while no node runs, warns once, and ends with the task or with the client', async () => {
   await using scene = await start(0)

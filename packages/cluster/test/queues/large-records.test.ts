@@ -46,28 +46,35 @@ async function pagesOf({ zk, layout }: QueueWorld): Promise<readonly string[]> {
   return children.filter(name => !name.startsWith('spare-') && parseNoteName(name) === undefined)
 }
 
-test('page above 1 MB - from the log of a778c4c is written in parts, loaded, and removed with its parts', async () => {
-  await using world = await start()
-  const errorOf = (event: string): string =>
-    JSON.stringify({ name: 'EventTimeoutError', message: `the event '${event}' did not arrive within 1 ms` })
-  await writeFlow(
-    world,
-    EVENTS.map((event, at) => line(['settle', ID, String(at), 'failed'], errorOf(event))),
-  )
-  world.addNode()
-  await world.advance(5_000)
-  expect((await world.zk.getChildren(world.layout.queues.log)).children).toEqual([])
-  expect(await pagesOf(world)).toHaveLength(4)
-  world.kill(world.leader!)
-  world.addNode()
-  const producer = world.producers[0]!
-  const { tasks } = await world.passing(producer.queue().list())
-  expect(tasks).toMatchObject([{ state: 'waiting', input: JSON.parse(INPUT) as string }])
-  await world.passing(producer.connection.ask({ type: 'cancel', id: ID }))
-  await world.advance(15_000)
-  expect(await pagesOf(world)).toEqual([])
-  expect(world.history.takeovers).toHaveLength(2)
-})
+test(
+  'page above 1 MB - from the log of a778c4c is written in parts, loaded, and removed with its parts',
+  { tags: ['slow'] },
+  async () => {
+    await using world = await start()
+    const errorOf = (event: string): string =>
+      JSON.stringify({
+        name: 'EventTimeoutError',
+        message: `the event '${event}' did not arrive within 1 ms`,
+      })
+    await writeFlow(
+      world,
+      EVENTS.map((event, at) => line(['settle', ID, String(at), 'failed'], errorOf(event))),
+    )
+    world.addNode()
+    await world.advance(5_000)
+    expect((await world.zk.getChildren(world.layout.queues.log)).children).toEqual([])
+    expect(await pagesOf(world)).toHaveLength(4)
+    world.kill(world.leader!)
+    world.addNode()
+    const producer = world.producers[0]!
+    const { tasks } = await world.passing(producer.queue().list())
+    expect(tasks).toMatchObject([{ state: 'waiting', input: JSON.parse(INPUT) as string }])
+    await world.passing(producer.connection.ask({ type: 'cancel', id: ID }))
+    await world.advance(15_000)
+    expect(await pagesOf(world)).toEqual([])
+    expect(world.history.takeovers).toHaveLength(2)
+  },
+)
 
 test('waits with long names - time out without doubling their journal', async () => {
   await using world = await start()

@@ -20,7 +20,7 @@ describe('the order across names', () => {
     expect(rig.drain().indexOf(20)).toBe(at)
   })
 
-  test('is that of one name, with any keys, delays, failures, limits and leaders', () => {
+  test('is that of one name, with any keys, delays, failures, limits and leaders', { tags: ['slow'] }, () => {
     forEachSeed(random => {
       const tasks = upTo(16).map(() =>
         choose<NewTask>(random, [
@@ -91,6 +91,7 @@ describe('the order across names', () => {
 
   test.for(['a recall', 'a new worker', 'a death', 'a takeover'])(
     'holds for held tasks after %s',
+    { tags: ['slow'] },
     async event => {
       await using scene = await startScene(0, {})
       const { world, producer } = scene
@@ -112,25 +113,29 @@ describe('the order across names', () => {
     },
   )
 
-  test.for([false, true])('holds for tasks from the store, with a takeover: %s', async takesOver => {
-    const shelves = { ledgerBytes: 2_000, frontBytes: 400, shelfBytes: 800, soonMs: 60_000 }
-    await using scene = await startScene(0, {
-      foldLimits: { commits: 20, bytes: 1e6, ageMs: 600_000, shelves },
-    })
-    const { world, producer } = scene
-    world.addNode(1, { only: 'leads' })
-    await world.openStore()
-    for (let count = 0; count < 20; count++) producer.add({ task: 'unknown' })
-    const adds = upTo(120).map(at =>
-      producer.add({ runMs: 0, task: at === 119 ? 'flow' : at % 7 < 2 ? 'other' : 'work' }),
-    )
-    await world.advance(10_000)
-    expect(world.auditor.ledger.shelves.byKind.size).toBe(3)
-    if (takesOver) world.kill(world.leader!)
-    world.addNode(1)
-    await scene.untilOver(...adds)
-    expect(world.history.runs.map(({ serial }) => serial)).toEqual(adds.map(({ script }) => script.serial))
-  })
+  test.for([false, true])(
+    'holds for tasks from the store, with a takeover: %s',
+    { tags: ['slow'] },
+    async takesOver => {
+      const shelves = { ledgerBytes: 2_000, frontBytes: 400, shelfBytes: 800, soonMs: 60_000 }
+      await using scene = await startScene(0, {
+        foldLimits: { commits: 20, bytes: 1e6, ageMs: 600_000, shelves },
+      })
+      const { world, producer } = scene
+      world.addNode(1, { only: 'leads' })
+      await world.openStore()
+      for (let count = 0; count < 20; count++) producer.add({ task: 'unknown' })
+      const adds = upTo(120).map(at =>
+        producer.add({ runMs: 0, task: at === 119 ? 'flow' : at % 7 < 2 ? 'other' : 'work' }),
+      )
+      await world.advance(10_000)
+      expect(world.auditor.ledger.shelves.byKind.size).toBe(3)
+      if (takesOver) world.kill(world.leader!)
+      world.addNode(1)
+      await scene.untilOver(...adds)
+      expect(world.history.runs.map(({ serial }) => serial)).toEqual(adds.map(({ script }) => script.serial))
+    },
+  )
 
   test.for([1, 8])(
     'holds in a worker with a concurrency of %i, and each task gets its own handler',

@@ -21,30 +21,34 @@ async function folded(world: QueueWorld) {
   return (await world.passing(world.auditor.compare()))!
 }
 
-test('fold - stores a manifest of several parts, and the next leader removes them', async () => {
-  await using world = await start()
-  const parts = async (): Promise<string[]> =>
-    (await world.zk.getChildren(world.layout.queues.pages)).children.filter(name =>
-      name.startsWith('manifest'),
-    )
-  const queue = world.producers[0]!.queue()
-  // Each list of labels makes a kind. The parts end within characters.
-  const tasks = Array.from({ length: 250 }, (_, at) => ({
-    task: 'work',
-    input: 1,
-    needs: ['€'.repeat(900), String(at)],
-    ...DELAYED,
-  }))
-  await world.passing(queue.addMany(tasks))
-  expect((await folded(world)).catalogue.kinds.size).toBe(251)
-  const before = await parts()
-  expect(before).toHaveLength(2)
-  world.kill(world.leader!)
-  world.addNode()
-  await world.passing(queue.add('work', 1, DELAYED))
-  expect((await folded(world)).tasks.count).toBe(252)
-  expect((await parts()).map(name => before.includes(name))).toEqual([false, false])
-})
+test(
+  'fold - stores a manifest of several parts, and the next leader removes them',
+  { tags: ['slow'] },
+  async () => {
+    await using world = await start()
+    const parts = async (): Promise<string[]> =>
+      (await world.zk.getChildren(world.layout.queues.pages)).children.filter(name =>
+        name.startsWith('manifest'),
+      )
+    const queue = world.producers[0]!.queue()
+    // Each list of labels makes a kind. The parts end within characters.
+    const tasks = Array.from({ length: 250 }, (_, at) => ({
+      task: 'work',
+      input: 1,
+      needs: ['€'.repeat(900), String(at)],
+      ...DELAYED,
+    }))
+    await world.passing(queue.addMany(tasks))
+    expect((await folded(world)).catalogue.kinds.size).toBe(251)
+    const before = await parts()
+    expect(before).toHaveLength(2)
+    world.kill(world.leader!)
+    world.addNode()
+    await world.passing(queue.add('work', 1, DELAYED))
+    expect((await folded(world)).tasks.count).toBe(252)
+    expect((await parts()).map(name => before.includes(name))).toEqual([false, false])
+  },
+)
 
 test('fold - merges the pages of which most tasks have ended', async () => {
   await using world = await start()
@@ -55,25 +59,29 @@ test('fold - merges the pages of which most tasks have ended', async () => {
   expect((await folded(world)).pages).toHaveLength(1)
 })
 
-test('largest task - fits into a commit and a page, with the longest keys and a full journal', async () => {
-  await using world = await start()
-  const queue = world.producers[0]!.queue()
-  const key = '\u0001'.repeat(512)
-  const options = { ...DELAYED, orderKey: key, key, dedupKey: key }
-  const task = await world.passing(queue.add('work', '€'.repeat(MAX_INLINE_BYTES / 3 - 1), options))
-  const send = (chars: number): Promise<void> => world.passing(task.send(key, '"'.repeat(chars)))
-  for (let count = 0; count < 4; count++) await send(31_000)
-  await expect(send(31_000)).rejects.toThrow('the journal of a task has at most 512 KiB')
-  const small = Array.from({ length: 300 }, (_, at) => ({
-    task: 'work',
-    input: 1,
-    ...DELAYED,
-    debounceKey: `${at}${key}`.slice(0, 512),
-  }))
-  await world.passing(queue.addMany(small))
-  expect((await folded(world)).tasks.count).toBe(302)
-  expect(world.history.takeovers).toHaveLength(1)
-})
+test(
+  'largest task - fits into a commit and a page, with the longest keys and a full journal',
+  { tags: ['slow'] },
+  async () => {
+    await using world = await start()
+    const queue = world.producers[0]!.queue()
+    const key = '\u0001'.repeat(512)
+    const options = { ...DELAYED, orderKey: key, key, dedupKey: key }
+    const task = await world.passing(queue.add('work', '€'.repeat(MAX_INLINE_BYTES / 3 - 1), options))
+    const send = (chars: number): Promise<void> => world.passing(task.send(key, '"'.repeat(chars)))
+    for (let count = 0; count < 4; count++) await send(31_000)
+    await expect(send(31_000)).rejects.toThrow('the journal of a task has at most 512 KiB')
+    const small = Array.from({ length: 300 }, (_, at) => ({
+      task: 'work',
+      input: 1,
+      ...DELAYED,
+      debounceKey: `${at}${key}`.slice(0, 512),
+    }))
+    await world.passing(queue.addMany(small))
+    expect((await folded(world)).tasks.count).toBe(302)
+    expect(world.history.takeovers).toHaveLength(1)
+  },
+)
 
 const DAMAGES: Record<string, [data: string | undefined, code: string]> = {
   'is missing': [undefined, 'CORRUPT_QUEUE'],

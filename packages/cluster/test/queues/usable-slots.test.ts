@@ -16,48 +16,52 @@ function startAll(scene: ShelfMachine) {
   return runs
 }
 
-test('usable slots - equal the tasks that a worker with endless slots gets, in random histories', () => {
-  forEachSeed(random => {
-    const scene = new ShelfMachine()
-    const hasStore = random() < 0.5
-    scene.setStore({ isOpen: hasStore })
-    const some = (most: number) => (random() < 0.6 ? null : between(random, 1, most))
-    const rate = (max: number | null) => max && { max, durationMs: choose(random, [5_000, 600_000]) }
-    const keyOf = (count: number): string => `k${between(random, 1, count)}`
-    const placings: (() => TaskPlacing | undefined)[] = [
-      () => undefined,
-      () => ({ key: keyOf(5) }),
-      () => ({ orderKey: keyOf(3) }),
-      () => ({ orderKey: keyOf(200) }),
-      () => ({ key: keyOf(2), orderKey: keyOf(20) }),
-      () => (random() < 0.5 ? undefined : { orderKey: keyOf(9) }),
-      () => ({ delayMs: choose(random, [3_000, 3_600_000]) }),
-    ]
-    const running: ReturnType<typeof startAll> = []
-    for (let round = 0; round < 5; round++) {
-      const changes: QueueChanges = {
-        isPaused: random() < 0.1,
-        concurrency: some(300),
-        rateLimit: rate(some(300)),
-        // The store tells too little about keys for an exact count.
-        ...(!hasStore && { keyConcurrency: some(4), keyRateLimit: rate(some(4)) }),
+test(
+  'usable slots - equal the tasks that a worker with endless slots gets, in random histories',
+  { tags: ['slow'] },
+  () => {
+    forEachSeed(random => {
+      const scene = new ShelfMachine()
+      const hasStore = random() < 0.5
+      scene.setStore({ isOpen: hasStore })
+      const some = (most: number) => (random() < 0.6 ? null : between(random, 1, most))
+      const rate = (max: number | null) => max && { max, durationMs: choose(random, [5_000, 600_000]) }
+      const keyOf = (count: number): string => `k${between(random, 1, count)}`
+      const placings: (() => TaskPlacing | undefined)[] = [
+        () => undefined,
+        () => ({ key: keyOf(5) }),
+        () => ({ orderKey: keyOf(3) }),
+        () => ({ orderKey: keyOf(200) }),
+        () => ({ key: keyOf(2), orderKey: keyOf(20) }),
+        () => (random() < 0.5 ? undefined : { orderKey: keyOf(9) }),
+        () => ({ delayMs: choose(random, [3_000, 3_600_000]) }),
+      ]
+      const running: ReturnType<typeof startAll> = []
+      for (let round = 0; round < 5; round++) {
+        const changes: QueueChanges = {
+          isPaused: random() < 0.1,
+          concurrency: some(300),
+          rateLimit: rate(some(300)),
+          // The store tells too little about keys for an exact count.
+          ...(!hasStore && { keyConcurrency: some(4), keyRateLimit: rate(some(4)) }),
+        }
+        if (random() < 0.5) scene.configure(changes)
+        const kind = { ...KIND, task: choose(random, ['a', 'b']) }
+        scene.add(between(random, 1, hasStore ? 400 : 40), choose(random, placings), kind)
+        scene.pass(choose(random, [0, 1_000, 6_000]))
+        if (random() < 0.3) continue
+        const figure = slotsOf(scene)
+        running.push(...startAll(scene))
+        expect([figure, slotsOf(scene)]).toEqual([running.length, running.length])
+        const share = choose(random, [0.5, 1])
+        for (const run of running.splice(0))
+          if (random() < share) run.end(random() < 0.1 ? 'failed' : 'succeeded')
+          else running.push(run)
+        if (running.length === 0) scene.takeOver()
       }
-      if (random() < 0.5) scene.configure(changes)
-      const kind = { ...KIND, task: choose(random, ['a', 'b']) }
-      scene.add(between(random, 1, hasStore ? 400 : 40), choose(random, placings), kind)
-      scene.pass(choose(random, [0, 1_000, 6_000]))
-      if (random() < 0.3) continue
-      const figure = slotsOf(scene)
-      running.push(...startAll(scene))
-      expect([figure, slotsOf(scene)]).toEqual([running.length, running.length])
-      const share = choose(random, [0.5, 1])
-      for (const run of running.splice(0))
-        if (random() < share) run.end(random() < 0.1 ? 'failed' : 'succeeded')
-        else running.push(run)
-      if (running.length === 0) scene.takeOver()
-    }
-  }, 20)
-})
+    }, 20)
+  },
+)
 
 test.for<[string, QueueChanges, (at: number) => TaskPlacing | undefined, number]>([
   ['plain tasks', {}, () => undefined, 1_000],
@@ -103,9 +107,13 @@ test('usable slots - each key beyond the counted ones stands for one slot', () =
   expect(slotsOf(scene)).toBe(2 * MAX_COUNTED_KEYS + 1)
 })
 
-test('usable slots - the order keys in the store beyond the counted ones are estimated', () => {
-  const scene = new ShelfMachine()
-  const count = MAX_COUNTED_KEYS + 1_000
-  scene.add(count, at => ({ orderKey: `k${at}` }))
-  expect(Math.abs(slotsOf(scene) - count)).toBeLessThan(count / 100)
-})
+test(
+  'usable slots - the order keys in the store beyond the counted ones are estimated',
+  { tags: ['slow'] },
+  () => {
+    const scene = new ShelfMachine()
+    const count = MAX_COUNTED_KEYS + 1_000
+    scene.add(count, at => ({ orderKey: `k${at}` }))
+    expect(Math.abs(slotsOf(scene) - count)).toBeLessThan(count / 100)
+  },
+)

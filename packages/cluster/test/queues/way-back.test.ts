@@ -128,7 +128,7 @@ test.each([
   expect(rig.lines.some(line => line.startsWith('["put"'))).toBe(oldNodes !== OLD)
 })
 
-test('way back - loses nothing if the leader dies at any of its writes', async () => {
+test('way back - loses nothing if the leader dies at any of its writes', { tags: ['slow'] }, async () => {
   for (let [fatal, hasDied] = [0, true]; hasDied; fatal++) {
     await using world = await QueueWorld.start()
     const queue = (await world.addProducer()).queue()

@@ -88,7 +88,7 @@ test('S3 - an upload is one plain request, whose signature covers its content', 
   expect(getEventListeners(signal, 'abort')).toEqual([])
 })
 
-test('S3 - throttling and errors of the server are retried', async () => {
+test('S3 - throttling and errors of the server are retried', { tags: ['slow'] }, async () => {
   const { store, requests } = await storeWith([
     refusal(503, 'SlowDown'),
     refusal(500, 'InternalError'),
@@ -242,23 +242,27 @@ test.for<[string, Record<string, string>, string?]>([
     "the container's endpoint in AWS_CONTAINER_CREDENTIALS_FULL_URI",
     { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'SOURCE' },
   ],
-])('S3 - names the source of credentials that fails: %s', async ([problem, variables, profiles = '#']) => {
-  await using folder = temporaryFolder()
-  const denial =
-    '<ErrorResponse><Error><Code>AccessDenied</Code><Message>the-token</Message></Error></ErrorResponse>'
-  const { endpoint } = await storeWith([answer(403, denial)])
-  const file = join(folder.path, 'config')
-  const filled = (text: string): string => text.replace('SOURCE', endpoint).replace(/^FILE/, file)
-  writeFileSync(file, filled(profiles))
-  for (const name of Object.keys(CREDENTIALS)) vi.stubEnv(name, '')
-  const env = { HOME: folder.path, AWS_CONFIG_FILE: file, AWS_ENDPOINT_URL: endpoint, ...variables }
-  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, filled(value))
-  const { store, requests } = await storeWith([object()])
-  const error = await store.put('a', DATA, signal).catch((error: unknown) => error)
-  expect(String(error)).toContain(`cannot get credentials from ${problem}`)
-  expect(inspect(error, { depth: null, showHidden: true })).not.toMatch(/the-(key-id|secret|token)/)
-  expect(requests).toEqual([])
-})
+])(
+  'S3 - names the source of credentials that fails: %s',
+  { tags: ['slow'] },
+  async ([problem, variables, profiles = '#']) => {
+    await using folder = temporaryFolder()
+    const denial =
+      '<ErrorResponse><Error><Code>AccessDenied</Code><Message>the-token</Message></Error></ErrorResponse>'
+    const { endpoint } = await storeWith([answer(403, denial)])
+    const file = join(folder.path, 'config')
+    const filled = (text: string): string => text.replace('SOURCE', endpoint).replace(/^FILE/, file)
+    writeFileSync(file, filled(profiles))
+    for (const name of Object.keys(CREDENTIALS)) vi.stubEnv(name, '')
+    const env = { HOME: folder.path, AWS_CONFIG_FILE: file, AWS_ENDPOINT_URL: endpoint, ...variables }
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, filled(value))
+    const { store, requests } = await storeWith([object()])
+    const error = await store.put('a', DATA, signal).catch((error: unknown) => error)
+    expect(String(error)).toContain(`cannot get credentials from ${problem}`)
+    expect(inspect(error, { depth: null, showHidden: true })).not.toMatch(/the-(key-id|secret|token)/)
+    expect(requests).toEqual([])
+  },
+)
 
 test('S3 - tries each checksum for an upload, and remembers the right one', async () => {
   const { store, requests } = await storeWith([...Array(3).fill(refusal(400, 'InvalidRequest')), object()])

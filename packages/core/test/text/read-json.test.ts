@@ -22,7 +22,7 @@ test('JSON text - reads whatever JSON.stringify writes', () =>
     SEEDED,
   ))
 
-test('JSON text - agrees with JSON.parse about the syntax of damaged texts', () =>
+test('JSON text - agrees with JSON.parse about the syntax of damaged texts', { tags: ['slow'] }, () =>
   fc.assert(
     fc.property(
       fc.json(),
@@ -36,7 +36,8 @@ test('JSON text - agrees with JSON.parse about the syntax of damaged texts', () 
       },
     ),
     { ...SEEDED, numRuns: 3_000 },
-  ))
+  ),
+)
 
 test('JSON text - a whole number keeps its digits, or is refused', () =>
   fc.assert(
@@ -100,7 +101,7 @@ test('JSON text - takes nesting up to the limit', () => {
   )
 })
 
-test('JSON text - takes a string with millions of escapes', () => {
+test('JSON text - takes a string with millions of escapes', { tags: ['slow'] }, () => {
   expect(parseJsonText(`"${'a\\n'.repeat(2_000_000)}"`, 'a.json')).toHaveLength(4_000_000)
 })
 

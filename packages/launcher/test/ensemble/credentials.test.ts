@@ -112,20 +112,24 @@ test("renewal - keeps the password and the client's subject, and works with the 
   expect([await canConnect(before, folder), await canConnect(folder, before)]).toEqual([true, true])
 })
 
-test('renewal - changes the authority in three steps, each of which works with the one before', async () => {
-  init()
-  const authority = createAuthority('company', nowMs)
-  for (const expected of ['trust', 'switch', 'renew']) {
-    const { step, before } = renew(authority)
-    expect([step, await canConnect(before, folder), await canConnect(folder, before)]).toEqual([
-      expected,
-      true,
-      true,
-    ])
-  }
-  expect(await canConnect(join(temporary.path, '2'), folder)).toBe(false)
-  expect(() => renew()).toThrow('your own authority has signed the certificates')
-})
+test(
+  'renewal - changes the authority in three steps, each of which works with the one before',
+  { tags: ['slow'] },
+  async () => {
+    init()
+    const authority = createAuthority('company', nowMs)
+    for (const expected of ['trust', 'switch', 'renew']) {
+      const { step, before } = renew(authority)
+      expect([step, await canConnect(before, folder), await canConnect(folder, before)]).toEqual([
+        expected,
+        true,
+        true,
+      ])
+    }
+    expect(await canConnect(join(temporary.path, '2'), folder)).toBe(false)
+    expect(() => renew()).toThrow('your own authority has signed the certificates')
+  },
+)
 
 test('renewal - refuses a folder without a secure ensemble', () => {
   expect(() => planRenewal(folder, { days: 1, nowMs }, readPemFile)).toThrow(

@@ -34,17 +34,21 @@ function serverIn(path: string) {
 }
 
 describe.skipIf(process.platform !== 'linux')('a server that this process has launched', () => {
-  test.each(['runs', 'has just crashed'])('leaves no lock if it is killed while it %s', async state => {
-    await using folder = temporaryFolder()
-    await using server = serverIn(folder.path)
-    await server.start()
-    expect(server.locks()).toHaveLength(1)
+  test.each(['runs', 'has just crashed'])(
+    'leaves no lock if it is killed while it %s',
+    { tags: ['slow'] },
+    async state => {
+      await using folder = temporaryFolder()
+      await using server = serverIn(folder.path)
+      await server.start()
+      expect(server.locks()).toHaveLength(1)
 
-    if (state !== 'runs') server.crash()
-    await server.kill()
+      if (state !== 'runs') server.crash()
+      await server.kill()
 
-    expect(server.locks()).toEqual([])
-  })
+      expect(server.locks()).toEqual([])
+    },
+  )
 
   test('starts again right after a crash', async () => {
     await using folder = temporaryFolder()

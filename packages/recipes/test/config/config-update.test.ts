@@ -26,40 +26,44 @@ const level = fc.record({
   isArray: fc.boolean(),
 })
 
-test('property - an update of one field, at any depth, changes no other character', async () => {
-  const levels = fc.array(level, { minLength: 1, maxLength: 4 })
-  await fc.assert(
-    fc.asyncProperty(levels, fc.boolean(), fc.boolean(), async (all, hasSchema, isInPlace) => {
-      let texts = ['41', '42']
-      let schema: z.ZodType = z.number()
-      let change = (_value: unknown): unknown => 42
-      for (const {
-        sibling: [text, other],
-        unknown,
-        name,
-        isArray,
-      } of all) {
-        texts = texts.map(x =>
-          isArray ? `[ ${text}, ${x} ]` : `{\n"x" : ${x}, "${name}": ${unknown},"other":${text} }`,
-        )
-        schema = isArray
-          ? z.tuple([other, schema])
-          : z.object({ other, absent: seconds.default(3), x: schema })
-        const [inner, key] = [change, isArray ? 1 : 'x']
-        change = value => {
-          const target = isInPlace
-            ? (value as object)
-            : isArray
-              ? [...(value as [])]
-              : { ...(value as object) }
-          return Object.assign(target, { [key]: inner(Reflect.get(target, key)) })
+test(
+  'property - an update of one field, at any depth, changes no other character',
+  { tags: ['slow'] },
+  async () => {
+    const levels = fc.array(level, { minLength: 1, maxLength: 4 })
+    await fc.assert(
+      fc.asyncProperty(levels, fc.boolean(), fc.boolean(), async (all, hasSchema, isInPlace) => {
+        let texts = ['41', '42']
+        let schema: z.ZodType = z.number()
+        let change = (_value: unknown): unknown => 42
+        for (const {
+          sibling: [text, other],
+          unknown,
+          name,
+          isArray,
+        } of all) {
+          texts = texts.map(x =>
+            isArray ? `[ ${text}, ${x} ]` : `{\n"x" : ${x}, "${name}": ${unknown},"other":${text} }`,
+          )
+          schema = isArray
+            ? z.tuple([other, schema])
+            : z.object({ other, absent: seconds.default(3), x: schema })
+          const [inner, key] = [change, isArray ? 1 : 'x']
+          change = value => {
+            const target = isInPlace
+              ? (value as object)
+              : isArray
+                ? [...(value as [])]
+                : { ...(value as object) }
+            return Object.assign(target, { [key]: inner(Reflect.get(target, key)) })
+          }
         }
-      }
-      expect(await updatedText('/c', hasSchema ? schema : undefined, texts[0]!, change)).toBe(texts[1])
-    }),
-    { numRuns: 300 },
-  )
-})
+        expect(await updatedText('/c', hasSchema ? schema : undefined, texts[0]!, change)).toBe(texts[1])
+      }),
+      { numRuns: 300 },
+    )
+  },
+)
 
 test('property - elements keep their text when others are removed or moved', async () => {
   const texts = [0, 1, 2, 3].map(id => `{"wait":${id}.0,"newer":${id}}`)

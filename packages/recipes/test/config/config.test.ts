@@ -163,14 +163,18 @@ describe('config - values', () => {
     await ann.delete()
   })
 
-  test('near 1 MB - a value is stored and replaced, and a larger one is refused', async () => {
-    const large = new Config<string>(zk, 'large')
-    await large.set('a'.repeat(1_047_000))
-    await large.set('b'.repeat(1_047_000))
-    expect((await large.get())!.value[0]).toBe('b')
-    await expect(large.set('c'.repeat(1_049_000))).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
-    expect((await large.rollback()).value[0]).toBe('a')
-  })
+  test(
+    'near 1 MB - a value is stored and replaced, and a larger one is refused',
+    { tags: ['slow'] },
+    async () => {
+      const large = new Config<string>(zk, 'large')
+      await large.set('a'.repeat(1_047_000))
+      await large.set('b'.repeat(1_047_000))
+      expect((await large.get())!.value[0]).toBe('b')
+      await expect(large.set('c'.repeat(1_049_000))).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
+      expect((await large.rollback()).value[0]).toBe('a')
+    },
+  )
 })
 
 describe('config - writers', () => {

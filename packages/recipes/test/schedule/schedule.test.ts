@@ -69,7 +69,7 @@ describe('schedule', () => {
     expect(simulated.clock.timers).toBe(0)
   })
 
-  test('several processes - each time runs once', async () => {
+  test('several processes - each time runs once', { tags: ['slow'] }, async () => {
     const first = Math.floor(simulated.clock.wallMs() / MINUTE_MS) + 1
     await join()
     await join()
@@ -79,24 +79,28 @@ describe('schedule', () => {
     expect(await readSchedule(members[1]!.zk, '/backup')).toMatchObject({ state: 'succeeded', attempt: 1 })
   })
 
-  test('new times - their past times do not count as missed, but later ones do', async () => {
-    const startMs = simulated.clock.wallMs()
-    const every10From = minute => ({
-      next(afterMs) {
-        const firstMs = startMs + minute * MINUTE_MS
-        return firstMs + (Math.floor((afterMs - firstMs) / (10 * MINUTE_MS)) + 1) * 10 * MINUTE_MS
-      },
-    })
-    await join({ times: every10From(8) })
-    await simulated.clock.advance(5 * MINUTE_MS)
-    await members[0].schedule.close()
-    await join({ times: every10From(3) })
-    await members[1].schedule.close()
-    expect(runs).toEqual([])
-    await simulated.clock.advance(10 * MINUTE_MS)
-    await join({ times: every10From(3) })
-    expect(runs).toEqual([[2, minuteOf(new Date(startMs + 13 * MINUTE_MS)), 1]])
-  })
+  test(
+    'new times - their past times do not count as missed, but later ones do',
+    { tags: ['slow'] },
+    async () => {
+      const startMs = simulated.clock.wallMs()
+      const every10From = minute => ({
+        next(afterMs) {
+          const firstMs = startMs + minute * MINUTE_MS
+          return firstMs + (Math.floor((afterMs - firstMs) / (10 * MINUTE_MS)) + 1) * 10 * MINUTE_MS
+        },
+      })
+      await join({ times: every10From(8) })
+      await simulated.clock.advance(5 * MINUTE_MS)
+      await members[0].schedule.close()
+      await join({ times: every10From(3) })
+      await members[1].schedule.close()
+      expect(runs).toEqual([])
+      await simulated.clock.advance(10 * MINUTE_MS)
+      await join({ times: every10From(3) })
+      expect(runs).toEqual([[2, minuteOf(new Date(startMs + 13 * MINUTE_MS)), 1]])
+    },
+  )
 
   test.each(['no JSON', '{}', '[]', '{"time":"soon","state":"waiting"}'])(
     'the znode contains %s - the schedule begins anew',
@@ -110,7 +114,7 @@ describe('schedule', () => {
     },
   )
 
-  test('the holder is cut off between two times - another process goes on', async () => {
+  test('the holder is cut off between two times - another process goes on', { tags: ['slow'] }, async () => {
     await join()
     await join()
     await simulated.clock.advance(MINUTE_MS)

@@ -11,24 +11,28 @@ function from(served: Served, address: string) {
   }
 }
 
-test('consul agent - each host sees only its own services and checks, through any process', async () => {
-  const serve = await consulFixture()
-  const [a, b] = [await serve(), await serve()]
-  await from(a, '10.0.0.1').register('one')
-  await from(a, '10.0.0.2').register('two', { Address: '10.0.0.1' })
-  await a.put('agent/service/register', { Name: 'web', ID: 'local' })
-  await b.server.catalog.sync()
-  const seenFrom = async (address: string) =>
-    Object.keys({
-      ...(await from(b, address).get('agent/services')),
-      ...(await from(b, address).get('agent/checks')),
-    })
-  expect(await seenFrom('10.0.0.1')).toEqual(['one', 'service:one'])
-  expect(await seenFrom('10.0.0.2')).toEqual(['two', 'service:two'])
-  expect(await seenFrom('10.0.0.3')).toEqual([])
-  for (const address of ['::1', 'unknown']) expect(await seenFrom(address)).toEqual(['local'])
-  expect(await from(b, '10.0.0.3').get('health/service/web')).toHaveLength(3)
-})
+test(
+  'consul agent - each host sees only its own services and checks, through any process',
+  { tags: ['slow'] },
+  async () => {
+    const serve = await consulFixture()
+    const [a, b] = [await serve(), await serve()]
+    await from(a, '10.0.0.1').register('one')
+    await from(a, '10.0.0.2').register('two', { Address: '10.0.0.1' })
+    await a.put('agent/service/register', { Name: 'web', ID: 'local' })
+    await b.server.catalog.sync()
+    const seenFrom = async (address: string) =>
+      Object.keys({
+        ...(await from(b, address).get('agent/services')),
+        ...(await from(b, address).get('agent/checks')),
+      })
+    expect(await seenFrom('10.0.0.1')).toEqual(['one', 'service:one'])
+    expect(await seenFrom('10.0.0.2')).toEqual(['two', 'service:two'])
+    expect(await seenFrom('10.0.0.3')).toEqual([])
+    for (const address of ['::1', 'unknown']) expect(await seenFrom(address)).toEqual(['local'])
+    expect(await from(b, '10.0.0.3').get('health/service/web')).toHaveLength(3)
+  },
+)
 
 test('consul agent - a client on the loopback address of another machine is another host', async () => {
   const a = await (await consulFixture())()

@@ -32,17 +32,21 @@ test('consul keys - a value may have 512 KiB', async () => {
   expect((await b.get('kv/big?raw')).text).toBe('x'.repeat(512 << 10))
 })
 
-test('consul keys - concurrent increments with cas through two processes lose nothing', async () => {
-  const both = await twoProcesses()
-  await both[0].put('kv/n', '0')
-  const increment = async (through: Served): Promise<void> => {
-    const [{ Value, ModifyIndex }] = (await through.get('kv/n')).json
-    const next = String(Number(atob(Value)) + 1)
-    if (!(await through.put(`kv/n?cas=${ModifyIndex}`, next)).json) await increment(through)
-  }
-  await Promise.all(Array.from({ length: 10 }, (_, n) => increment(both[n % 2]!)))
-  expect((await both[1].get('kv/n?raw')).text).toBe('10')
-})
+test(
+  'consul keys - concurrent increments with cas through two processes lose nothing',
+  { tags: ['slow'] },
+  async () => {
+    const both = await twoProcesses()
+    await both[0].put('kv/n', '0')
+    const increment = async (through: Served): Promise<void> => {
+      const [{ Value, ModifyIndex }] = (await through.get('kv/n')).json
+      const next = String(Number(atob(Value)) + 1)
+      if (!(await through.put(`kv/n?cas=${ModifyIndex}`, next)).json) await increment(through)
+    }
+    await Promise.all(Array.from({ length: 10 }, (_, n) => increment(both[n % 2]!)))
+    expect((await both[1].get('kv/n?raw')).text).toBe('10')
+  },
+)
 
 test('consul keys - of many sessions that acquire at once, one wins', async () => {
   const both = await twoProcesses()

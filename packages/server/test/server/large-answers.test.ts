@@ -33,36 +33,40 @@ async function commandBody(name: string, facts: ServerFacts): Promise<AsyncItera
   return (await commandPage(name, request, facts)).body
 }
 
-test('four-letter words and commands - long answers are created in small slices, and other clients are served between them', async () => {
-  const facts = crowd()
-  const words = ['dump', 'wchc', 'wchp']
-  const answers = [
-    ...words.map(word => answerFourLetterWord(word, Buffer.alloc(0), facts, ['*'])!),
-    ...(await Promise.all(words.map(word => commandBody(word, facts)))),
-  ]
-  let turnCount = 0
-  let sliceCount = 0
-  let isDone = false
-  const countTurns = (): void => {
-    turnCount++
-    if (!isDone) setImmediate(countTurns)
-  }
-  countTurns()
-  const read = async (answer: AsyncIterable<string | Uint8Array>): Promise<void> => {
-    let lineCount = 0
-    for await (const slice of answer) {
-      expect(slice.length).toBeLessThan(20_000)
-      sliceCount++
-      lineCount += String(slice).split('\n').length - 1
+test(
+  'four-letter words and commands - long answers are created in small slices, and other clients are served between them',
+  { tags: ['slow'] },
+  async () => {
+    const facts = crowd()
+    const words = ['dump', 'wchc', 'wchp']
+    const answers = [
+      ...words.map(word => answerFourLetterWord(word, Buffer.alloc(0), facts, ['*'])!),
+      ...(await Promise.all(words.map(word => commandBody(word, facts)))),
+    ]
+    let turnCount = 0
+    let sliceCount = 0
+    let isDone = false
+    const countTurns = (): void => {
+      turnCount++
+      if (!isDone) setImmediate(countTurns)
     }
-    expect(lineCount).toBeGreaterThanOrEqual(2 * COUNT)
-  }
-  await Promise.all(answers.map(read))
-  isDone = true
-  expect(sliceCount).toBeGreaterThan(100)
-  // There is one slice per turn, however many clients ask.
-  expect(turnCount).toBeGreaterThanOrEqual(sliceCount)
-})
+    countTurns()
+    const read = async (answer: AsyncIterable<string | Uint8Array>): Promise<void> => {
+      let lineCount = 0
+      for await (const slice of answer) {
+        expect(slice.length).toBeLessThan(20_000)
+        sliceCount++
+        lineCount += String(slice).split('\n').length - 1
+      }
+      expect(lineCount).toBeGreaterThanOrEqual(2 * COUNT)
+    }
+    await Promise.all(answers.map(read))
+    isDone = true
+    expect(sliceCount).toBeGreaterThan(100)
+    // There is one slice per turn, however many clients ask.
+    expect(turnCount).toBeGreaterThanOrEqual(sliceCount)
+  },
+)
 
 /** Accepts one write, and then nothing until the test continues it. */
 class SlowReader {

@@ -63,17 +63,21 @@ test('transaction size - a transaction with too large access lists is refused an
   expect(await childrenAfterRestart(running)).toEqual(['accepted'])
 })
 
-test('transaction size - the largest multi is accepted, even with the creator in each access list', async () => {
-  await using running = await startServer()
-  await using session = await RawSession.connect(running.server.endpoint)
-  await session.call(auth, { type: 0, scheme: 'digest', auth: Buffer.from('somebody:password') })
-  // The operations have slightly less than 1,048,575 bytes.
-  const ops: MultiOp[] = Array.from({ length: 5_000 }, (_, i) => {
-    return creation(`/${String(i).padStart(162, '0')}`, CREATOR_ALL_ACL)
-  })
-  expect((await session.call(multi, { ops })).errorCode).toBe(0)
-  expect(await childrenAfterRestart(running)).toHaveLength(ops.length)
-})
+test(
+  'transaction size - the largest multi is accepted, even with the creator in each access list',
+  { tags: ['slow'] },
+  async () => {
+    await using running = await startServer()
+    await using session = await RawSession.connect(running.server.endpoint)
+    await session.call(auth, { type: 0, scheme: 'digest', auth: Buffer.from('somebody:password') })
+    // The operations have slightly less than 1,048,575 bytes.
+    const ops: MultiOp[] = Array.from({ length: 5_000 }, (_, i) => {
+      return creation(`/${String(i).padStart(162, '0')}`, CREATOR_ALL_ACL)
+    })
+    expect((await session.call(multi, { ops })).errorCode).toBe(0)
+    expect(await childrenAfterRestart(running)).toHaveLength(ops.length)
+  },
+)
 
 function namesIn({ paths = [], path, changes = [] }: LoggedChange): string[] {
   return [...paths, ...(path === undefined ? [] : [path]), ...changes.flatMap(namesIn)]

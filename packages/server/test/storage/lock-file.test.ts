@@ -117,21 +117,25 @@ describe('lock file', () => {
     expect(await disk.list(FOLDER)).toEqual([])
   })
 
-  test('lock file - one of several simultaneous starts gets an abandoned folder', async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.infiniteStream(fc.nat(5)), async stream => {
-        const delays = (): number => stream.next().value as number
-        const disk = await newDisk()
-        await write(disk, 'torn', '')
-        const starters = Array.from({ length: 4 }, async () => {
-          await turns(delays())
-          return LockFile.acquire({ ...nodePlatform, clock, disk: heldUp(disk, delays) }, FOLDER)
-        })
-        const outcomes = await Promise.allSettled(starters)
-        expect(outcomes.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
-        expect(await disk.list(FOLDER)).toHaveLength(1)
-      }),
-      { numRuns: 30 },
-    )
-  })
+  test(
+    'lock file - one of several simultaneous starts gets an abandoned folder',
+    { tags: ['slow'] },
+    async () => {
+      await fc.assert(
+        fc.asyncProperty(fc.infiniteStream(fc.nat(5)), async stream => {
+          const delays = (): number => stream.next().value as number
+          const disk = await newDisk()
+          await write(disk, 'torn', '')
+          const starters = Array.from({ length: 4 }, async () => {
+            await turns(delays())
+            return LockFile.acquire({ ...nodePlatform, clock, disk: heldUp(disk, delays) }, FOLDER)
+          })
+          const outcomes = await Promise.allSettled(starters)
+          expect(outcomes.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
+          expect(await disk.list(FOLDER)).toHaveLength(1)
+        }),
+        { numRuns: 30 },
+      )
+    },
+  )
 })

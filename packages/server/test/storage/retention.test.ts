@@ -154,24 +154,28 @@ test('retention - a file stays unchanged until its readers release it', async ()
   expect((await server.folder.snapshots()).map(({ name }) => name)).toEqual(['snapshot.4'])
 })
 
-test('retention - a failed removal is tried again, and a file that others removed is ignored', async () => {
-  const server = await ScriptedServer.start()
-  const { disk, folder } = server
-  const retention = retentionOf(server, 1)
-  const removed = async (): Promise<string[]> =>
-    (await namesOf(server)).filter(name => name.includes('removed'))
-  await takeSnapshots(server, 1, 'x'.repeat(10 << 20))
-  await takeSnapshots(server, 1)
-  await retention.purge()
-  expect(await removed()).toEqual(['tmp.removed.log.1', 'tmp.removed.snapshot.0', 'tmp.removed.snapshot.1'])
-  await disk.remove(`${folder.versionPath}/tmp.removed.snapshot.0`)
-  disk.failure = 'EIO'
-  await expect(retention.purge()).rejects.toThrow('EIO')
-  expect(await removed()).toEqual(['tmp.removed.log.1', 'tmp.removed.snapshot.1'])
-  disk.failure = undefined
-  await retention.purge()
-  expect(await removed()).toEqual([])
-})
+test(
+  'retention - a failed removal is tried again, and a file that others removed is ignored',
+  { tags: ['slow'] },
+  async () => {
+    const server = await ScriptedServer.start()
+    const { disk, folder } = server
+    const retention = retentionOf(server, 1)
+    const removed = async (): Promise<string[]> =>
+      (await namesOf(server)).filter(name => name.includes('removed'))
+    await takeSnapshots(server, 1, 'x'.repeat(10 << 20))
+    await takeSnapshots(server, 1)
+    await retention.purge()
+    expect(await removed()).toEqual(['tmp.removed.log.1', 'tmp.removed.snapshot.0', 'tmp.removed.snapshot.1'])
+    await disk.remove(`${folder.versionPath}/tmp.removed.snapshot.0`)
+    disk.failure = 'EIO'
+    await expect(retention.purge()).rejects.toThrow('EIO')
+    expect(await removed()).toEqual(['tmp.removed.log.1', 'tmp.removed.snapshot.1'])
+    disk.failure = undefined
+    await retention.purge()
+    expect(await removed()).toEqual([])
+  },
+)
 
 test('retention - the next start removes files that a crashed server had renamed', async () => {
   const server = await ScriptedServer.start()

@@ -86,7 +86,7 @@ test.each([
   expect(() => decode(Uint8Array.from(block))).toThrow(ProtocolError)
 })
 
-test('snappy - invalid blocks are refused', () => {
+test('snappy - invalid blocks are refused', { tags: ['slow'] }, () => {
   const damaged = fc
     .tuple(
       repetitive.map(encode),

@@ -135,15 +135,19 @@ test.each(FORMS)(
   },
 )
 
-test.each(FORMS)('snapshot - a snapshot larger than the read window can be read back (%s)', async form => {
-  const server = await ScriptedServer.start()
-  server.create('/large', 'x'.repeat(5 << 20))
-  for (let i = 0; i < 5_000; i++) server.create(`/znode-${i}`, 'x'.repeat(900 + (i % 100)))
-  await server.commit.drain()
-  await server.snapshot(form)
-  await server.disk.remove('data/version-2/log.1')
-  expect(await server.reread()).toEqual(describeState(server.state))
-})
+test.each(FORMS)(
+  'snapshot - a snapshot larger than the read window can be read back (%s)',
+  { tags: ['slow'] },
+  async form => {
+    const server = await ScriptedServer.start()
+    server.create('/large', 'x'.repeat(5 << 20))
+    for (let i = 0; i < 5_000; i++) server.create(`/znode-${i}`, 'x'.repeat(900 + (i % 100)))
+    await server.commit.drain()
+    await server.snapshot(form)
+    await server.disk.remove('data/version-2/log.1')
+    expect(await server.reread()).toEqual(describeState(server.state))
+  },
+)
 
 test('snapshot - a recovery reads only the logs after the snapshot', async () => {
   const server = await ScriptedServer.start()
@@ -341,22 +345,29 @@ test('snapshot - a snapshot that is being read stays until it is released', asyn
   expect(await names()).not.toContain(held.name)
 })
 
-test('snapshot - an exact snapshot needs no log, even if the tree changes meanwhile', async () => {
-  const server = await ScriptedServer.start()
-  for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
-  const states = new Map<number, string[]>()
-  const snapshots = snapshotsOf(server, 3)
-  const [first, second] = await Promise.all([
-    whileChanging(server, states, () => snapshots.takeExact()),
-    snapshots.takeExact(),
-  ])
-  for (const file of [first, second]) {
-    const state = new ServerState(TICK_MS)
-    expect(await readSnapshot(server.disk, file, state)).toMatchObject({ lastZxid: file.zxid, isExact: true })
-    expect(describeState(state)).toEqual(states.get(file.zxid))
-  }
-  expect(first.zxid).not.toBe(600)
-})
+test(
+  'snapshot - an exact snapshot needs no log, even if the tree changes meanwhile',
+  { tags: ['slow'] },
+  async () => {
+    const server = await ScriptedServer.start()
+    for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
+    const states = new Map<number, string[]>()
+    const snapshots = snapshotsOf(server, 3)
+    const [first, second] = await Promise.all([
+      whileChanging(server, states, () => snapshots.takeExact()),
+      snapshots.takeExact(),
+    ])
+    for (const file of [first, second]) {
+      const state = new ServerState(TICK_MS)
+      expect(await readSnapshot(server.disk, file, state)).toMatchObject({
+        lastZxid: file.zxid,
+        isExact: true,
+      })
+      expect(describeState(state)).toEqual(states.get(file.zxid))
+    }
+    expect(first.zxid).not.toBe(600)
+  },
+)
 
 /** Changes existing znodes and their access lists until the action has finished. */
 async function whileChanging<T>(

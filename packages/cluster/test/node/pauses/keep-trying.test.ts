@@ -16,6 +16,7 @@ async function deploy({ hub }: HubWorld, access: HubWorld['hub']['access']): Pro
 
 test.each([3_000, 100_000])(
   'refused connection - adds, handlers and sessions outlast a hub without secrets for %i ms',
+  { tags: ['slow'] },
   refusedMs =>
     withHub(async world => {
       const [app, good] = [await world.connect('app'), world.hub.access]

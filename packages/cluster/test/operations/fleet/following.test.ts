@@ -40,42 +40,46 @@ async function startAgent(world: HubWorld, handlers) {
   return copies
 }
 
-test('scale - workers behind a hub follow tasks and jobs down to zero and back, and finish their tasks', () =>
-  withHub(async world => {
-    const producer = await world.connect('producer')
-    const { cluster } = producer
-    const gates = Array.from({ length: 6 }, () => deferred())
-    const places: number[] = []
-    const copies = await startAgent(world, {
-      async wait(gate: number, { workerId, attempt }) {
-        places[gate] = copies.findIndex(({ name }) => workerId.startsWith(`${name}/`))
-        await gates[gate]!.promise
-        return attempt
-      },
-      sleep: (ms: number) => world.sleep(ms),
-    })
-    const sizeAfter = async (ms: number): Promise<number> => (await world.sleep(ms), copies.length)
-    await cluster.scale({ min: 0, max: 4 })
-    expect(await sizeAfter(5_000)).toBe(0)
+test(
+  'scale - workers behind a hub follow tasks and jobs down to zero and back, and finish their tasks',
+  { tags: ['slow'] },
+  () =>
+    withHub(async world => {
+      const producer = await world.connect('producer')
+      const { cluster } = producer
+      const gates = Array.from({ length: 6 }, () => deferred())
+      const places: number[] = []
+      const copies = await startAgent(world, {
+        async wait(gate: number, { workerId, attempt }) {
+          places[gate] = copies.findIndex(({ name }) => workerId.startsWith(`${name}/`))
+          await gates[gate]!.promise
+          return attempt
+        },
+        sleep: (ms: number) => world.sleep(ms),
+      })
+      const sizeAfter = async (ms: number): Promise<number> => (await world.sleep(ms), copies.length)
+      await cluster.scale({ min: 0, max: 4 })
+      expect(await sizeAfter(5_000)).toBe(0)
 
-    const tasks = await producer.queue().addMany(gates.map((_, input) => ({ task: 'wait', input })))
-    expect(await producer.queue().stats()).toMatchObject({ usableSlots: 6 })
-    expect(await sizeAfter(10_000)).toBe(3)
-    const last = places.indexOf(2)
-    for (const gate of gates.toSpliced(last, 1)) gate.resolve()
-    expect(await sizeAfter(SHRINK_AFTER_MS + 10_000)).toBe(3)
-    gates[last]!.resolve()
-    expect(await Promise.all(tasks.map(task => task.result()))).toEqual([1, 1, 1, 1, 1, 1])
-    expect(await sizeAfter(3_000)).toBe(1)
+      const tasks = await producer.queue().addMany(gates.map((_, input) => ({ task: 'wait', input })))
+      expect(await producer.queue().stats()).toMatchObject({ usableSlots: 6 })
+      expect(await sizeAfter(10_000)).toBe(3)
+      const last = places.indexOf(2)
+      for (const gate of gates.toSpliced(last, 1)) gate.resolve()
+      expect(await sizeAfter(SHRINK_AFTER_MS + 10_000)).toBe(3)
+      gates[last]!.resolve()
+      expect(await Promise.all(tasks.map(task => task.result()))).toEqual([1, 1, 1, 1, 1, 1])
+      expect(await sizeAfter(3_000)).toBe(1)
 
-    // No sample sees this task.
-    await world.sleep(SHRINK_AFTER_MS + 300)
-    await producer.queue().add('sleep', 1)
-    expect([await sizeAfter(EMPTY_AFTER_MS - 5_000), await sizeAfter(10_000)]).toEqual([1, 0])
+      // No sample sees this task.
+      await world.sleep(SHRINK_AFTER_MS + 300)
+      await producer.queue().add('sleep', 1)
+      expect([await sizeAfter(EMPTY_AFTER_MS - 5_000), await sizeAfter(10_000)]).toEqual([1, 0])
 
-    await cluster.submit('sleep', Array(50).fill(60_000), { concurrency: 4 })
-    expect(await sizeAfter(10_000)).toBe(2)
-  }))
+      await cluster.submit('sleep', Array(50).fill(60_000), { concurrency: 4 })
+      expect(await sizeAfter(10_000)).toBe(2)
+    }),
+)
 
 test('scale - without a hub, a surplus leader hands over, and ends after its task', () =>
   withApplications(async ({ connect, world }) => {

@@ -30,30 +30,34 @@ test.each([
   expect((await scene.passing(guard.permission(NEVER))).aborted).toBe(false)
 })
 
-test('store - a node that sees another store gives up its candidacy until it finds the store', async () => {
-  await using scene = await StoreScene.start()
-  const { zk, coordination } = scene
-  const other = new MemoryStore(coordination.simulated.clock)
-  const store = other.connect({ zk, layout: coordination.layout, platform: zk.platform })
-  await using guard = await guardOf(scene, store)
-  const permission = await guard.permission(NEVER)
-  await scene.passing(scene.control.set(MEMORY_URL))
-  await scene.until(() => permission.aborted, 'the refusal')
-  let next: AbortSignal | undefined
-  void guard.permission(NEVER).then(signal => (next = signal))
-  other.fail = true
-  await scene.advance(20_000)
-  expect(next).toBeUndefined()
-  expect(store.meter.report()).toMatchObject({
-    location: MEMORY_URL,
-    refusesToLead: true,
-    trouble: expect.stringContaining("is missing or empty on this host, so it is not the cluster's store"),
-  })
-  other.fail = false
-  for (const [key, data] of scene.memory.objects) other.objects.set(key, data)
-  await scene.until(() => next !== undefined, 'the permission')
-  expect([next!.aborted, store.meter.report().trouble]).toEqual([false, undefined])
-})
+test(
+  'store - a node that sees another store gives up its candidacy until it finds the store',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await StoreScene.start()
+    const { zk, coordination } = scene
+    const other = new MemoryStore(coordination.simulated.clock)
+    const store = other.connect({ zk, layout: coordination.layout, platform: zk.platform })
+    await using guard = await guardOf(scene, store)
+    const permission = await guard.permission(NEVER)
+    await scene.passing(scene.control.set(MEMORY_URL))
+    await scene.until(() => permission.aborted, 'the refusal')
+    let next: AbortSignal | undefined
+    void guard.permission(NEVER).then(signal => (next = signal))
+    other.fail = true
+    await scene.advance(20_000)
+    expect(next).toBeUndefined()
+    expect(store.meter.report()).toMatchObject({
+      location: MEMORY_URL,
+      refusesToLead: true,
+      trouble: expect.stringContaining("is missing or empty on this host, so it is not the cluster's store"),
+    })
+    other.fail = false
+    for (const [key, data] of scene.memory.objects) other.objects.set(key, data)
+    await scene.until(() => next !== undefined, 'the permission')
+    expect([next!.aborted, store.meter.report().trouble]).toEqual([false, undefined])
+  },
+)
 
 test('store - a node that waits for the first answer goes on waiting after a refusal', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)

@@ -13,19 +13,24 @@ function keeperOf(scene: StoreScene): (elsewhere?: () => Promise<ValueReference>
   return (elsewhere = async () => ON_DISK) => scene.passing(values.keep('job', () => [VALUE], elsewhere))
 }
 
-test('stored values - go to the disks if the store answers too late, and then spare it for a while', async () => {
-  await using scene = await StoreScene.start(MEMORY_URL)
-  const keep = keeperOf(scene)
-  const delayPuts = (ms: number): unknown => (scene.memory.delayMs = ({ type }) => (type === 'put' ? ms : 0))
-  delayPuts(PUT_MS - 100)
-  expect(await keep()).toEqual(STORED)
-  delayPuts(PUT_MS + 100)
-  expect(await keep()).toEqual(ON_DISK)
-  delayPuts(0)
-  expect(await keep()).toEqual(ON_DISK)
-  await scene.advance(REST_MS)
-  expect(await keep()).toEqual(STORED)
-})
+test(
+  'stored values - go to the disks if the store answers too late, and then spare it for a while',
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await StoreScene.start(MEMORY_URL)
+    const keep = keeperOf(scene)
+    const delayPuts = (ms: number): unknown =>
+      (scene.memory.delayMs = ({ type }) => (type === 'put' ? ms : 0))
+    delayPuts(PUT_MS - 100)
+    expect(await keep()).toEqual(STORED)
+    delayPuts(PUT_MS + 100)
+    expect(await keep()).toEqual(ON_DISK)
+    delayPuts(0)
+    expect(await keep()).toEqual(ON_DISK)
+    await scene.advance(REST_MS)
+    expect(await keep()).toEqual(STORED)
+  },
+)
 
 test('stored values - try a store that has just failed if no node can keep them', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)

@@ -34,6 +34,7 @@ test.for([
   ['original', 'copy'],
 ] as const)(
   'marks - a file that the %s has given up stays until the %s has, too',
+  { tags: ['slow'] },
   async ([first, second]) => {
     await using pair = await startPair()
     await pair[first].removeJob()
