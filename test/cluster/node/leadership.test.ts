@@ -41,6 +41,8 @@ describe('leadership', () => {
       old.toServers.hold('in')
       if (fault === 'frozen') living.freeze(old)
       await living.leader(old)
+      // No timer of a frozen node has run yet.
+      expect(old.node.role).toBe('worker')
       living.thaw(old)
       await living.advance(50)
       expect([old.node.role, roles]).toEqual(['worker', ['worker']])

@@ -107,7 +107,9 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
 
   get role(): NodeRole {
     this.#warnOfFixedRole()
-    return this.membership.role
+    if (this.membership.role !== 'leader') return this.membership.role
+    // After a freeze, other callbacks can run before the timer that ends the lease.
+    return this.zk.platform.clock.nowMs() < this.zk.sessionDeadlineMs ? 'leader' : 'worker'
   }
 
   get endpoint(): Endpoint {

@@ -101,17 +101,11 @@ const node = await joinCluster({
   },
 })
 
-/** A role has no `isHeld`. After a freeze, the node's overdue timers must run before the role counts again. */
-let sleptAtMs = nodeClock.nowMs()
 let leadership
 node.on('role', ({ role, fencingToken }) => {
   held.delete(leadership)
   if (role !== 'leader') return
-  leadership = {
-    right: 'cluster leader',
-    token: fencingToken,
-    isHeld: () => nodeClock.nowMs() - sleptAtMs < TURN_MS,
-  }
+  leadership = { right: 'cluster leader', token: fencingToken, isHeld: () => node.role === 'leader' }
   held.add(leadership)
 })
 
@@ -129,7 +123,6 @@ void contend('read-write lock', () => file.read.acquire(), { mayKeep: false, isS
 void contendForSchedule(zk)
 
 for (;;) {
-  sleptAtMs = nodeClock.nowMs()
   await sleep(nodeClock, BEAT_MS)
   beat([...held])
 }
