@@ -68,36 +68,44 @@ async function conclave(args: string, variables: Record<string, string>) {
 
 const SUCCESS = { code: 0, stderr: expect.stringContaining('its checksums match') }
 
-test('company network - the variables suffice, and no Maven waits for a direct connection', async () => {
-  write('bin/mvn', '#!/bin/sh\nexit 1')
-  const variables = { HTTPS_PROXY: proxyUrl(), NODE_EXTRA_CA_CERTS: write('ca.pem', authority.cert) }
-  const end = await conclave('ensemble install', {
-    ...variables,
-    npm_config_cafile: write('other.pem', stranger.cert),
-  })
-  expect(end).toMatchObject(SUCCESS)
-  expect(end.stderr).not.toContain('with Maven')
-  expect(paths).toContain('/maven2/org/apache/zookeeper/zookeeper/3.9.6/zookeeper-3.9.6.jar')
-})
+test(
+  'company network - the variables suffice, and no Maven waits for a direct connection',
+  { tags: ['thorough'] },
+  async () => {
+    write('bin/mvn', '#!/bin/sh\nexit 1')
+    const variables = { HTTPS_PROXY: proxyUrl(), NODE_EXTRA_CA_CERTS: write('ca.pem', authority.cert) }
+    const end = await conclave('ensemble install', {
+      ...variables,
+      npm_config_cafile: write('other.pem', stranger.cert),
+    })
+    expect(end).toMatchObject(SUCCESS)
+    expect(end.stderr).not.toContain('with Maven')
+    expect(paths).toContain('/maven2/org/apache/zookeeper/zookeeper/3.9.6/zookeeper-3.9.6.jar')
+  },
+)
 
 test("company network - npm's settings suffice", async () => {
   write('.npmrc', `https-proxy=${proxyUrl()}\ncafile=${write('ca.pem', authority.cert)}`)
   expect(await conclave('ensemble install', {})).toMatchObject(SUCCESS)
 })
 
-test("company network - Maven names its mirror, and npm's settings reach it", async () => {
-  mkdirSync(join(folder.path, '.m2'))
-  const mirror = '<id>own</id><mirrorOf>*</mirrorOf><url>https://elsewhere.example/maven2/</url>'
-  write('.m2/settings.xml', `<settings><mirrors><mirror>${mirror}</mirror></mirrors></settings>`)
-  write('bin/mvn', `#!/bin/sh\nexport PATH='${process.env.PATH}'\nexec mvn --offline "$@"`)
-  write('.npmrc', `https-proxy=${proxyUrl()}\ncafile=${write('ca.pem', authority.cert)}`)
-  const end = await conclave('ensemble install', {
-    MVNW_REPOURL: '',
-    MAVEN_OPTS: `-Duser.home=${folder.path}`,
-  })
-  expect(end).toMatchObject(SUCCESS)
-  expect(end.stderr).toContain('from https://elsewhere.example/maven2')
-})
+test(
+  "company network - Maven names its mirror, and npm's settings reach it",
+  { tags: ['thorough'] },
+  async () => {
+    mkdirSync(join(folder.path, '.m2'))
+    const mirror = '<id>own</id><mirrorOf>*</mirrorOf><url>https://elsewhere.example/maven2/</url>'
+    write('.m2/settings.xml', `<settings><mirrors><mirror>${mirror}</mirror></mirrors></settings>`)
+    write('bin/mvn', `#!/bin/sh\nexport PATH='${process.env.PATH}'\nexec mvn --offline "$@"`)
+    write('.npmrc', `https-proxy=${proxyUrl()}\ncafile=${write('ca.pem', authority.cert)}`)
+    const end = await conclave('ensemble install', {
+      MVNW_REPOURL: '',
+      MAVEN_OPTS: `-Duser.home=${folder.path}`,
+    })
+    expect(end).toMatchObject(SUCCESS)
+    expect(end.stderr).toContain('from https://elsewhere.example/maven2')
+  },
+)
 
 test('company network - without Maven and a mirror, the error names both', async () => {
   expect(await conclave('ensemble install', { MVNW_REPOURL: '' })).toMatchObject({

@@ -46,7 +46,7 @@ function statusOf(): Status {
   return JSON.parse(ensemble('status', '--json').stdout) as Status
 }
 
-test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper'] }, async () => {
+test('ensemble - serves when its leader is killed', { tags: ['thorough', 'apache-zookeeper'] }, async () => {
   const up = ensemble('up', '--size', '3', '--port', String(await freePort()))
   expect(up.code, up.stderr).toBe(0)
   const { connect, servers } = statusOf()

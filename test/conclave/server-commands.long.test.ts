@@ -358,23 +358,27 @@ describe('conclave server - zoo.cfg', () => {
     )
   })
 
-  test("only TLS - status connects with the server's certificate, and omits what is not allowed", () => {
-    const { authority, server: own } = testCertificates()
-    writeFileSync(path('server.pem'), `${own.key}\n${own.cert}`)
-    writeFileSync(path('ca.pem'), authority.cert)
-    const tls = ['secureClientPort=0', 'ssl.keyStore.location=server.pem', 'ssl.trustStore.location=ca.pem']
-    configure(...tls)
-    expect(server('start', '--config', 'zoo.cfg').stderr).toMatch(/^Started process/)
-    const running = { state: 'running', mode: 'standalone', sessions: 0 }
-    expect(statusOf('-d', 'data')).toMatchObject(running)
-    configure(...tls, 'client.certReload=true')
-    expect(statusOf('-d', 'data')).toMatchObject(running)
-    configure('secureClientPort=0')
-    const { code, stdout } = server('status', '-d', 'data')
-    expect(code).toBe(0)
-    expect(stdout).toMatch(/^Server: running$/m)
-    expect(stdout).not.toMatch(/^Mode/m)
-  })
+  test(
+    "only TLS - status connects with the server's certificate, and omits what is not allowed",
+    { tags: ['thorough'] },
+    () => {
+      const { authority, server: own } = testCertificates()
+      writeFileSync(path('server.pem'), `${own.key}\n${own.cert}`)
+      writeFileSync(path('ca.pem'), authority.cert)
+      const tls = ['secureClientPort=0', 'ssl.keyStore.location=server.pem', 'ssl.trustStore.location=ca.pem']
+      configure(...tls)
+      expect(server('start', '--config', 'zoo.cfg').stderr).toMatch(/^Started process/)
+      const running = { state: 'running', mode: 'standalone', sessions: 0 }
+      expect(statusOf('-d', 'data')).toMatchObject(running)
+      configure(...tls, 'client.certReload=true')
+      expect(statusOf('-d', 'data')).toMatchObject(running)
+      configure('secureClientPort=0')
+      const { code, stdout } = server('status', '-d', 'data')
+      expect(code).toBe(0)
+      expect(stdout).toMatch(/^Server: running$/m)
+      expect(stdout).not.toMatch(/^Mode/m)
+    },
+  )
 
   test('disabled four-letter words - status omits what they would report', () => {
     configure('clientPort=0', '4lw.commands.whitelist=srvr')
@@ -387,41 +391,45 @@ describe('conclave server - zoo.cfg', () => {
 })
 
 describe('conclave server - restart', () => {
-  test('restart - keeps the settings from any working folder, and options override them', async () => {
-    mkdirSync(path('elsewhere'))
-    writeFileSync(path('zoo.cfg'), 'dataDir=data\nclientPort=0\nadmin.enableServer=false\ntickTime=1500')
-    server('start', '--config', 'zoo.cfg', '-p', '0', '--log', 'server.log')
-    const first = addressOf('data')
-    const zk = await connect('data')
-    await zk.create('/a')
+  test(
+    'restart - keeps the settings from any working folder, and options override them',
+    { tags: ['thorough'] },
+    async () => {
+      mkdirSync(path('elsewhere'))
+      writeFileSync(path('zoo.cfg'), 'dataDir=data\nclientPort=0\nadmin.enableServer=false\ntickTime=1500')
+      server('start', '--config', 'zoo.cfg', '-p', '0', '--log', 'server.log')
+      const first = addressOf('data')
+      const zk = await connect('data')
+      await zk.create('/a')
 
-    const restart = spawnSync(process.execPath, [program, 'server', 'restart', '-d', path('data')], {
-      cwd: path('elsewhere'),
-      encoding: 'utf8',
-    })
-    expect(restart.status).toBe(0)
-    const second = addressOf('data')
-    started.push({ pid: second.pid, forget: killAtExit(second.pid) })
-    expect(restart.stderr).toBe(
-      `Stopped process ${first.pid}.\n` +
-        `Started process ${second.pid}, which listens on 127.0.0.1:${first.port}.\n` +
-        OPEN +
-        `Its data is in ${path('data')}, its log in ${path('server.log')}.\n`,
-    )
-    // The session survives the restart, and the configuration still applies.
-    await eventually(() => zk.state === 'connected')
-    expect(zk.session.negotiatedTimeoutMs).toBe(30_000)
-    expect(await zk.exists('/a')).not.toBeNull()
-    await zk.close()
+      const restart = spawnSync(process.execPath, [program, 'server', 'restart', '-d', path('data')], {
+        cwd: path('elsewhere'),
+        encoding: 'utf8',
+      })
+      expect(restart.status).toBe(0)
+      const second = addressOf('data')
+      started.push({ pid: second.pid, forget: killAtExit(second.pid) })
+      expect(restart.stderr).toBe(
+        `Stopped process ${first.pid}.\n` +
+          `Started process ${second.pid}, which listens on 127.0.0.1:${first.port}.\n` +
+          OPEN +
+          `Its data is in ${path('data')}, its log in ${path('server.log')}.\n`,
+      )
+      // The session survives the restart, and the configuration still applies.
+      await eventually(() => zk.state === 'connected')
+      expect(zk.session.negotiatedTimeoutMs).toBe(30_000)
+      expect(await zk.exists('/a')).not.toBeNull()
+      await zk.close()
 
-    const port = await freePort()
-    expect(server('restart', '-d', 'data', '-p', String(port)).code).toBe(0)
-    expect(addressOf('data').port).toBe(port)
-    server('stop', '-d', 'data')
-    const dead = server('restart', '-d', 'data')
-    expect(dead.stderr).not.toContain('Stopped')
-    expect(statusOf('-d', 'data')).toMatchObject({ state: 'running', port })
-  })
+      const port = await freePort()
+      expect(server('restart', '-d', 'data', '-p', String(port)).code).toBe(0)
+      expect(addressOf('data').port).toBe(port)
+      server('stop', '-d', 'data')
+      const dead = server('restart', '-d', 'data')
+      expect(dead.stderr).not.toContain('Stopped')
+      expect(statusOf('-d', 'data')).toMatchObject({ state: 'running', port })
+    },
+  )
 
   test("restart - with --apache-passwords clients get Apache's, until the next restart", async () => {
     server('start', '-d', 'data', '-p', '0')

@@ -61,60 +61,64 @@ test('chart - three hubs fit a quota of 6 GiB and 1.5 cores, and refuse what wou
   })
 })
 
-test('chart - no change stops a second hub, also in an installation of 0.5.0', async () => {
-  const namespace = await server.namespace('down')
-  await using folder = temporaryFolder()
-  const hubGuide = (text: string): string => blockOf('kubernetes', text).trim()
-  const uids = async (): Promise<string[]> =>
-    Object.values(await namespace.objects('pods')).map(({ metadata }) => metadata.uid)
-  // This plays the kubelet. An old condition outlasts `minReadySeconds`.
-  const setReady = (hub: number, status = 'True'): Promise<string> => {
-    const conditions = [{ type: 'Ready', status, lastTransitionTime: '2020-01-01T00:00:00Z' }]
-    const patch = JSON.stringify({ status: { phase: 'Running', conditions } })
-    return namespace.run(`kubectl patch pod shop-hub-${hub} --subresource status -p '${patch}'`)
-  }
-  const untilReplaced = (hub: number, before: readonly string[]): Promise<unknown> =>
-    eventually(async () => {
-      const present = await uids()
-      return present.length === 3 && present[hub] !== before[hub]
-    }, SLOWLY)
-  const untilObserved = (): Promise<string> =>
-    namespace.run(`generation=$(kubectl get statefulset shop-hub -o jsonpath={.metadata.generation})
+test(
+  'chart - no change stops a second hub, also in an installation of 0.5.0',
+  { tags: ['thorough'] },
+  async () => {
+    const namespace = await server.namespace('down')
+    await using folder = temporaryFolder()
+    const hubGuide = (text: string): string => blockOf('kubernetes', text).trim()
+    const uids = async (): Promise<string[]> =>
+      Object.values(await namespace.objects('pods')).map(({ metadata }) => metadata.uid)
+    // This plays the kubelet. An old condition outlasts `minReadySeconds`.
+    const setReady = (hub: number, status = 'True'): Promise<string> => {
+      const conditions = [{ type: 'Ready', status, lastTransitionTime: '2020-01-01T00:00:00Z' }]
+      const patch = JSON.stringify({ status: { phase: 'Running', conditions } })
+      return namespace.run(`kubectl patch pod shop-hub-${hub} --subresource status -p '${patch}'`)
+    }
+    const untilReplaced = (hub: number, before: readonly string[]): Promise<unknown> =>
+      eventually(async () => {
+        const present = await uids()
+        return present.length === 3 && present[hub] !== before[hub]
+      }, SLOWLY)
+    const untilObserved = (): Promise<string> =>
+      namespace.run(`generation=$(kubectl get statefulset shop-hub -o jsonpath={.metadata.generation})
       kubectl wait statefulset/shop-hub --for=jsonpath='{.status.observedGeneration}'=$generation --timeout=120s`)
-  await namespace.run(`git archive b0f98af ${CHART} | tar -x -C '${folder.path}'
+    await namespace.run(`git archive b0f98af ${CHART} | tar -x -C '${folder.path}'
     cd '${folder.path}'\n${hubGuide('storageClass=nfs')}`)
-  await hasPods(namespace, 3)
-  for (const hub of [1, 2]) await setReady(hub)
-  const first = await uids()
-  const refusal = 'would stop shop-hub-1 while shop-hub-0 is down'
-  await expectRefusals(namespace, { 'hub.image=hub:2': refusal, 'secrets.generation=2': refusal })
+    await hasPods(namespace, 3)
+    for (const hub of [1, 2]) await setReady(hub)
+    const first = await uids()
+    const refusal = 'would stop shop-hub-1 while shop-hub-0 is down'
+    await expectRefusals(namespace, { 'hub.image=hub:2': refusal, 'secrets.generation=2': refusal })
 
-  await namespace.run(blockOf(RULES, 'OnDelete'))
-  await untilReplaced(0, first)
-  await untilObserved()
-  expect((await uids()).slice(1)).toEqual(first.slice(1))
-  expect(await namespace.run('kubectl get pod shop-hub-0 -o yaml')).toContain('--memory=3072MiB')
-  const resume = blockOf(RULES, 'RollingUpdate')
-  await expect(namespace.run(resume.replace('10m', '1s'))).rejects.toThrow('timed out')
-  await setReady(0)
-  await namespace.run(resume)
-  await untilReplaced(2, first)
-  // The pod that a bad change has stopped takes the next change.
-  const second = await uids()
-  await namespace.run(`${UPGRADE} hub.image=hub:2`)
-  for (const hub of [2, 1, 0]) {
-    await untilReplaced(hub, second)
-    if (hub > 0) await setReady(hub)
-  }
+    await namespace.run(blockOf(RULES, 'OnDelete'))
+    await untilReplaced(0, first)
+    await untilObserved()
+    expect((await uids()).slice(1)).toEqual(first.slice(1))
+    expect(await namespace.run('kubectl get pod shop-hub-0 -o yaml')).toContain('--memory=3072MiB')
+    const resume = blockOf(RULES, 'RollingUpdate')
+    await expect(namespace.run(resume.replace('10m', '1s'))).rejects.toThrow('timed out')
+    await setReady(0)
+    await namespace.run(resume)
+    await untilReplaced(2, first)
+    // The pod that a bad change has stopped takes the next change.
+    const second = await uids()
+    await namespace.run(`${UPGRADE} hub.image=hub:2`)
+    for (const hub of [2, 1, 0]) {
+      await untilReplaced(hub, second)
+      if (hub > 0) await setReady(hub)
+    }
 
-  // These changes restart nothing.
-  const third = await uids()
-  await namespace.run(`${UPGRADE} monitoring.podMonitor=true\n${hubGuide('cascade=orphan')}`)
-  await untilObserved()
-  await namespace.run('kubectl delete statefulset shop-hub --cascade=orphan')
-  await expectRefusals(namespace, { 'hub.image=hub:3': refusal })
-  expect(await uids()).toEqual(third)
-})
+    // These changes restart nothing.
+    const third = await uids()
+    await namespace.run(`${UPGRADE} monitoring.podMonitor=true\n${hubGuide('cascade=orphan')}`)
+    await untilObserved()
+    await namespace.run('kubectl delete statefulset shop-hub --cascade=orphan')
+    await expectRefusals(namespace, { 'hub.image=hub:3': refusal })
+    expect(await uids()).toEqual(third)
+  },
+)
 
 test(
   'chart - upgrades and rollbacks keep the number of nodes that an autoscaler has set',
@@ -149,35 +153,42 @@ test(
   },
 )
 
-test('chart - a change of a value works, or is refused before anything changes', async () => {
-  const namespace = await server.namespace('volumes')
-  const nfs = { apiVersion: 'storage.k8s.io/v1', kind: 'StorageClass', metadata: { name: 'nfs' } }
-  await namespace.create([{ ...nfs, provisioner: 'example.com/none', allowVolumeExpansion: true }])
-  await namespace.run(QUICK_INSTALL)
-  await expectRefusals(namespace, { 'store.size=60Gi': 'has no volume yet' })
-  await namespace.run(
-    `kubectl patch pvc shop-store shop-backup --subresource status -p '{"status":{"phase":"Bound"}}'`,
-  )
-  await expectRefusals(namespace, {
-    'zookeeper.size=40Gi': 'zookeeper.size must stay 20Gi',
-    'zookeeper.storageClass=fast': "zookeeper.storageClass must stay ''",
-    'store.size=50G': 'cannot shrink',
-    'store.size=big': '/store/size',
-    'store.storageClass=fast': "store.storageClass must stay 'nfs'",
-    'store.storageClass=': "store.storageClass must stay 'nfs'",
-    'store.accessMode=ReadWriteOnce': 'must stay ReadWriteMany',
-    'backup.size=1Ti': 'does not allow expansion',
-    'backup.schedule=60 * * * *': 'no schedule of a CronJob',
-    'nodes.cpuLimit=1': 'below the 2 cores',
-    'nodes.nodeSelector.fast=true': '/nodes/nodeSelector',
-  })
-  await namespace.run(`${UPGRADE} 'store.size=0.5Ti,backup.size=102400Mi,backup.schedule=59 */2 * * MON-fri'`)
-  await hasPods(namespace, 8)
-  const uids = (): Promise<string> => namespace.run("kubectl get pods -o 'jsonpath={.items[*].metadata.uid}'")
-  const before = await uids()
-  await namespace.run(blockOf('kubernetes', 'cascade=orphan').replaceAll('hub', 'zookeeper'))
-  expect(await uids()).toBe(before)
-})
+test(
+  'chart - a change of a value works, or is refused before anything changes',
+  { tags: ['thorough'] },
+  async () => {
+    const namespace = await server.namespace('volumes')
+    const nfs = { apiVersion: 'storage.k8s.io/v1', kind: 'StorageClass', metadata: { name: 'nfs' } }
+    await namespace.create([{ ...nfs, provisioner: 'example.com/none', allowVolumeExpansion: true }])
+    await namespace.run(QUICK_INSTALL)
+    await expectRefusals(namespace, { 'store.size=60Gi': 'has no volume yet' })
+    await namespace.run(
+      `kubectl patch pvc shop-store shop-backup --subresource status -p '{"status":{"phase":"Bound"}}'`,
+    )
+    await expectRefusals(namespace, {
+      'zookeeper.size=40Gi': 'zookeeper.size must stay 20Gi',
+      'zookeeper.storageClass=fast': "zookeeper.storageClass must stay ''",
+      'store.size=50G': 'cannot shrink',
+      'store.size=big': '/store/size',
+      'store.storageClass=fast': "store.storageClass must stay 'nfs'",
+      'store.storageClass=': "store.storageClass must stay 'nfs'",
+      'store.accessMode=ReadWriteOnce': 'must stay ReadWriteMany',
+      'backup.size=1Ti': 'does not allow expansion',
+      'backup.schedule=60 * * * *': 'no schedule of a CronJob',
+      'nodes.cpuLimit=1': 'below the 2 cores',
+      'nodes.nodeSelector.fast=true': '/nodes/nodeSelector',
+    })
+    await namespace.run(
+      `${UPGRADE} 'store.size=0.5Ti,backup.size=102400Mi,backup.schedule=59 */2 * * MON-fri'`,
+    )
+    await hasPods(namespace, 8)
+    const uids = (): Promise<string> =>
+      namespace.run("kubectl get pods -o 'jsonpath={.items[*].metadata.uid}'")
+    const before = await uids()
+    await namespace.run(blockOf('kubernetes', 'cascade=orphan').replaceAll('hub', 'zookeeper'))
+    expect(await uids()).toBe(before)
+  },
+)
 
 test(
   'chart - an installation of 0.4.0 keeps its objects and secrets, and its authority',

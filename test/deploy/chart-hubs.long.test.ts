@@ -103,7 +103,7 @@ test(
 
 test(
   'chart - its hubs serve an application that has only the Secret, restore a backup, and change their secret',
-  { tags: ['root', 'apache-zookeeper'], timeout: 600_000 },
+  { tags: ['thorough', 'root', 'apache-zookeeper'], timeout: 600_000 },
   async ({ onTestFailed }) => {
     const namespace = await server.namespace('hubs')
     await namespace.run(`${guide('storageClass=nfs')}\n${guide('podMonitor')}`)

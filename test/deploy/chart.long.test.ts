@@ -98,41 +98,45 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     })
   })
 
-  test('chart - upgrades add monitoring and scaling, and neither they nor a new installation change a secret', async () => {
-    const namespace = await server.namespace('upgrades')
-    const secrets = async () =>
-      Object.values(await namespace.objects('secrets -l app.kubernetes.io/name=conclave')).map(
-        ({ data }) => data,
-      )
-    await namespace.run(INSTALL)
-    const first = await secrets()
-    expect(first).toHaveLength(7)
-    await namespace.run(
-      `${blockOf('kubernetes', 'podMonitor')}\n${guide('autoscaling')} --set nodes.memory=1000Mi,nodes.cpu=2.5 \\
+  test(
+    'chart - upgrades add monitoring and scaling, and neither they nor a new installation change a secret',
+    { tags: ['thorough'] },
+    async () => {
+      const namespace = await server.namespace('upgrades')
+      const secrets = async () =>
+        Object.values(await namespace.objects('secrets -l app.kubernetes.io/name=conclave')).map(
+          ({ data }) => data,
+        )
+      await namespace.run(INSTALL)
+      const first = await secrets()
+      expect(first).toHaveLength(7)
+      await namespace.run(
+        `${blockOf('kubernetes', 'podMonitor')}\n${guide('autoscaling')} --set nodes.memory=1000Mi,nodes.cpu=2.5 \\
         --set 'nodes.env[0].name=CONCLAVE_LOG_FORMAT,nodes.env[0].value=text'`,
-    )
-    const objects = await namespace.objects(
-      'deployments,configmaps,podmonitors,prometheusrules,scaledobjects',
-    )
-    const { args, env } = podOf(objects['Deployment/shop-nodes']).spec.containers[0]
-    expect(objects['Deployment/shop-nodes'].spec.replicas).toBe(3)
-    expect(args).toContain('--slots=3')
-    expect(env.filter(({ name }) => name === 'CONCLAVE_LOG_FORMAT')).toMatchObject([{ value: 'text' }])
-    expect(env).toContainEqual({ name: 'NODE_OPTIONS', value: '--max-old-space-size=750' })
-    expect(objects['PodMonitor/shop-gateway'].metadata.labels.release).toBe('prometheus')
-    expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules).toHaveLength(15)
-    expect(objects['ConfigMap/shop-dashboard'].data['conclave.json']).toBe(
-      readText('deploy/monitoring/dashboard.json'),
-    )
-    expect(objects['ScaledObject/shop-nodes'].spec.triggers[0].metadata.query).toContain(
-      'job="upgrades/shop-gateway"',
-    )
-    await expect(
-      namespace.run(`helm upgrade shop ${CHART} --reuse-values --set zookeeper.replicas=5`),
-    ).rejects.toThrow('zookeeper.replicas must stay 3')
-    await namespace.run(`helm uninstall shop\n${INSTALL}`)
-    expect(await secrets()).toEqual(first)
-  })
+      )
+      const objects = await namespace.objects(
+        'deployments,configmaps,podmonitors,prometheusrules,scaledobjects',
+      )
+      const { args, env } = podOf(objects['Deployment/shop-nodes']).spec.containers[0]
+      expect(objects['Deployment/shop-nodes'].spec.replicas).toBe(3)
+      expect(args).toContain('--slots=3')
+      expect(env.filter(({ name }) => name === 'CONCLAVE_LOG_FORMAT')).toMatchObject([{ value: 'text' }])
+      expect(env).toContainEqual({ name: 'NODE_OPTIONS', value: '--max-old-space-size=750' })
+      expect(objects['PodMonitor/shop-gateway'].metadata.labels.release).toBe('prometheus')
+      expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules).toHaveLength(15)
+      expect(objects['ConfigMap/shop-dashboard'].data['conclave.json']).toBe(
+        readText('deploy/monitoring/dashboard.json'),
+      )
+      expect(objects['ScaledObject/shop-nodes'].spec.triggers[0].metadata.query).toContain(
+        'job="upgrades/shop-gateway"',
+      )
+      await expect(
+        namespace.run(`helm upgrade shop ${CHART} --reuse-values --set zookeeper.replicas=5`),
+      ).rejects.toThrow('zookeeper.replicas must stay 3')
+      await namespace.run(`helm uninstall shop\n${INSTALL}`)
+      expect(await secrets()).toEqual(first)
+    },
+  )
 
   test('chart - an authority of the user signs the certificates, but not that of the quorum', async () => {
     const namespace = await server.namespace('authority')
@@ -155,34 +159,38 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     expect(Object.keys(objects).filter(name => name.startsWith('Persistent'))).toEqual([])
   })
 
-  test('chart - with S3, each pod that uses the store has the credentials, and there is no volume', async () => {
-    const namespace = await server.namespace('s3')
-    await namespace.run(`AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret\n${guide('store.s3.url')}`)
-    const users = [
-      'Deployment/shop-nodes',
-      'Deployment/shop-gateway',
-      'CronJob/shop-backup',
-      'CronJob/shop-restore',
-    ]
-    let objects = await namespace.objects(KINDS)
-    expect(decode(objects['Secret/shop-s3'].data.AWS_SECRET_ACCESS_KEY)).toBe('secret')
-    for (const { containers, volumes } of users.map(name => podOf(objects[name]).spec)) {
-      expect(containers[0].envFrom).toEqual([{ secretRef: { name: 'shop-s3' } }])
-      expect(volumes.map(({ name }) => name)).not.toContain('store')
-    }
-    expect(podOf(objects[users[0]!]).spec.containers[0].env).toContainEqual({
-      name: 'CONCLAVE_STORE_URL',
-      value: 's3://my-bucket/shop?region=eu-west-1',
-    })
+  test(
+    'chart - with S3, each pod that uses the store has the credentials, and there is no volume',
+    { tags: ['thorough'] },
+    async () => {
+      const namespace = await server.namespace('s3')
+      await namespace.run(`AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret\n${guide('store.s3.url')}`)
+      const users = [
+        'Deployment/shop-nodes',
+        'Deployment/shop-gateway',
+        'CronJob/shop-backup',
+        'CronJob/shop-restore',
+      ]
+      let objects = await namespace.objects(KINDS)
+      expect(decode(objects['Secret/shop-s3'].data.AWS_SECRET_ACCESS_KEY)).toBe('secret')
+      for (const { containers, volumes } of users.map(name => podOf(objects[name]).spec)) {
+        expect(containers[0].envFrom).toEqual([{ secretRef: { name: 'shop-s3' } }])
+        expect(volumes.map(({ name }) => name)).not.toContain('store')
+      }
+      expect(podOf(objects[users[0]!]).spec.containers[0].env).toContainEqual({
+        name: 'CONCLAVE_STORE_URL',
+        value: 's3://my-bucket/shop?region=eu-west-1',
+      })
 
-    const upgrade = `helm upgrade shop ${CHART} --reuse-values --set`
-    await namespace.run(`${upgrade} store.s3.secret=,store.s3.serviceAccountName=bucket`)
-    objects = await namespace.objects(KINDS)
-    for (const name of users) expect(podOf(objects[name]).spec.serviceAccountName).toBe('bucket')
-    await expect(namespace.run(`${upgrade} store.s3.url=s3://id:secret@bucket`)).rejects.toThrow(
-      '/store/s3/url',
-    )
-  })
+      const upgrade = `helm upgrade shop ${CHART} --reuse-values --set`
+      await namespace.run(`${upgrade} store.s3.secret=,store.s3.serviceAccountName=bucket`)
+      objects = await namespace.objects(KINDS)
+      for (const name of users) expect(podOf(objects[name]).spec.serviceAccountName).toBe('bucket')
+      await expect(namespace.run(`${upgrade} store.s3.url=s3://id:secret@bucket`)).rejects.toThrow(
+        '/store/s3/url',
+      )
+    },
+  )
 
   test('chart - it refuses values that cannot work, and can leave the secrets to others', async () => {
     const namespace = await server.namespace('values')

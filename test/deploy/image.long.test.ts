@@ -74,6 +74,7 @@ async function installFrom(project: Project, source: string): Promise<void> {
 
 test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/conclave'])(
   'image - has the command after npm install %s',
+  { tags: ['thorough'] },
   async source => {
     await using project = new Project()
     await installFrom(project, source)

@@ -27,7 +27,7 @@ async function expectToServe(site: HubSite, env: Variables, backups: string): Pr
 
 test.for(Object.entries(COMMANDS))(
   'platforms - the hub of %s runs a task, and takes a backup',
-  { tags: ['root'] },
+  { tags: ['thorough', 'root'] },
   async ([, command]) => {
     await using site = new HubSite(['hub', 'web'])
     await init(site, 'platforms')

@@ -81,10 +81,7 @@ test(
 
 const { version: NEW } = JSON.parse(readText('package.json'))
 const OLD = '0.5.0'
-const SITES = [
-  { names: ['queue.internal'], tags: [] },
-  { names: ['hub1', 'hub2', 'hub3'], tags: ['thorough'] },
-]
+const SITES = [['queue.internal'], ['hub1', 'hub2', 'hub3']]
 const UNDISTURBED = { attempt: 1, isAborted: false }
 
 const section = (text: string): string => blockOf('production', text)
@@ -107,10 +104,10 @@ describe("the operator's week", () => {
   })
   afterAll(() => tarballs.remove())
 
-  for (const { names, tags } of SITES)
+  for (const names of SITES)
     test(
       `production - the guide leads through a week of ${names.join(', ')}, from the tarballs`,
-      { tags: ['root', ...tags], timeout: 900_000 },
+      { tags: ['thorough', 'root'], timeout: 900_000 },
       async ({ onTestFailed }) => {
         await using site = new HubSite([...names, 'web', 'laptop'])
         onTestFailed(() => void process.stderr.write(site.logs))

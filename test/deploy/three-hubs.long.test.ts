@@ -13,7 +13,7 @@ const ASK_SERVER = `node -e 'const socket = net.connect(7014, "127.0.0.1"); sock
 
 test(
   'three hubs - the guide leads to a cluster that survives each lost host, a replacement and a new secret',
-  { tags: ['root', 'apache-zookeeper', 'seaweedfs'], timeout: 900_000 },
+  { tags: ['thorough', 'root', 'apache-zookeeper', 'seaweedfs'], timeout: 900_000 },
   async ({ onTestFailed, onTestFinished }) => {
     const caps = HUBS.map(hub => new MemoryCap(hub, 2 ** 31))
     for (const cap of caps) onTestFinished(() => cap[Symbol.asyncDispose]())

@@ -50,7 +50,7 @@ test('lessons - a static list calls a dead instance and misses a new one, and th
 
 test(
   'lessons - a write passes an ensemble, the session moves, and without a quorum nothing is written',
-  { tags: ['apache-zookeeper'] },
+  { tags: ['thorough', 'apache-zookeeper'] },
   async () => {
     const { page, url } = dashboard
     const session = region('The session')

@@ -133,28 +133,32 @@ test('overview - of 300 queues it lists the most urgent, without a request of it
   await page.getByRole('link', { name: 'tenant 298' }).waitFor()
 })
 
-test('overview - the queues of a lone application stay visible when it ends', async () => {
-  await using folder = temporaryFolder()
-  const connect = new EmbeddedEngine(folder.path)
-  await using _ = { [Symbol.asyncDispose]: () => connect.stop() }
-  await using cluster = await connectCluster({ connect, lead: false })
-  await using gateway = await startGateway(cluster)
-  await using application = await connectCluster({ connect })
-  const worker = await application.queue('mails').work({ send: () => 'sent' })
-  await worker.pause()
-  await application.queue('mails').add('send', null)
-  await using page = await open(gateway.url)
-  await rowsOf(page).getByText("the workers with the task 'send' are paused").waitFor()
-  await takePicture(page, 'lone-application')
-  await application.close()
-  await page.getByText('Out of date: no leader has answered').waitFor()
-  await page.getByRole('heading', { name: 'No worker runs' }).waitFor()
-  await takePicture(page, 'no-application')
-  expect(await rowsOf(page).count()).toBe(1)
+test(
+  'overview - the queues of a lone application stay visible when it ends',
+  { tags: ['thorough'] },
+  async () => {
+    await using folder = temporaryFolder()
+    const connect = new EmbeddedEngine(folder.path)
+    await using _ = { [Symbol.asyncDispose]: () => connect.stop() }
+    await using cluster = await connectCluster({ connect, lead: false })
+    await using gateway = await startGateway(cluster)
+    await using application = await connectCluster({ connect })
+    const worker = await application.queue('mails').work({ send: () => 'sent' })
+    await worker.pause()
+    await application.queue('mails').add('send', null)
+    await using page = await open(gateway.url)
+    await rowsOf(page).getByText("the workers with the task 'send' are paused").waitFor()
+    await takePicture(page, 'lone-application')
+    await application.close()
+    await page.getByText('Out of date: no leader has answered').waitFor()
+    await page.getByRole('heading', { name: 'No worker runs' }).waitFor()
+    await takePicture(page, 'no-application')
+    expect(await rowsOf(page).count()).toBe(1)
 
-  // This connection leads while no worker runs.
-  await using leading = await connectCluster({ connect })
-  await using second = await startGateway(leading)
-  await page.goto(second.url)
-  await rowsOf(page).getByText("no node or worker serves the queue 'mails'").waitFor()
-})
+    // This connection leads while no worker runs.
+    await using leading = await connectCluster({ connect })
+    await using second = await startGateway(leading)
+    await page.goto(second.url)
+    await rowsOf(page).getByText("no node or worker serves the queue 'mails'").waitFor()
+  },
+)

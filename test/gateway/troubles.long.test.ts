@@ -61,7 +61,7 @@ const VIEWS = {
 
 test(
   'page - the overview lists deadlocks and failed tasks, and each view fits a phone',
-  { tags: ['browser'] },
+  { tags: ['thorough', 'browser'] },
   async () => {
     const dashboard = await openDashboard({ nodes: 4, slots: 2 })
     onTestFinished(() => dashboard.close())

@@ -61,45 +61,49 @@ test('hub - the commands work through a URL, and show no secret', async () => {
   expect(up.stderr).not.toContain('conclave_')
 })
 
-test('hub - runs from variables alone, and remembers that a preset secret is revoked', async () => {
-  await using folder = temporaryFolder()
-  const [port, dashboard] = [await freePort(), await freePort()]
-  const { stdout } = await conclave(['hub', 'init', '--address', `[::1]:${port}`])
-  const { CONCLAVE_CONNECT, CONCLAVE_OPERATOR, ...made } = Object.fromEntries(
-    [...stdout.matchAll(/^(\w+)=(.*)/gm)].map(match => match.slice(1)),
-  )
-  const env = {
-    ...made,
-    PORT: `${port}`,
-    CONCLAVE_HUB_HOST: '::1',
-    CONCLAVE_HUB_DATA: folder.path,
-    CONCLAVE_HUB_DASHBOARD_PORT: `${dashboard}`,
-  }
-  await using hub = start(['hub', '--verbose'], env)
-  await serving(hub)
-  await using cluster = await connectCluster({ connect: CONCLAVE_CONNECT })
-  await cluster.queue('q').add('run')
-  const get = (path, url) =>
-    fetch(`http://127.0.0.1:${dashboard}${path}`, {
-      headers: { authorization: `Bearer ${new URL(url).password}` },
-    })
-  expect(await (await get('/api/v1/metrics', CONCLAVE_OPERATOR)).text()).toContain('conclave_')
-  expect((await conclave(['hub', 'secrets', 'revoke', 'app', '--connect', CONCLAVE_OPERATOR])).code).toBe(0)
-  await hub.kill()
-  for (const secret of [new URL(CONCLAVE_CONNECT).password, made.CONCLAVE_HUB_KEY])
-    expect(hub.stdout + hub.stderr).not.toContain(secret)
+test(
+  'hub - runs from variables alone, and remembers that a preset secret is revoked',
+  { tags: ['thorough'] },
+  async () => {
+    await using folder = temporaryFolder()
+    const [port, dashboard] = [await freePort(), await freePort()]
+    const { stdout } = await conclave(['hub', 'init', '--address', `[::1]:${port}`])
+    const { CONCLAVE_CONNECT, CONCLAVE_OPERATOR, ...made } = Object.fromEntries(
+      [...stdout.matchAll(/^(\w+)=(.*)/gm)].map(match => match.slice(1)),
+    )
+    const env = {
+      ...made,
+      PORT: `${port}`,
+      CONCLAVE_HUB_HOST: '::1',
+      CONCLAVE_HUB_DATA: folder.path,
+      CONCLAVE_HUB_DASHBOARD_PORT: `${dashboard}`,
+    }
+    await using hub = start(['hub', '--verbose'], env)
+    await serving(hub)
+    await using cluster = await connectCluster({ connect: CONCLAVE_CONNECT })
+    await cluster.queue('q').add('run')
+    const get = (path, url) =>
+      fetch(`http://127.0.0.1:${dashboard}${path}`, {
+        headers: { authorization: `Bearer ${new URL(url).password}` },
+      })
+    expect(await (await get('/api/v1/metrics', CONCLAVE_OPERATOR)).text()).toContain('conclave_')
+    expect((await conclave(['hub', 'secrets', 'revoke', 'app', '--connect', CONCLAVE_OPERATOR])).code).toBe(0)
+    await hub.kill()
+    for (const secret of [new URL(CONCLAVE_CONNECT).password, made.CONCLAVE_HUB_KEY])
+      expect(hub.stdout + hub.stderr).not.toContain(secret)
 
-  const added = await conclave(['hub', 'secrets', 'add', 'web'], env)
-  await using again = start(['hub'], env)
-  await serving(again)
-  await expect(connectCluster({ connect: CONCLAVE_CONNECT })).rejects.toThrow('may be revoked')
-  const pins = (await conclave(['hub', 'key', 'prepare'], env)).stdout
-  const pin = (await conclave(['hub', 'key', 'rotate'], env)).stdout
-  expect(pins).toBe(`${new URL(added.stdout).searchParams.get('key')},${pin}`)
-  await using web = await connectCluster({ connect: added.stdout.replace(/key=.*/, `key=${pins}`) })
-  expect(await web.queue('q').count()).toBe(1)
-  expect(await again.terminate()).toEqual({ code: 0, signal: null })
-})
+    const added = await conclave(['hub', 'secrets', 'add', 'web'], env)
+    await using again = start(['hub'], env)
+    await serving(again)
+    await expect(connectCluster({ connect: CONCLAVE_CONNECT })).rejects.toThrow('may be revoked')
+    const pins = (await conclave(['hub', 'key', 'prepare'], env)).stdout
+    const pin = (await conclave(['hub', 'key', 'rotate'], env)).stdout
+    expect(pins).toBe(`${new URL(added.stdout).searchParams.get('key')},${pin}`)
+    await using web = await connectCluster({ connect: added.stdout.replace(/key=.*/, `key=${pins}`) })
+    expect(await web.queue('q').count()).toBe(1)
+    expect(await again.terminate()).toEqual({ code: 0, signal: null })
+  },
+)
 
 test('hub - opens the folder of embedded:, shows its URL on a terminal, and gives the folder back', async () => {
   await using folder = temporaryFolder()

@@ -69,7 +69,7 @@ async function shareAcross(loss: () => Promise<void>, zk: ZooKeeper, folder: str
 
 test(
   'Curator, kazoo and Node.js share a lock, an election and a discovery across the loss of one of three hubs',
-  { tags: ['curator-and-kazoo', 'apache-zookeeper'], timeout: 600_000 },
+  { tags: ['thorough', 'curator-and-kazoo', 'apache-zookeeper'], timeout: 600_000 },
   async () => {
     await using folder = temporaryFolder()
     await using hubs = new ThreeHubs()

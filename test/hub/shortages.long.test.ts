@@ -184,7 +184,7 @@ test(
 
 test(
   'three hubs - a write to a full disk ends the server, which comes back with the room',
-  { tags: ['root', 'apache-zookeeper'] },
+  { tags: ['thorough', 'root', 'apache-zookeeper'] },
   async () => {
     await using disk = smallDisk(160)
     await using hubs = new ThreeHubs()
@@ -243,38 +243,42 @@ if (IS_FULL_SIZE)
     },
   )
 
-test('hub - large values, calls and znodes stay below three quarters of the memory, and the shortage ends with the znodes', async () => {
-  await using folder = temporaryFolder()
-  await using scene = await hubProcess(folder.path, SMALL_MACHINE)
-  const { cluster } = scene
-  const queue = cluster.queue('q')
-  const peakMib = () =>
-    Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${scene.hub.pid}/status`, 'utf8'))![1]) / 1024
-  const huge = 'x'.repeat(50 * MIB)
-  const [task, job] = await Promise.all([queue.add('size', huge), cluster.submit('size', ['ab', huge])])
-  const backup = await scene.command('backup', join(folder.path, 'backup'))
-  expect(backup.output).toContain('2 large values')
-  const api = `${/ are at (\S+)\./.exec(scene.hub.stderr)![1]}/api/v1`
-  expect(await (await fetch(`${api}/tasks/${task.id}/input`)).text()).toContain('too large')
-  await queue.work({ size: text => text.length, echo: text => text }, { concurrency: 4 })
-  expect(await task.result()).toBe(huge.length)
-  expect(new Set((await all(job.results())).map(({ value }) => value))).toEqual(new Set([2, huge.length]))
-  // An idle hub has 100 MiB. Copies of whole values would add 200 MiB.
-  expect(peakMib()).toBeLessThan(200)
+test(
+  'hub - large values, calls and znodes stay below three quarters of the memory, and the shortage ends with the znodes',
+  { tags: ['thorough'] },
+  async () => {
+    await using folder = temporaryFolder()
+    await using scene = await hubProcess(folder.path, SMALL_MACHINE)
+    const { cluster } = scene
+    const queue = cluster.queue('q')
+    const peakMib = () =>
+      Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${scene.hub.pid}/status`, 'utf8'))![1]) / 1024
+    const huge = 'x'.repeat(50 * MIB)
+    const [task, job] = await Promise.all([queue.add('size', huge), cluster.submit('size', ['ab', huge])])
+    const backup = await scene.command('backup', join(folder.path, 'backup'))
+    expect(backup.output).toContain('2 large values')
+    const api = `${/ are at (\S+)\./.exec(scene.hub.stderr)![1]}/api/v1`
+    expect(await (await fetch(`${api}/tasks/${task.id}/input`)).text()).toContain('too large')
+    await queue.work({ size: text => text.length, echo: text => text }, { concurrency: 4 })
+    expect(await task.result()).toBe(huge.length)
+    expect(new Set((await all(job.results())).map(({ value }) => value))).toEqual(new Set([2, huge.length]))
+    // An idle hub has 100 MiB. Copies of whole values would add 200 MiB.
+    expect(peakMib()).toBeLessThan(200)
 
-  const paths = await fillWithZnodes(cluster.zk)
-  await eventually(() => scene.log.includes(FULL_MEMORY))
-  const input = huge.slice(0, 4 * MIB)
-  expect(
-    await Promise.all(
-      Array.from({ length: 16 }, () => cluster.call('echo', input).then(text => text === input)),
-    ),
-  ).toEqual(Array(16).fill(true))
-  expect((await scene.command('hub', 'secrets', 'revoke', 'leaked')).code).toBe(0)
-  await Promise.all(paths.map(path => cluster.zk.delete(path)))
-  expect(await (await queue.add('size', 'abc')).result()).toBe(3)
-  expect(peakMib()).toBeLessThan(480)
-})
+    const paths = await fillWithZnodes(cluster.zk)
+    await eventually(() => scene.log.includes(FULL_MEMORY))
+    const input = huge.slice(0, 4 * MIB)
+    expect(
+      await Promise.all(
+        Array.from({ length: 16 }, () => cluster.call('echo', input).then(text => text === input)),
+      ),
+    ).toEqual(Array(16).fill(true))
+    expect((await scene.command('hub', 'secrets', 'revoke', 'leaked')).code).toBe(0)
+    await Promise.all(paths.map(path => cluster.zk.delete(path)))
+    expect(await (await queue.add('size', 'abc')).result()).toBe(3)
+    expect(peakMib()).toBeLessThan(480)
+  },
+)
 
 test('hub - a full memory refuses new work with the reason, while new workers drain the queues', async () => {
   await using folder = temporaryFolder()

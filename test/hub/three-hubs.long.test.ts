@@ -162,35 +162,39 @@ describe('three hubs', OPTIONS, () => {
     },
   )
 
-  test('hubs on an existing ensemble serve each other’s applications, and take over', async () => {
-    await using server = await ApacheZooKeeper.start()
-    await using hubs = threeHubs()
-    const flags = ['--connect', server.connectString, '--store', hubs.pathOf('store')]
-    await single(hubs, 0, ...flags)
-    await single(hubs, 1, ...flags)
-    await using worker = await connect(hubs.urlOf(1))
-    await using web = await connect(hubs.url)
-    await using direct = await connect(server.connectString)
-    await worker.queue('q').work({ size: text => text.length })
-    const sizes = () =>
-      Promise.all(
-        [web, direct].map(async each => (await each.queue('q').add('size', noise(400_000))).result()),
+  test(
+    'hubs on an existing ensemble serve each other’s applications, and take over',
+    { tags: ['thorough'] },
+    async () => {
+      await using server = await ApacheZooKeeper.start()
+      await using hubs = threeHubs()
+      const flags = ['--connect', server.connectString, '--store', hubs.pathOf('store')]
+      await single(hubs, 0, ...flags)
+      await single(hubs, 1, ...flags)
+      await using worker = await connect(hubs.urlOf(1))
+      await using web = await connect(hubs.url)
+      await using direct = await connect(server.connectString)
+      await worker.queue('q').work({ size: text => text.length })
+      const sizes = () =>
+        Promise.all(
+          [web, direct].map(async each => (await each.queue('q').add('size', noise(400_000))).result()),
+        )
+      expect(await sizes()).toEqual([400_000, 400_000])
+      // These servers have no superuser.
+      await web.zk.create('/open', 'data')
+      await web.zk.create('/closed', null, { acl: [{ perms: 31, scheme: 'ip', id: '10.0.0.1' }] })
+      await using operator = await connect(hubs.env['CONCLAVE_OPERATOR']!)
+      expect(await operator.backup(hubs.pathOf('backup'))).toMatchObject({
+        znodes: 1,
+        hiddenZnodes: ['/closed'],
+      })
+      hubs.signal(0, 'SIGSTOP')
+      expect(await sizes()).toEqual([400_000, 400_000])
+      expect((await conclave(['hub', 'secrets', 'list', '--data', hubs.pathOf(1)])).stdout).toContain(
+        'operator',
       )
-    expect(await sizes()).toEqual([400_000, 400_000])
-    // These servers have no superuser.
-    await web.zk.create('/open', 'data')
-    await web.zk.create('/closed', null, { acl: [{ perms: 31, scheme: 'ip', id: '10.0.0.1' }] })
-    await using operator = await connect(hubs.env['CONCLAVE_OPERATOR']!)
-    expect(await operator.backup(hubs.pathOf('backup'))).toMatchObject({
-      znodes: 1,
-      hiddenZnodes: ['/closed'],
-    })
-    hubs.signal(0, 'SIGSTOP')
-    expect(await sizes()).toEqual([400_000, 400_000])
-    expect((await conclave(['hub', 'secrets', 'list', '--data', hubs.pathOf(1)])).stdout).toContain(
-      'operator',
-    )
-  })
+    },
+  )
 })
 
 // `npm run test:limits` runs this.

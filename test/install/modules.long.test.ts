@@ -154,7 +154,7 @@ for (const { version, module, tags } of [
   )
 }
 
-test('install - the types of steps hold with TypeScript 5', async () => {
+test('install - the types of steps hold with TypeScript 5', { tags: ['thorough'] }, async () => {
   const checks = readFileSync(join(root, 'test/cluster/support/step-types.ts'), 'utf8')
   project.write({
     'step-types.mts': checks
@@ -209,11 +209,14 @@ test('install - Jest loads the package with its default settings, and its mocks 
   expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 })
 })
 
-test('install - the library for S3 loads only with such a store', { tags: ['seaweedfs'] }, async () => {
-  await using s3 = await S3Server.start()
-  await using server = await EmbeddedServerProcess.start()
-  project.write({
-    's3.js': `import { Session } from 'node:inspector'
+test(
+  'install - the library for S3 loads only with such a store',
+  { tags: ['thorough', 'seaweedfs'] },
+  async () => {
+    await using s3 = await S3Server.start()
+    await using server = await EmbeddedServerProcess.start()
+    project.write({
+      's3.js': `import { Session } from 'node:inspector'
       import { connectCluster } from 'conclave'
       function isLoaded() {
         const [session, urls] = [new Session(), []]
@@ -230,13 +233,16 @@ test('install - the library for S3 loads only with such a store', { tags: ['seaw
       await cluster.store.set(process.argv[3])
       console.log((await (await queue.add('twice', 'a'.repeat(300_000))).result()).length, isLoaded())
       await cluster.close()`,
-  })
-  const output = await project.run([process.execPath, 's3.js', server.connectString, s3.url('a')])
-  expect(output).toEqual(['aa false', '600000 true'])
-  // The producer has written the input, and the thread of the worker's node has written the result.
-  const sizes = (await s3.objects('a')).flatMap(({ name, bytes }) => (name.includes('/values/') ? bytes : []))
-  expect(sizes).toContain(600_002)
-  const command = [join(project.folder, 'node_modules/.bin/conclave'), 'store', 'set', s3.url('b')]
-  await project.run([...command, '--connect', server.connectString])
-  expect(await s3.objects('b')).not.toEqual([])
-})
+    })
+    const output = await project.run([process.execPath, 's3.js', server.connectString, s3.url('a')])
+    expect(output).toEqual(['aa false', '600000 true'])
+    // The producer has written the input, and the thread of the worker's node has written the result.
+    const sizes = (await s3.objects('a')).flatMap(({ name, bytes }) =>
+      name.includes('/values/') ? bytes : [],
+    )
+    expect(sizes).toContain(600_002)
+    const command = [join(project.folder, 'node_modules/.bin/conclave'), 'store', 'set', s3.url('b')]
+    await project.run([...command, '--connect', server.connectString])
+    expect(await s3.objects('b')).not.toEqual([])
+  },
+)

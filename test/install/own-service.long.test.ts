@@ -29,8 +29,10 @@ test('own service - the guide shows the whole example, which has at most 40 line
   expect((APP + CLIENT).split('\n').length).toBeLessThanOrEqual(40)
 })
 
-test.concurrent('own service - survives a kill, changes and deployments on the embedded server', () =>
-  followGuide({}),
+test.concurrent(
+  'own service - survives a kill, changes and deployments on the embedded server',
+  { tags: ['thorough'] },
+  () => followGuide({}),
 )
 
 test.concurrent(

@@ -74,23 +74,27 @@ test('a follower that is cut off - a client that knows other servers moves, and 
   expect([lease.isHeld(), kept.isHeld(), moving.endpoint]).toEqual([false, true, leader.endpoint])
 })
 
-test('an ensemble from the data of a standalone server - its leader proves nothing without a quorum', async () => {
-  await using standalone = await ApacheZooKeeper.start()
-  await standalone.stop()
-  await Promise.all(ensemble.servers.map(server => server.kill()))
-  for (const { dataDir } of ensemble.servers) {
-    await rm(join(dataDir, 'version-2'), { recursive: true })
-    await cp(join(standalone.dataDir, 'version-2'), join(dataDir, 'version-2'), { recursive: true })
-  }
-  await Promise.all(ensemble.servers.map(server => server.restart()))
-  leader = await eventually(() => ensemble.quorumLeader(), { what: 'a leader of the quorum' })
-  const zk = await connect(leader.connectString)
-  // So the configuration alone does not show the kind of a server.
-  expect((await zk.getConfig()).stat.dataLength).toBe(0)
-  const lease = await RIGHTS['lock']!(zk, '/right')
+test(
+  'an ensemble from the data of a standalone server - its leader proves nothing without a quorum',
+  { tags: ['thorough'] },
+  async () => {
+    await using standalone = await ApacheZooKeeper.start()
+    await standalone.stop()
+    await Promise.all(ensemble.servers.map(server => server.kill()))
+    for (const { dataDir } of ensemble.servers) {
+      await rm(join(dataDir, 'version-2'), { recursive: true })
+      await cp(join(standalone.dataDir, 'version-2'), join(dataDir, 'version-2'), { recursive: true })
+    }
+    await Promise.all(ensemble.servers.map(server => server.restart()))
+    leader = await eventually(() => ensemble.quorumLeader(), { what: 'a leader of the quorum' })
+    const zk = await connect(leader.connectString)
+    // So the configuration alone does not show the kind of a server.
+    expect((await zk.getConfig()).stat.dataLength).toBe(0)
+    const lease = await RIGHTS['lock']!(zk, '/right')
 
-  for (const server of ensemble.servers) if (server !== leader) ensemble.link(server, leader).hold()
+    for (const server of ensemble.servers) if (server !== leader) ensemble.link(server, leader).hold()
 
-  await eventually(() => lease.signal.aborted, { what: 'the end of the lease' })
-  expect(lease.signal.reason).toMatchObject({ reason: 'unproven' })
-})
+    await eventually(() => lease.signal.aborted, { what: 'the end of the lease' })
+    expect(lease.signal.reason).toMatchObject({ reason: 'unproven' })
+  },
+)

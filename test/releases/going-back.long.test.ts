@@ -48,43 +48,47 @@ async function fillStore(cluster) {
   }
 }
 
-test('node of 0.3.0 - can lead after any number of priorities, also if it was restarting; newer features are refused', async () => {
-  await using scene = await mixedCluster()
-  await using oldCluster = await scene.connectWith(third)
-  const oldQueue = oldCluster.queue('old')
-  const queue = scene.cluster.queue('new', { defaults: { needs: ['new'] } })
-  const leader = await scene.join(TODAY, 'new', '--labels', 'new')
-  const oldNode = await scene.join(third, 'old')
-  await oldQueue.pause()
-  await oldQueue.stats()
-  const tasks = await addPriorities(oldQueue, range(0, 20))
+test(
+  'node of 0.3.0 - can lead after any number of priorities, also if it was restarting; newer features are refused',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await mixedCluster()
+    await using oldCluster = await scene.connectWith(third)
+    const oldQueue = oldCluster.queue('old')
+    const queue = scene.cluster.queue('new', { defaults: { needs: ['new'] } })
+    const leader = await scene.join(TODAY, 'new', '--labels', 'new')
+    const oldNode = await scene.join(third, 'old')
+    await oldQueue.pause()
+    await oldQueue.stats()
+    const tasks = await addPriorities(oldQueue, range(0, 20))
 
-  const refusal = 'while node old runs Conclave 0.3.0; upgrade all nodes first'
-  await queue.stats()
-  const [named, plain] = [queue.add('echo', 1, { id: 'a' }), queue.add('echo', 2, { delayMs: DAY_MS })]
-  await expect(named).rejects.toThrow(`own ids cannot be used ${refusal}`)
-  const delayed = await plain
-  for (const task of ['loops', 'retriesStep'])
-    await expect((await queue.add(task, false)).result()).rejects.toThrow(refusal)
-  for (const call of [
-    () => delayed.runNow(),
-    () => delayed.remove(),
-    () => queue.removeAll({}),
-    () => delayed.change({ priority: 1 }),
-    () => queue.runAllNow({}),
-    () => queue.retryAll({}, { spreadMs: 1_000 }),
-    () => queue.remove(),
-  ])
-    await expect(call()).rejects.toThrow(refusal)
+    const refusal = 'while node old runs Conclave 0.3.0; upgrade all nodes first'
+    await queue.stats()
+    const [named, plain] = [queue.add('echo', 1, { id: 'a' }), queue.add('echo', 2, { delayMs: DAY_MS })]
+    await expect(named).rejects.toThrow(`own ids cannot be used ${refusal}`)
+    const delayed = await plain
+    for (const task of ['loops', 'retriesStep'])
+      await expect((await queue.add(task, false)).result()).rejects.toThrow(refusal)
+    for (const call of [
+      () => delayed.runNow(),
+      () => delayed.remove(),
+      () => queue.removeAll({}),
+      () => delayed.change({ priority: 1 }),
+      () => queue.runAllNow({}),
+      () => queue.retryAll({}, { spreadMs: 1_000 }),
+      () => queue.remove(),
+    ])
+      await expect(call()).rejects.toThrow(refusal)
 
-  await oldNode.terminate(60_000)
-  tasks.push(...(await addPriorities(oldQueue, range(20, 40))))
-  await leader.terminate(60_000)
-  await scene.join(third, 'old-again')
-  await oldQueue.resume()
-  expect(await resultsOf(tasks)).toEqual(range(0, 40))
-  expect(await queue.stats()).toMatchObject({ added: 3, delayed: 1, dead: 2 })
-})
+    await oldNode.terminate(60_000)
+    tasks.push(...(await addPriorities(oldQueue, range(20, 40))))
+    await leader.terminate(60_000)
+    await scene.join(third, 'old-again')
+    await oldQueue.resume()
+    expect(await resultsOf(tasks)).toEqual(range(0, 40))
+    expect(await queue.stats()).toMatchObject({ added: 3, delayed: 1, dead: 2 })
+  },
+)
 
 test(
   'node of 0.3.0 that joins later - makes the leader rewrite the queues, and empty the store of them',
@@ -165,51 +169,55 @@ test(
   },
 )
 
-test('0.4.0 - goes on with the store, own ids, jobs and backups of today, and hands them back', async () => {
-  await using scene = await mixedCluster()
-  const { cluster } = scene
-  await cluster.store.set(join(scene.folder, 'store'))
-  let node = await scene.join(TODAY, 'new')
-  const large = 'x'.repeat(300_000)
-  const queue = cluster.queue('q')
-  const loop = await queue.add('loops', false, { id: 'loop' })
-  await untilState(loop, 'parked')
-  await queue.add('echo', large, { id: 'large', delayMs: DAY_MS })
-  const job = await cluster.submit('echo', [large])
-  const expectStored = await fillStore(cluster)
-  const file = join(scene.folder, 'backup')
-  await cluster.backup(file)
-  expect(await scene.run('downgrade', '0.3.0')).toEqual({
-    code: 1,
-    text: expect.stringContaining('store off'),
-  })
-  for (const release of ['0.5.0', '0.4.0'])
-    expect(await scene.run('downgrade', release)).toMatchObject({ code: 0 })
-  await node.terminate(60_000)
+test(
+  '0.4.0 - goes on with the store, own ids, jobs and backups of today, and hands them back',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await mixedCluster()
+    const { cluster } = scene
+    await cluster.store.set(join(scene.folder, 'store'))
+    let node = await scene.join(TODAY, 'new')
+    const large = 'x'.repeat(300_000)
+    const queue = cluster.queue('q')
+    const loop = await queue.add('loops', false, { id: 'loop' })
+    await untilState(loop, 'parked')
+    await queue.add('echo', large, { id: 'large', delayMs: DAY_MS })
+    const job = await cluster.submit('echo', [large])
+    const expectStored = await fillStore(cluster)
+    const file = join(scene.folder, 'backup')
+    await cluster.backup(file)
+    expect(await scene.run('downgrade', '0.3.0')).toEqual({
+      code: 1,
+      text: expect.stringContaining('store off'),
+    })
+    for (const release of ['0.5.0', '0.4.0'])
+      expect(await scene.run('downgrade', release)).toMatchObject({ code: 0 })
+    await node.terminate(60_000)
 
-  await using oldCluster = await scene.connectWith(fourth)
-  const expectAll = async () => {
-    const named = ['loop', 'large'].map(id => oldCluster.queue('q').task(id))
-    await Promise.all([named[0].send('go', 'on'), named[1].runNow()])
-    expect((await resultsOf(named)).join() === `on,${large}`).toBe(true)
-    const values = []
-    for await (const { value } of (await oldCluster.job(job.id)).results()) values.push(value)
-    expect(values.join() === large).toBe(true)
+    await using oldCluster = await scene.connectWith(fourth)
+    const expectAll = async () => {
+      const named = ['loop', 'large'].map(id => oldCluster.queue('q').task(id))
+      await Promise.all([named[0].send('go', 'on'), named[1].runNow()])
+      expect((await resultsOf(named)).join() === `on,${large}`).toBe(true)
+      const values = []
+      for await (const { value } of (await oldCluster.job(job.id)).results()) values.push(value)
+      expect(values.join() === large).toBe(true)
+      await expectStored()
+    }
+    node = await scene.join(fourth, 'old')
+    await expectAll()
+    await (await oldCluster.job(job.id)).remove()
+    await node.terminate(60_000)
+    node = await scene.join(TODAY, 'new-again')
     await expectStored()
-  }
-  node = await scene.join(fourth, 'old')
-  await expectAll()
-  await (await oldCluster.job(job.id)).remove()
-  await node.terminate(60_000)
-  node = await scene.join(TODAY, 'new-again')
-  await expectStored()
-  await node.terminate(60_000)
-  await oldCluster.restore(file, { force: true })
-  await scene.join(TODAY, 'restored')
-  await oldCluster.queue('q').stats()
-  await expectAll()
-  expect(await findDamage(cluster.zk, 'default')).toEqual([])
-})
+    await node.terminate(60_000)
+    await oldCluster.restore(file, { force: true })
+    await scene.join(TODAY, 'restored')
+    await oldCluster.queue('q').stats()
+    await expectAll()
+    expect(await findDamage(cluster.zk, 'default')).toEqual([])
+  },
+)
 
 test('node of 0.4.0 - replays removals, new periods, and cancellations in the store', async () => {
   await using scene = await mixedCluster()

@@ -221,38 +221,42 @@ for (const [commit, tags] of Object.entries({ a778c4c: ['thorough'], '701fe708':
     },
   )
 
-test('histories - stop no leader of a778c4c, and go on under the next leader', async () => {
-  const connect = server.connectString
-  await using oldCluster = await (await libraryOf(third)).connectCluster({ connect })
-  await using cluster = await today.connectCluster({ connect })
-  const queue = cluster.queue('upgrade')
-  const replace = async (node, checkout, nodeId) => {
-    await node.terminate(60_000)
-    return startNode(checkout, nodeId, cluster)
-  }
-  let node = await startNode(TODAY, 'new-a', cluster)
-  await queue.configure({ keepDetails: true })
-  const task = await queue.add('fails', null, { attempts: 2, key: 'k' })
-  await task.result().catch(() => {})
-  const dead = { state: 'dead', attempts: 2, error: { message: 'failure 2' } }
-  expect(await oldCluster.task(task.id).info()).toMatchObject(dead)
+test(
+  'histories - stop no leader of a778c4c, and go on under the next leader',
+  { tags: ['thorough'] },
+  async () => {
+    const connect = server.connectString
+    await using oldCluster = await (await libraryOf(third)).connectCluster({ connect })
+    await using cluster = await today.connectCluster({ connect })
+    const queue = cluster.queue('upgrade')
+    const replace = async (node, checkout, nodeId) => {
+      await node.terminate(60_000)
+      return startNode(checkout, nodeId, cluster)
+    }
+    let node = await startNode(TODAY, 'new-a', cluster)
+    await queue.configure({ keepDetails: true })
+    const task = await queue.add('fails', null, { attempts: 2, key: 'k' })
+    await task.result().catch(() => {})
+    const dead = { state: 'dead', attempts: 2, error: { message: 'failure 2' } }
+    expect(await oldCluster.task(task.id).info()).toMatchObject(dead)
 
-  node = await replace(node, third, 'old')
-  expect(await task.info()).toMatchObject({ ...dead, history: [{ attempt: 2, error: dead.error }] })
-  await expect(queue.list({ key: 'k' })).rejects.toThrow('the leader is too old')
-  await expect(queue.events().next()).rejects.toThrow('the leader is too old')
-  expect(await queue.list({ state: 'dead' })).toMatchObject({ tasks: [dead] })
+    node = await replace(node, third, 'old')
+    expect(await task.info()).toMatchObject({ ...dead, history: [{ attempt: 2, error: dead.error }] })
+    await expect(queue.list({ key: 'k' })).rejects.toThrow('the leader is too old')
+    await expect(queue.events().next()).rejects.toThrow('the leader is too old')
+    expect(await queue.list({ state: 'dead' })).toMatchObject({ tasks: [dead] })
 
-  await replace(node, TODAY, 'new-b')
-  await oldCluster.task(task.id).retry()
-  await task.result().catch(() => {})
-  const attempts = [1, 2].map(attempt => ({ attempt, workerId: 'new-b', logs: [{ text: 'trying' }] }))
-  expect((await task.info()).history.slice(-3)).toMatchObject([
-    { action: 'retry', by: 'unknown' },
-    ...attempts,
-  ])
-  expect(await findDamage(cluster.zk, 'default')).toEqual([])
-})
+    await replace(node, TODAY, 'new-b')
+    await oldCluster.task(task.id).retry()
+    await task.result().catch(() => {})
+    const attempts = [1, 2].map(attempt => ({ attempt, workerId: 'new-b', logs: [{ text: 'trying' }] }))
+    expect((await task.info()).history.slice(-3)).toMatchObject([
+      { action: 'retry', by: 'unknown' },
+      ...attempts,
+    ])
+    expect(await findDamage(cluster.zk, 'default')).toEqual([])
+  },
+)
 
 test(
   'store - stays unused beside a node of 0.3.0, and returns all before such a node leads again',
@@ -305,94 +309,113 @@ test('own ids and changes - are refused or held back under a leader of 0.3.0, an
   ])
 })
 
-test('queued tasks - never go to a node of 3a6d54c, and wait while such a node leads', async () => {
-  await using cluster = await today.connectCluster({ connect: server.connectString })
-  const queue = cluster.queue('upgrade', { defaults: { attempts: 1, orderKey: 'one' } })
-  const untilLeads = nodeId => eventually(async () => (await leaderOf(cluster)) === nodeId, { what: nodeId })
-  const nodes = {}
-  nodes['old-a'] = await startNode(second, 'old-a', cluster)
-  // This node will be killed as the leader, and must not take a task with it.
-  nodes['new-a'] = await startNode(TODAY, 'new-a', cluster, '--no-work-while-leading')
-  nodes['old-b'] = await startNode(second, 'old-b', cluster)
+test(
+  'queued tasks - never go to a node of 3a6d54c, and wait while such a node leads',
+  { tags: ['thorough'] },
+  async () => {
+    await using cluster = await today.connectCluster({ connect: server.connectString })
+    const queue = cluster.queue('upgrade', { defaults: { attempts: 1, orderKey: 'one' } })
+    const untilLeads = nodeId =>
+      eventually(async () => (await leaderOf(cluster)) === nodeId, { what: nodeId })
+    const nodes = {}
+    nodes['old-a'] = await startNode(second, 'old-a', cluster)
+    // This node will be killed as the leader, and must not take a task with it.
+    nodes['new-a'] = await startNode(TODAY, 'new-a', cluster, '--no-work-while-leading')
+    nodes['old-b'] = await startNode(second, 'old-b', cluster)
 
-  const early = await queue.add('whereAfter', 0)
-  await expect(queue.stats({ timeoutMs: 500 })).rejects.toThrow('upgrade the leader')
-  await nodes['old-a'].terminate()
-  // The only other worker knows the task, and is too old for queues.
-  expect(await early.result()).toBe('new-a')
+    const early = await queue.add('whereAfter', 0)
+    await expect(queue.stats({ timeoutMs: 500 })).rejects.toThrow('upgrade the leader')
+    await nodes['old-a'].terminate()
+    // The only other worker knows the task, and is too old for queues.
+    expect(await early.result()).toBe('new-a')
 
-  // An old leader takes over while a new worker runs a task, and others wait in the log.
-  await startNode(TODAY, 'new-b', cluster)
-  await eventually(
-    async () => (await (await cluster.queue('probe').add('whereAfter', 0)).result()) === 'new-b',
-  )
-  const tasks = await queue.addMany([3_000, 0].map(input => ({ task: 'whereAfter', input })))
-  await eventually(async () => (await tasks[0].info()).state === 'running')
-  await nodes['new-a'].kill()
-  await untilLeads('old-b')
-  tasks.push(await queue.add('whereAfter', 0))
-  expect(await resultsOf(await cluster.submit('square', [3]))).toMatchObject([{ value: 9 }])
-  await nodes['old-b'].terminate()
-  expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['new-b', 'new-b', 'new-b'])
-  expect(await queue.stats()).toMatchObject({ added: 4, succeeded: 4, retried: 0 })
-})
+    // An old leader takes over while a new worker runs a task, and others wait in the log.
+    await startNode(TODAY, 'new-b', cluster)
+    await eventually(
+      async () => (await (await cluster.queue('probe').add('whereAfter', 0)).result()) === 'new-b',
+    )
+    const tasks = await queue.addMany([3_000, 0].map(input => ({ task: 'whereAfter', input })))
+    await eventually(async () => (await tasks[0].info()).state === 'running')
+    await nodes['new-a'].kill()
+    await untilLeads('old-b')
+    tasks.push(await queue.add('whereAfter', 0))
+    expect(await resultsOf(await cluster.submit('square', [3]))).toMatchObject([{ value: 9 }])
+    await nodes['old-b'].terminate()
+    expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['new-b', 'new-b', 'new-b'])
+    expect(await queue.stats()).toMatchObject({ added: 4, succeeded: 4, retried: 0 })
+  },
+)
 
-test('rich values - make processes of 3a6d54c fail, and are never misread', async () => {
-  const connect = server.connectString
-  await using oldSubmitter = await old.connectCluster({ connect })
-  await using submitter = await today.connectCluster({ connect })
-  const rich = { encoding: 'rich' }
-  const value = new Map([['a', 1n]])
-  const oldNode = await startNode(second, 'old', submitter)
-  await submitter.schedule('rich', '* * * * * *', 'echo', value, rich)
-  await expect(resultsOf(await submitter.submit('echo', [value], rich))).rejects.toThrow('is not valid JSON')
-  await expect(submitter.call('echo', value, rich)).rejects.toThrow('is not valid JSON')
-  await eventually(() => oldNode.stderr.includes('a schedule cannot run now'))
-  expect((await submitter.schedules.list())[0].lastJobId).toBeUndefined()
-  await oldNode.terminate()
+test(
+  'rich values - make processes of 3a6d54c fail, and are never misread',
+  { tags: ['thorough'] },
+  async () => {
+    const connect = server.connectString
+    await using oldSubmitter = await old.connectCluster({ connect })
+    await using submitter = await today.connectCluster({ connect })
+    const rich = { encoding: 'rich' }
+    const value = new Map([['a', 1n]])
+    const oldNode = await startNode(second, 'old', submitter)
+    await submitter.schedule('rich', '* * * * * *', 'echo', value, rich)
+    await expect(resultsOf(await submitter.submit('echo', [value], rich))).rejects.toThrow(
+      'is not valid JSON',
+    )
+    await expect(submitter.call('echo', value, rich)).rejects.toThrow('is not valid JSON')
+    await eventually(() => oldNode.stderr.includes('a schedule cannot run now'))
+    expect((await submitter.schedules.list())[0].lastJobId).toBeUndefined()
+    await oldNode.terminate()
 
-  await startNode(TODAY, 'new', submitter)
-  const job = await submitter.submit('echo', [value], rich)
-  expect(await resultsOf(job)).toMatchObject([{ value }])
-  await expect(resultsOf(await oldSubmitter.job(job.id))).rejects.toMatchObject({ code: 'CORRUPT_SEGMENT' })
-})
+    await startNode(TODAY, 'new', submitter)
+    const job = await submitter.submit('echo', [value], rich)
+    expect(await resultsOf(job)).toMatchObject([{ value }])
+    await expect(resultsOf(await oldSubmitter.job(job.id))).rejects.toMatchObject({ code: 'CORRUPT_SEGMENT' })
+  },
+)
 
-test('queues - wait while a node of 3a6d54c leads, which misreads no schedule and removes no value', async () => {
-  await using cluster = await today.connectCluster({ connect: server.connectString })
-  const oldNode = await startNode(second, 'old', cluster)
-  await startNode(TODAY, 'new', cluster)
-  await cluster.schedule('queued', '* * * * * *', 'square', 3, { queue: 'q' })
-  const large = 'x'.repeat(1_000_000)
-  const task = await cluster.queue('q').add('echo', large)
-  expect(await cluster.call('square', 8, { durable: true })).toBe(64)
-  await eventually(() => oldNode.stderr.includes('a schedule cannot run now'))
-  expect((await cluster.status()).jobs).toEqual([])
-  // A node sweeps the folder of its host when it starts.
-  await startNode(second, 'old-worker', cluster)
-  await oldNode.terminate()
+test(
+  'queues - wait while a node of 3a6d54c leads, which misreads no schedule and removes no value',
+  { tags: ['thorough'] },
+  async () => {
+    await using cluster = await today.connectCluster({ connect: server.connectString })
+    const oldNode = await startNode(second, 'old', cluster)
+    await startNode(TODAY, 'new', cluster)
+    await cluster.schedule('queued', '* * * * * *', 'square', 3, { queue: 'q' })
+    const large = 'x'.repeat(1_000_000)
+    const task = await cluster.queue('q').add('echo', large)
+    expect(await cluster.call('square', 8, { durable: true })).toBe(64)
+    await eventually(() => oldNode.stderr.includes('a schedule cannot run now'))
+    expect((await cluster.status()).jobs).toEqual([])
+    // A node sweeps the folder of its host when it starts.
+    await startNode(second, 'old-worker', cluster)
+    await oldNode.terminate()
 
-  expect((await task.result()) === large).toBe(true)
-  const taskId = await eventually(async () => (await cluster.schedules.list())[0].lastTaskId)
-  expect(await cluster.task(taskId).result()).toBe(9)
-})
+    expect((await task.result()) === large).toBe(true)
+    const taskId = await eventually(async () => (await cluster.schedules.list())[0].lastTaskId)
+    expect(await cluster.task(taskId).result()).toBe(9)
+  },
+)
 
-test('node of a387db4 in an upgraded cluster - is named in the log and the status, and does not lead', async () => {
-  await using cluster = await today.connectCluster({ connect: server.connectString })
-  const leader = await startNode(TODAY, 'leader', cluster)
-  await leaderOf(cluster)
-  await startNode(first, 'ancient', cluster)
-  await eventually(() => leader.stderr.includes(UNENCRYPTED), { what: "the leader's log" })
-  const status = conclave(TODAY, 'status')
-  await status.ended
-  expect(status.stdout).toContain(UNENCRYPTED)
+test(
+  'node of a387db4 in an upgraded cluster - is named in the log and the status, and does not lead',
+  { tags: ['thorough'] },
+  async () => {
+    await using cluster = await today.connectCluster({ connect: server.connectString })
+    const leader = await startNode(TODAY, 'leader', cluster)
+    await leaderOf(cluster)
+    await startNode(first, 'ancient', cluster)
+    await eventually(() => leader.stderr.includes(UNENCRYPTED), { what: "the leader's log" })
+    const status = conclave(TODAY, 'status')
+    await status.ended
+    expect(status.stdout).toContain(UNENCRYPTED)
 
-  await startNode(TODAY, 'successor', cluster)
-  await leader.terminate()
-  expect(await leaderOf(cluster)).toBe('successor')
-  expect(await resultsOf(await cluster.submit('square', [3]))).toMatchObject([
-    { value: 9, workerId: 'successor' },
-  ])
-})
+    await startNode(TODAY, 'successor', cluster)
+    await leader.terminate()
+    expect(await leaderOf(cluster)).toBe('successor')
+    expect(await resultsOf(await cluster.submit('square', [3]))).toMatchObject([
+      { value: 9, workerId: 'successor' },
+    ])
+  },
+)
 
 test('cluster that nodes of a387db4 still run - a new node says that it waits, and takes over later', async () => {
   await using cluster = await today.connectCluster({ connect: server.connectString })

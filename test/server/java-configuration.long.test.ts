@@ -188,7 +188,7 @@ describe('Java and Conclave read the same files', { tags: ['curator-and-kazoo'] 
     expect(results).toEqual(settings)
   })
 
-  test('JAAS - users, passwords and refusals', async () => {
+  test('JAAS - users, passwords and refusals', { tags: ['thorough'] }, async () => {
     const texts = fc.sample(jaasText, { seed: SEED, numRuns: 5_000 })
     const { results } = await readWithJava('jaas', texts)
     expectSame(

@@ -76,38 +76,42 @@ test('chaos - processes are killed repeatedly - every task is recorded exactly o
   }
 })
 
-test('chaos - a task that kills the process of the only node - fails alone, and the others succeed', async () => {
-  await using server = await EmbeddedServerProcess.start()
-  const connect = server.connectString
-  const name = 'poison'
-  const healing = { stableMs: 0, maxLaunchesPerMinute: 1_000 }
-  const agent = await startAgent({
-    connect,
-    cluster: name,
-    nodes: 1,
-    program,
-    args: [connect, name],
-    healing,
-  })
-  const cluster = await connectCluster<Tasks>({ connect, cluster: name })
-  try {
-    const inputs = ['a', 'b', 'kill', 'd', 'e', 'f', 'g', 'h']
-    const job = await cluster.submit('killsProcess', inputs)
-    for await (const outcome of job.outcomes({ ordered: true })) {
-      if (inputs[outcome.index] !== 'kill') expect(outcome).toMatchObject({ value: inputs[outcome.index] })
-      else
-        expect(outcome).toMatchObject({
-          status: 'failed',
-          attempt: 3,
-          error: { name: 'WorkerLostError' },
-        })
+test(
+  'chaos - a task that kills the process of the only node - fails alone, and the others succeed',
+  { tags: ['thorough'] },
+  async () => {
+    await using server = await EmbeddedServerProcess.start()
+    const connect = server.connectString
+    const name = 'poison'
+    const healing = { stableMs: 0, maxLaunchesPerMinute: 1_000 }
+    const agent = await startAgent({
+      connect,
+      cluster: name,
+      nodes: 1,
+      program,
+      args: [connect, name],
+      healing,
+    })
+    const cluster = await connectCluster<Tasks>({ connect, cluster: name })
+    try {
+      const inputs = ['a', 'b', 'kill', 'd', 'e', 'f', 'g', 'h']
+      const job = await cluster.submit('killsProcess', inputs)
+      for await (const outcome of job.outcomes({ ordered: true })) {
+        if (inputs[outcome.index] !== 'kill') expect(outcome).toMatchObject({ value: inputs[outcome.index] })
+        else
+          expect(outcome).toMatchObject({
+            status: 'failed',
+            attempt: 3,
+            error: { name: 'WorkerLostError' },
+          })
+      }
+      expect(await job.record()).toMatchObject({ state: 'finished', end: { succeeded: 7, failed: 1 } })
+    } finally {
+      await cluster.close()
+      await agent.close()
     }
-    expect(await job.record()).toMatchObject({ state: 'finished', end: { succeeded: 7, failed: 1 } })
-  } finally {
-    await cluster.close()
-    await agent.close()
-  }
-})
+  },
+)
 
 /** `npm run test:chaos` sets these. In the suite, a few faults must do. */
 const { CONCLAVE_SECONDS: SECONDS, CONCLAVE_SEED: FIRST_SEED = '0' } = process.env

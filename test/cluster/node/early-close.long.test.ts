@@ -64,19 +64,23 @@ test(
   },
 )
 
-test('a join that is aborted at any step - leaves no probe and no open port', async () => {
-  await using scene = await TaskCluster.start()
-  const assertClean = leakGuard()
-  const valuesFolder = scene.path('values')
-  for (let step = 1; scene.nodes.length === 0; step++) {
-    const aborting = new AbortController()
-    const { signal } = aborting
-    let steps = 0
-    const platform = watchSteps(() => ++steps === step && aborting.abort())
-    await scene.join({ valuesFolder, platform, signal }).catch(error => expect(error).toBe(signal.reason))
-    // A program may exit at this point.
-    expect.soft(readdirSync(valuesFolder).join(), `at step ${step}`).not.toContain('probe')
-  }
-  await scene.nodes[0]!.close()
-  await assertClean()
-})
+test(
+  'a join that is aborted at any step - leaves no probe and no open port',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await TaskCluster.start()
+    const assertClean = leakGuard()
+    const valuesFolder = scene.path('values')
+    for (let step = 1; scene.nodes.length === 0; step++) {
+      const aborting = new AbortController()
+      const { signal } = aborting
+      let steps = 0
+      const platform = watchSteps(() => ++steps === step && aborting.abort())
+      await scene.join({ valuesFolder, platform, signal }).catch(error => expect(error).toBe(signal.reason))
+      // A program may exit at this point.
+      expect.soft(readdirSync(valuesFolder).join(), `at step ${step}`).not.toContain('probe')
+    }
+    await scene.nodes[0]!.close()
+    await assertClean()
+  },
+)

@@ -58,33 +58,37 @@ test('backup - fails without the objects, keeps the good file, and saves the res
   expect(await run(scene, ['restore', rest, '--force'])).toEqual({ code: 0, text })
 })
 
-test('backup - needs each large value that a record refers to, and no other', async () => {
-  await using scene = await startWithStore()
-  const { cluster } = scene
-  const [queue, file] = [cluster.queue('q'), scene.path('backup')]
-  await (await cluster.queue('done').add('repeat', 300_002)).result()
-  await addOutcomes(cluster)
-  const flow = await queue.add('parks', { trace: scene.path('trace') })
-  await eventually(async () => (await flow.info()).steps?.some(({ name }) => name === 'go'))
-  await all((await cluster.submit('lengthOf', ['j'.repeat(1_200_000)])).outcomes())
-  await all((await cluster.submit('repeat', [300_003])).outcomes())
-  await queue.add('echo', 'd'.repeat(300_000), { delayMs: 86_400_000 })
-  const needed = await filesOf(cluster, 'values')
-  await (await queue.add('lengthOf', 'u'.repeat(300_000))).result()
-  await scene.nodes[0]!.close()
+test(
+  'backup - needs each large value that a record refers to, and no other',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await startWithStore()
+    const { cluster } = scene
+    const [queue, file] = [cluster.queue('q'), scene.path('backup')]
+    await (await cluster.queue('done').add('repeat', 300_002)).result()
+    await addOutcomes(cluster)
+    const flow = await queue.add('parks', { trace: scene.path('trace') })
+    await eventually(async () => (await flow.info()).steps?.some(({ name }) => name === 'go'))
+    await all((await cluster.submit('lengthOf', ['j'.repeat(1_200_000)])).outcomes())
+    await all((await cluster.submit('repeat', [300_003])).outcomes())
+    await queue.add('echo', 'd'.repeat(300_000), { delayMs: 86_400_000 })
+    const needed = await filesOf(cluster, 'values')
+    await (await queue.add('lengthOf', 'u'.repeat(300_000))).result()
+    await scene.nodes[0]!.close()
 
-  expect(await cluster.backup(file)).toMatchObject({ largeValues: 6, externalValues: 0 })
-  for (const path of needed) {
-    renameSync(path, scene.path('elsewhere'))
-    await expect(cluster.backup(file), path).rejects.toThrow('would lack 1 large value')
-    renameSync(scene.path('elsewhere'), path)
-  }
-  // Reading a folder fails.
-  rmSync(needed[0]!)
-  mkdirSync(needed[0]!)
-  await expect(cluster.backup(file)).rejects.toThrow('would lack 1 large value')
-  expect((await checkBackup(file)).lacks).toBeUndefined()
-})
+    expect(await cluster.backup(file)).toMatchObject({ largeValues: 6, externalValues: 0 })
+    for (const path of needed) {
+      renameSync(path, scene.path('elsewhere'))
+      await expect(cluster.backup(file), path).rejects.toThrow('would lack 1 large value')
+      renameSync(scene.path('elsewhere'), path)
+    }
+    // Reading a folder fails.
+    rmSync(needed[0]!)
+    mkdirSync(needed[0]!)
+    await expect(cluster.backup(file)).rejects.toThrow('would lack 1 large value')
+    expect((await checkBackup(file)).lacks).toBeUndefined()
+  },
+)
 
 test.for(['queues/log', 'queues/inbox', 'jobs/job/inputs', 'jobs/job/results'])(
   'backup - fails with a damaged record in %s, until a repair has accepted the loss',

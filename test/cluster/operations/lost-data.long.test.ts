@@ -82,6 +82,7 @@ interface Family {
 
 test.for(['behind', 'ahead'])(
   'an old copy of the data folder whose zxid is %s - what ran on the living nodes is not taken for new tasks',
+  { tags: ['thorough'] },
   async where => {
     await using scene = await start()
     const [trace, gate] = [scene.path('trace'), scene.path('gate')]

@@ -81,27 +81,31 @@ test('a backup has the objects of its moment, although the queue drains and the 
   expect(await findDamage(copy.zk, 'copy')).toEqual([])
 })
 
-test('a restore over a working cluster - changes nothing without its store, and else replaces its objects', async () => {
-  await using scene = await startWithStore()
-  const { cluster } = scene
-  const backlog = await addBacklog(cluster)
-  const [file, store, pages] = [scene.path('backup'), scene.path('store'), await filesOf(cluster)]
-  await cluster.backup(file)
-  const later = await cluster.queue('other').add('echo', 1, { delayMs: 86_400_000 })
+test(
+  'a restore over a working cluster - changes nothing without its store, and else replaces its objects',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await startWithStore()
+    const { cluster } = scene
+    const backlog = await addBacklog(cluster)
+    const [file, store, pages] = [scene.path('backup'), scene.path('store'), await filesOf(cluster)]
+    await cluster.backup(file)
+    const later = await cluster.queue('other').add('echo', 1, { delayMs: 86_400_000 })
 
-  renameSync(store, scene.path('unmounted'))
-  await expect(cluster.backup(scene.path('second'))).rejects.toMatchObject({ code: 'STORE_UNUSABLE' })
-  await expect(cluster.restore(file, { force: true })).rejects.toMatchObject({ code: 'STORE_NOT_FOUND' })
-  expect(existsSync(store)).toBe(false)
-  renameSync(scene.path('unmounted'), store)
-  await expect(cluster.restore(file)).rejects.toMatchObject({ code: 'CLUSTER_HAS_DATA' })
-  expect(readdirSync(store)).toHaveLength(1)
-  expect(await later.info()).toMatchObject({ state: 'delayed' })
+    renameSync(store, scene.path('unmounted'))
+    await expect(cluster.backup(scene.path('second'))).rejects.toMatchObject({ code: 'STORE_UNUSABLE' })
+    await expect(cluster.restore(file, { force: true })).rejects.toMatchObject({ code: 'STORE_NOT_FOUND' })
+    expect(existsSync(store)).toBe(false)
+    renameSync(scene.path('unmounted'), store)
+    await expect(cluster.restore(file)).rejects.toMatchObject({ code: 'CLUSTER_HAS_DATA' })
+    expect(readdirSync(store)).toHaveLength(1)
+    expect(await later.info()).toMatchObject({ state: 'delayed' })
 
-  await cluster.restore(file, { force: true })
-  expect((await cluster.store.get()).retired).toMatchObject([{ location: dirname(dirname(pages[0]!)) }])
-  await expectBacklog(cluster, backlog)
-})
+    await cluster.restore(file, { force: true })
+    expect((await cluster.store.get()).retired).toMatchObject([{ location: dirname(dirname(pages[0]!)) }])
+    await expectBacklog(cluster, backlog)
+  },
+)
 
 test(
   "a server's snapshot - holds its objects, and `doctor` names the tasks of those that are gone",
@@ -220,35 +224,39 @@ test('damaged objects - are named, a repair gives up only their tasks, and one t
   expect(await findDamage(zk, 'default')).toEqual([])
 })
 
-test('damaged outcomes - are named and given up, and no object is swept while a znode is damaged', async () => {
-  await using scene = await startWithStore()
-  const { cluster } = scene
-  const { zk } = cluster
-  await addOutcomes(cluster)
-  await scene.nodes[0]!.close()
-  const [oldest] = (await filesOf(cluster)) as [string]
-  const unnamed = join(dirname(oldest), '1-0')
-  writeFileSync(unnamed, 'only a lost record names this object')
-  const [spare] = /spare-\d+/.exec(String((await zk.getData('/conclave/default/queues/head')).data))!
-  await zk.setData(`/conclave/default/queues/pages/${spare}`, 'nonsense')
-  // The first leader writes the spare again, so the second one finds only its report.
-  for (let term = 0; term < 2; term++) {
-    await using _node = await scene.join(NODE)
-    expect(await (await cluster.queue('q').add('echo', 1)).result()).toBe(1)
-    expect((await cluster.status()).damage).toMatchObject([{ path: expect.stringContaining(spare) }])
-    expect(existsSync(unnamed)).toBe(true)
-  }
+test(
+  'damaged outcomes - are named and given up, and no object is swept while a znode is damaged',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await startWithStore()
+    const { cluster } = scene
+    const { zk } = cluster
+    await addOutcomes(cluster)
+    await scene.nodes[0]!.close()
+    const [oldest] = (await filesOf(cluster)) as [string]
+    const unnamed = join(dirname(oldest), '1-0')
+    writeFileSync(unnamed, 'only a lost record names this object')
+    const [spare] = /spare-\d+/.exec(String((await zk.getData('/conclave/default/queues/head')).data))!
+    await zk.setData(`/conclave/default/queues/pages/${spare}`, 'nonsense')
+    // The first leader writes the spare again, so the second one finds only its report.
+    for (let term = 0; term < 2; term++) {
+      await using _node = await scene.join(NODE)
+      expect(await (await cluster.queue('q').add('echo', 1)).result()).toBe(1)
+      expect((await cluster.status()).damage).toMatchObject([{ path: expect.stringContaining(spare) }])
+      expect(existsSync(unnamed)).toBe(true)
+    }
 
-  {
-    await using _node = await scene.join(NODE)
-    for (const path of await filesOf(cluster)) if (statSync(path).size > 100_000) rmSync(path)
-    const lost = { problem: 'is missing', lost: 'the outcomes of some tasks that have ended' }
-    expect(await repairCluster(zk, 'default')).toContainEqual(expect.objectContaining(lost))
-    expect(await findDamage(zk, 'default')).toEqual([])
-  }
-  await scene.join(NODE)
-  await untilUnused([unnamed])
-})
+    {
+      await using _node = await scene.join(NODE)
+      for (const path of await filesOf(cluster)) if (statSync(path).size > 100_000) rmSync(path)
+      const lost = { problem: 'is missing', lost: 'the outcomes of some tasks that have ended' }
+      expect(await repairCluster(zk, 'default')).toContainEqual(expect.objectContaining(lost))
+      expect(await findDamage(zk, 'default')).toEqual([])
+    }
+    await scene.join(NODE)
+    await untilUnused([unnamed])
+  },
+)
 
 test(
   'a backup - goes from a folder to S3 on Apache, and back',

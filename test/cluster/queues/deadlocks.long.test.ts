@@ -11,20 +11,26 @@ const failureOf = (result: Promise<unknown>) =>
   )
 
 describe.concurrent('deadlocks', () => {
-  test('waits that nest beyond the limit fail once, and the node goes on', async () => {
-    await using scene = await TaskCluster.start({ tasks, slots: 1, threads: 1 })
-    const { connect } = scene
-    expect(await scene.run('tree', [{ connect, depth: 17, width: 1 }])).toMatchObject([{ value: 1 }])
-    const message = expect.stringMatching(
-      /^deadlock: the task 'tree' waits for job \S+, whose running tasks all wait too/,
-    )
-    expect(await scene.run('tree', [{ connect, depth: 18, width: 1 }], { attempts: 3 })).toMatchObject([
-      { attempt: 1, error: { code: 'TASK_DEADLOCK', message } },
-    ])
-    const reason = expect.stringContaining('18 waiting tasks hold all slots')
-    expect(scene.logs).toContainEqual(expect.objectContaining({ message: 'a task is in a deadlock', reason }))
-    expect(await scene.run('square', [3])).toMatchObject([{ value: 9 }])
-  })
+  test(
+    'waits that nest beyond the limit fail once, and the node goes on',
+    { tags: ['thorough'] },
+    async () => {
+      await using scene = await TaskCluster.start({ tasks, slots: 1, threads: 1 })
+      const { connect } = scene
+      expect(await scene.run('tree', [{ connect, depth: 17, width: 1 }])).toMatchObject([{ value: 1 }])
+      const message = expect.stringMatching(
+        /^deadlock: the task 'tree' waits for job \S+, whose running tasks all wait too/,
+      )
+      expect(await scene.run('tree', [{ connect, depth: 18, width: 1 }], { attempts: 3 })).toMatchObject([
+        { attempt: 1, error: { code: 'TASK_DEADLOCK', message } },
+      ])
+      const reason = expect.stringContaining('18 waiting tasks hold all slots')
+      expect(scene.logs).toContainEqual(
+        expect.objectContaining({ message: 'a task is in a deadlock', reason }),
+      )
+      expect(await scene.run('square', [3])).toMatchObject([{ value: 9 }])
+    },
+  )
 
   test('a task that needs the limits or the order key of its waiter ends the wait with their names', async () => {
     await using scene = await TaskCluster.start({ tasks, slots: 8, threads: 1 })
@@ -68,17 +74,28 @@ describe.concurrent('deadlocks', () => {
     expect(await failureOf(task.result())).toMatchObject({ name: 'TimeoutError' })
   })
 
-  test('nodes lend their slots to each other if the awaited tasks need labels', async () => {
-    const node = { tasks, slots: 1, threads: 1 }
-    await using scene = await TaskCluster.start(node, { ...node, labels: ['a'] }, { ...node, labels: ['b'] })
-    const run = (own: string, other: string) =>
-      scene.run(
-        'tree',
-        [{ connect: scene.connect, depth: 1, width: 3, options: { needs: [other], delayMs: 1_000 } }],
-        { needs: [own] },
+  test(
+    'nodes lend their slots to each other if the awaited tasks need labels',
+    { tags: ['thorough'] },
+    async () => {
+      const node = { tasks, slots: 1, threads: 1 }
+      await using scene = await TaskCluster.start(
+        node,
+        { ...node, labels: ['a'] },
+        { ...node, labels: ['b'] },
       )
-    expect(await Promise.all([run('a', 'b'), run('b', 'a')])).toMatchObject([[{ value: 3 }], [{ value: 3 }]])
-  })
+      const run = (own: string, other: string) =>
+        scene.run(
+          'tree',
+          [{ connect: scene.connect, depth: 1, width: 3, options: { needs: [other], delayMs: 1_000 } }],
+          { needs: [own] },
+        )
+      expect(await Promise.all([run('a', 'b'), run('b', 'a')])).toMatchObject([
+        [{ value: 3 }],
+        [{ value: 3 }],
+      ])
+    },
+  )
 
   test('the next leader learns who waits', async () => {
     const node = { tasks, slots: 1, threads: 1 }

@@ -45,38 +45,49 @@ async function countResults(job: Job<unknown>): Promise<number> {
   return right
 }
 
-test('large values - all results survive when three hosts are replaced in turn', async () => {
-  await using cluster = await connectCluster<Tasks>({ connect: server.connectString, cluster: 'rolling' })
-  const start = (host: number): TestProcess => {
-    const where = ['--host', addressOf(host), '--values-folder', folderOf('rolling', host)]
-    const what = ['--connect', server.connectString, '--cluster', 'rolling', '--tasks', fileURLToPath(tasks)]
-    const node = new TestProcess(process.execPath, [
-      program,
-      'join',
-      '--no-work-while-leading',
-      '--slots',
-      '1',
-      ...what,
-      ...where,
-    ])
-    onTestFinished(async () => void (await node.kill()))
-    return node
-  }
-  const old = [1, 2, 3].map(start)
-  await eventually(() => hasNodes(cluster, 3), { timeoutMs: 120_000 })
-  const job = await cluster.submit('exits', VALUES)
-  expect(await countResults(job)).toBe(8)
+test(
+  'large values - all results survive when three hosts are replaced in turn',
+  { tags: ['thorough'] },
+  async () => {
+    await using cluster = await connectCluster<Tasks>({ connect: server.connectString, cluster: 'rolling' })
+    const start = (host: number): TestProcess => {
+      const where = ['--host', addressOf(host), '--values-folder', folderOf('rolling', host)]
+      const what = [
+        '--connect',
+        server.connectString,
+        '--cluster',
+        'rolling',
+        '--tasks',
+        fileURLToPath(tasks),
+      ]
+      const node = new TestProcess(process.execPath, [
+        program,
+        'join',
+        '--no-work-while-leading',
+        '--slots',
+        '1',
+        ...what,
+        ...where,
+      ])
+      onTestFinished(async () => void (await node.kill()))
+      return node
+    }
+    const old = [1, 2, 3].map(start)
+    await eventually(() => hasNodes(cluster, 3), { timeoutMs: 120_000 })
+    const job = await cluster.submit('exits', VALUES)
+    expect(await countResults(job)).toBe(8)
 
-  for (const [i, node] of old.entries()) {
-    start(i + 4)
-    await eventually(() => hasNodes(cluster, 4), { timeoutMs: 120_000 })
-    await node.terminate(120_000)
-    rmSync(folderOf('rolling', i + 1), { recursive: true })
-  }
-  expect(await countResults(job)).toBe(8)
-  const copies = [4, 5, 6].reduce((sum, host) => sum + countValues('rolling', host), 0)
-  expect(copies).toBeGreaterThanOrEqual(16)
-})
+    for (const [i, node] of old.entries()) {
+      start(i + 4)
+      await eventually(() => hasNodes(cluster, 4), { timeoutMs: 120_000 })
+      await node.terminate(120_000)
+      rmSync(folderOf('rolling', i + 1), { recursive: true })
+    }
+    expect(await countResults(job)).toBe(8)
+    const copies = [4, 5, 6].reduce((sum, host) => sum + countValues('rolling', host), 0)
+    expect(copies).toBeGreaterThanOrEqual(16)
+  },
+)
 
 test('large values - when drain resolves, two other hosts have the values of the node', async () => {
   const connection = { connect: server.connectString, cluster: 'drained' }

@@ -65,7 +65,7 @@ describe('limits on Apache, with the settings of ensemble init', { tags: ['apach
     },
   )
 
-  test('flows that record 240 kB wait for room, and all end', async () => {
+  test('flows that record 240 kB wait for room, and all end', { tags: ['thorough'] }, async () => {
     await using scene = await Scene.start(ensemble.connect)
     const queue = await scene.queue('flows')
     // A worker may hold all flows of a small queue in advance, and begin them before it hears that the queue is full.

@@ -182,30 +182,34 @@ describeEachEngine('clients of Consul', fixture => {
     expect([await ask(), await ask(), await ask()]).toEqual(['two', 'two', 'two'])
   })
 
-  test('prometheus - finds its targets with consul_sd_configs', { tags: ['prometheus'] }, async () => {
-    await using api = await serveConsul(fixture.connectString)
-    await using one = await webServer('')
-    await using two = await webServer('')
-    await using folder = new TemporaryFolder()
-    await register(api, 'one', one.port)
-    const discovery = { server: api.address, refresh_interval: '1s' }
-    const config = { scrape_configs: [{ job_name: 'consul', consul_sd_configs: [discovery] }] }
-    await writeFile(join(folder.path, 'prometheus.yml'), JSON.stringify(config))
-    const address = `127.0.0.1:${await freePort()}`
-    await using _prometheus = run(program('prometheus'), [`--web.listen-address=${address}`], {
-      cwd: folder.path,
-    })
-    const targets = async () => {
-      const { data } = await (await fetch(`http://${address}/api/v1/targets`)).json()
-      return data.activeTargets.map(
-        ({ discoveredLabels: labels }) =>
-          `${labels.__meta_consul_service_metadata_own} ${labels.__address__}`,
-      )
-    }
-    await eventually(async () => (await targets()).length > 0, { everyMs: 200 })
-    expect(await targets()).toEqual([`one 127.0.0.1:${one.port}`])
-    await register(api, 'two', two.port)
-    await api.put('agent/service/deregister/one')
-    await eventually(async () => (await targets()).join() === `two 127.0.0.1:${two.port}`, { everyMs: 200 })
-  })
+  test(
+    'prometheus - finds its targets with consul_sd_configs',
+    { tags: ['thorough', 'prometheus'] },
+    async () => {
+      await using api = await serveConsul(fixture.connectString)
+      await using one = await webServer('')
+      await using two = await webServer('')
+      await using folder = new TemporaryFolder()
+      await register(api, 'one', one.port)
+      const discovery = { server: api.address, refresh_interval: '1s' }
+      const config = { scrape_configs: [{ job_name: 'consul', consul_sd_configs: [discovery] }] }
+      await writeFile(join(folder.path, 'prometheus.yml'), JSON.stringify(config))
+      const address = `127.0.0.1:${await freePort()}`
+      await using _prometheus = run(program('prometheus'), [`--web.listen-address=${address}`], {
+        cwd: folder.path,
+      })
+      const targets = async () => {
+        const { data } = await (await fetch(`http://${address}/api/v1/targets`)).json()
+        return data.activeTargets.map(
+          ({ discoveredLabels: labels }) =>
+            `${labels.__meta_consul_service_metadata_own} ${labels.__address__}`,
+        )
+      }
+      await eventually(async () => (await targets()).length > 0, { everyMs: 200 })
+      expect(await targets()).toEqual([`one 127.0.0.1:${one.port}`])
+      await register(api, 'two', two.port)
+      await api.put('agent/service/deregister/one')
+      await eventually(async () => (await targets()).join() === `two 127.0.0.1:${two.port}`, { everyMs: 200 })
+    },
+  )
 })

@@ -15,7 +15,7 @@ const SETUPS = [
   },
   {
     name: 'an ensemble',
-    tags: ['apache-zookeeper'],
+    tags: ['apache-zookeeper', 'thorough'],
     start: () => ApacheEnsemble.start().then(servers => ({ servers, majority: servers.servers.slice(1) })),
   },
 ]

@@ -199,6 +199,7 @@ test.each([
   ['snappy', /^snapshot\..*\.snappy$/],
 ] as const)(
   "storage - Apache ZooKeeper serves snapshots with compression %s that were taken under load, and Apache's tools read all",
+  { tags: ['thorough'] },
   async (form, name) => {
     await using embedded = await EmbeddedServerProcess.start({
       snapCount: SNAP_COUNT,

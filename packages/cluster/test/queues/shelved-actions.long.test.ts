@@ -51,6 +51,7 @@ function watchLedger({ world }: ShelvedScene): () => number {
 
 test.for(Object.entries(ACTIONS))(
   'action on shelves - does what it does without a store: %s',
+  { tags: ['thorough'] },
   async ([, action]) => {
     const play = async (hasStore: boolean) => {
       await using scene = await startShelvedScene()

@@ -39,15 +39,19 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
       },
     )
 
-  test.runIf(HAS_HANDLERS)('faults on hosts - a worker with handlers leads, and freezes', async () => {
-    const fault = FAULTS['freeze the holders of a host']!
-    await using trial = await Trial.start()
-    await trial.letWorkerLead()
-    await trial.untilHealthy()
-    await trial.suffer(fault, await trial.targetOf(fault))
-    await trial.untilHealthy()
-    expect(await trial.finish()).toEqual([])
-  })
+  test.runIf(HAS_HANDLERS)(
+    'faults on hosts - a worker with handlers leads, and freezes',
+    { tags: ['thorough'] },
+    async () => {
+      const fault = FAULTS['freeze the holders of a host']!
+      await using trial = await Trial.start()
+      await trial.letWorkerLead()
+      await trial.untilHealthy()
+      await trial.suffer(fault, await trial.targetOf(fault))
+      await trial.untilHealthy()
+      expect(await trial.finish()).toEqual([])
+    },
+  )
 
   test('faults on hosts - replace all hosts', { tags: ['thorough'], timeout: ROUND_TIMEOUT_MS }, async () => {
     await using trial = await Trial.start()

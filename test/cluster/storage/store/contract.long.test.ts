@@ -87,7 +87,7 @@ function testContract(kind: string, open: (name: string) => ObjectStore, openMis
     expect([await namesIn(store, 'pages'), await read(store, 'pages/1')]).toEqual([['pages/2'], undefined])
   })
 
-  test(`${kind} - lists and deletes more than 1,000 objects`, async () => {
+  test(`${kind} - lists and deletes more than 1,000 objects`, { tags: ['thorough'] }, async () => {
     const store = fresh()
     const names = Array.from({ length: 1_001 }, (_, i) => `pages/${i}`).sort()
     for (let first = 0; first < names.length; first += 32)

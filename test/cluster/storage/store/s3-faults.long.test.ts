@@ -74,7 +74,7 @@ describe('S3 with faults', { tags: ['seaweedfs'] }, () => {
     ['demands Content-MD5', demanding(/md5/)],
     ['demands x-amz-checksum', demanding(/amz-checksum/)],
     ['rejects all checksums', demanding(/md5|checksum/, false)],
-  ])('a server that %s is a store', async ([, fault]) => {
+  ])('a server that %s is a store', { tags: ['thorough'] }, async ([, fault]) => {
     await using scene = await startScene()
     scene.proxy.fault = fault
     await scene.cluster.store.set(scene.url)
@@ -115,27 +115,31 @@ describe('S3 with faults', { tags: ['seaweedfs'] }, () => {
     },
   )
 
-  test('shelves and a value that fail hold up only their tasks, and `status` and `repair` name them', async () => {
-    await using scene = await startScene()
-    const { cluster, proxy } = scene
-    const queue = cluster.queue('q')
-    await cluster.store.set(scene.url)
-    await scene.work('only')
-    const backlog = await addBacklog(cluster)
-    const bad = [...(await scene.namesIn('pages')).slice(0, 4), ...(await scene.namesIn('values'))]
-    proxy.fault = ({ url }) =>
-      bad.some(name => url!.includes(`${name}?`)) ? [500, 'InternalError'] : undefined
-    await queue.resume()
-    await (await queue.add('digestOf', 'last')).result()
-    await eventually(async () => {
-      const [{ damageTotals }, { succeeded }] = [await cluster.status(), await queue.stats()]
-      return damageTotals?.records === 4 && succeeded + damageTotals.tasks === backlog.size
-    }, SLOWLY)
-    expect(await scene.conclave('status')).toMatch(/damage +4 records, \d+ tasks at risk/)
-    const report = await scene.conclave('repair')
-    for (const name of bad) expect(report).toContain(name)
-    expect(report).toContain('does not give 5 objects now')
-    proxy.fault = () => undefined
-    await expectBacklog(cluster, backlog)
-  })
+  test(
+    'shelves and a value that fail hold up only their tasks, and `status` and `repair` name them',
+    { tags: ['thorough'] },
+    async () => {
+      await using scene = await startScene()
+      const { cluster, proxy } = scene
+      const queue = cluster.queue('q')
+      await cluster.store.set(scene.url)
+      await scene.work('only')
+      const backlog = await addBacklog(cluster)
+      const bad = [...(await scene.namesIn('pages')).slice(0, 4), ...(await scene.namesIn('values'))]
+      proxy.fault = ({ url }) =>
+        bad.some(name => url!.includes(`${name}?`)) ? [500, 'InternalError'] : undefined
+      await queue.resume()
+      await (await queue.add('digestOf', 'last')).result()
+      await eventually(async () => {
+        const [{ damageTotals }, { succeeded }] = [await cluster.status(), await queue.stats()]
+        return damageTotals?.records === 4 && succeeded + damageTotals.tasks === backlog.size
+      }, SLOWLY)
+      expect(await scene.conclave('status')).toMatch(/damage +4 records, \d+ tasks at risk/)
+      const report = await scene.conclave('repair')
+      for (const name of bad) expect(report).toContain(name)
+      expect(report).toContain('does not give 5 objects now')
+      proxy.fault = () => undefined
+      await expectBacklog(cluster, backlog)
+    },
+  )
 })
