@@ -71,17 +71,21 @@ test('beyond maxClientCnxns - the error names this limit', async () => {
   )
 })
 
-test('a blocked event loop on a follower - the heartbeat thread goes on with the proof', async () => {
-  // Each proof is a write, so a disk that other tests stall for seconds would rightly end the lease.
-  await using ensemble = await ApacheEnsemble.start({ tickTimeMs: 500, settings: { forceSync: 'no' } })
-  const leader = await eventually(() => ensemble.quorumLeader(), { what: 'a leader of the quorum' })
-  const follower = ensemble.servers.find(server => server !== leader)!
-  await using zk = await ZooKeeper.connect(follower.connectString, {
-    sessionTimeoutMs: 6_000,
-    maxStallMs: 60_000,
-  })
-  const lease = await new Lock(zk, '/right').acquire()
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 9_000)
-  expect(lease.isHeld(), String(lease.signal.reason)).toBe(true)
-  expect(await zk.exists(lease.path)).not.toBeNull()
-})
+test(
+  'a blocked event loop on a follower - the heartbeat thread goes on with the proof',
+  { tags: ['thorough'] },
+  async () => {
+    // Each proof is a write, so a disk that other tests stall for seconds would rightly end the lease.
+    await using ensemble = await ApacheEnsemble.start({ tickTimeMs: 500, settings: { forceSync: 'no' } })
+    const leader = await eventually(() => ensemble.quorumLeader(), { what: 'a leader of the quorum' })
+    const follower = ensemble.servers.find(server => server !== leader)!
+    await using zk = await ZooKeeper.connect(follower.connectString, {
+      sessionTimeoutMs: 6_000,
+      maxStallMs: 60_000,
+    })
+    const lease = await new Lock(zk, '/right').acquire()
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 9_000)
+    expect(lease.isHeld(), String(lease.signal.reason)).toBe(true)
+    expect(await zk.exists(lease.path)).not.toBeNull()
+  },
+)

@@ -239,6 +239,7 @@ describeEachEngine('a conversation', fixture => {
 
   test.for(FAULTS)(
     '$name - at whatever byte, all that is told is true, nothing is lost and nothing left behind',
+    { tags: ['thorough'] },
     async fault => {
       const witness = await fixture.connect()
       const bytes = await lengths(witness)

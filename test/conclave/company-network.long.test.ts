@@ -84,7 +84,7 @@ test(
   },
 )
 
-test("company network - npm's settings suffice", async () => {
+test("company network - npm's settings suffice", { tags: ['thorough'] }, async () => {
   write('.npmrc', `https-proxy=${proxyUrl()}\ncafile=${write('ca.pem', authority.cert)}`)
   expect(await conclave('ensemble install', {})).toMatchObject(SUCCESS)
 })

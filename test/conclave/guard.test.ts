@@ -87,6 +87,7 @@ const FAULTS: Readonly<Record<string, (holder: TestProcess, proxy: FaultProxy, p
 describe('programs under a lease', () => {
   test.concurrent.each(Object.entries(FAULTS))(
     'elect - when it %s, its program ends before that of another machine starts',
+    { tags: ['thorough'] },
     async (name, fault) => {
       await using proxy = await FaultProxy.start(server.endpoint)
       const path = `/${name.replaceAll(' ', '-')}`

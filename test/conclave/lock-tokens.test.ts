@@ -45,6 +45,7 @@ const WAYS: Record<string, (from: TaskCluster) => Promise<(to: TaskCluster) => P
 
 test.for(Object.keys(WAYS))(
   'tokens of locks and elections - rise across %s to new servers, and only there',
+  { tags: ['thorough'] },
   async way => {
     await using first = await TaskCluster.start()
     const tokens = await tokensOn(first)

@@ -445,10 +445,13 @@ describe('conclave server - restart', () => {
     await zk.close()
   })
 
-  test('restart - programs that use the folder continue, and do not start the server themselves', async () => {
-    server('start', '-d', 'data', '-p', '0')
-    const { port } = addressOf('data')
-    const script = `
+  test(
+    'restart - programs that use the folder continue, and do not start the server themselves',
+    { tags: ['thorough'] },
+    async () => {
+      server('start', '-d', 'data', '-p', '0')
+      const { port } = addressOf('data')
+      const script = `
       import { ZooKeeper } from ${JSON.stringify(umbrella)}
       const zk = await ZooKeeper.connect('embedded:data')
       // Print rarely, so that the program never waits for a reader of its output.
@@ -456,21 +459,22 @@ describe('conclave server - restart', () => {
         const sentAtMs = Date.now()
         await zk.getData('/').then(() => i % 100 || console.log(String(sentAtMs)), () => {})
       }`
-    const args = ['--input-type=module', '-e', script]
-    const user = new TestProcess(process.execPath, args, { cwd: folder.path })
-    // The pipe still contains lines from before the restart.
-    const nextRead = (sinceMs = Date.now()): Promise<true> =>
-      user.line(line => Number(line) > sinceMs || undefined)
-    for (let i = 0; i < 3; i++) {
+      const args = ['--input-type=module', '-e', script]
+      const user = new TestProcess(process.execPath, args, { cwd: folder.path })
+      // The pipe still contains lines from before the restart.
+      const nextRead = (sinceMs = Date.now()): Promise<true> =>
+        user.line(line => Number(line) > sinceMs || undefined)
+      for (let i = 0; i < 3; i++) {
+        await nextRead()
+        const { code, stderr } = server('restart', '-d', 'data')
+        expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/^Stopped process/) })
+      }
       await nextRead()
-      const { code, stderr } = server('restart', '-d', 'data')
-      expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/^Stopped process/) })
-    }
-    await nextRead()
-    expect(addressOf('data').port).toBe(port)
-    expect(existsSync(path('data/conclave-server.starting'))).toBe(false)
-    await user.kill()
-  })
+      expect(addressOf('data').port).toBe(port)
+      expect(existsSync(path('data/conclave-server.starting'))).toBe(false)
+      await user.kill()
+    },
+  )
 
   test('restart - gives a server that listens on a socket a port', async () => {
     await using zk = await ZooKeeper.connect(`embedded:${path('data')}`, LONG_SESSION)

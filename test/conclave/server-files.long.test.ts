@@ -100,7 +100,7 @@ for (const { name, tags, start, forms } of SERVERS) {
       expect(withData).toContain(Buffer.from('secret').toString('base64'))
     })
 
-    test.each(forms)('snapshot - every znode, with its stat (%s)', async form => {
+    test.each(forms)('snapshot - every znode, with its stat (%s)', { tags: ['thorough'] }, async form => {
       const snapshotted = join(folder.path, form)
       await fill(snapshotted, form)
       const { status, stdout } = conclave('snapshot', '--json', snapshotted)

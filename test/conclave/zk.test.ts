@@ -136,7 +136,7 @@ function outputs(output: string): string[] {
     .split('=====\n')
 }
 
-test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'] }, async () => {
+test('zk - each operation prints what zkCli prints', { tags: ['thorough', 'apache-zookeeper'] }, async () => {
   const { java, classPath } = findZooKeeper()!
   const script = OPERATIONS.map(line => `${line.replace('!', '')}\nget /marker\n`).join('')
   const options = ['-XX:TieredStopAtLevel=1', '-Dorg.slf4j.simpleLogger.defaultLogLevel=off']

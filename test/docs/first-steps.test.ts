@@ -9,4 +9,6 @@ test('docs - Getting started works from the first task to the test', { tags: ['t
   followGettingStarted(),
 )
 
-test('docs - a task of Getting started outlasts three saves under a watcher', () => followWatchLoop())
+test('docs - a task of Getting started outlasts three saves under a watcher', { tags: ['thorough'] }, () =>
+  followWatchLoop(),
+)

@@ -348,7 +348,7 @@ test('configuration - it can be edited and rolled back, and must be JSON', optio
 
 test(
   'lessons - the end of a leader wakes everybody or one candidate, and costs tasks, the job or nothing',
-  options,
+  { ...options, tags: [...options.tags, 'thorough'] },
   async () => {
     const lessonFolders = (): string[] =>
       readdirSync(folder.path).filter(name => name.startsWith('conclave-lesson-'))

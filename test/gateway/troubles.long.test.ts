@@ -9,7 +9,7 @@ import { causeDeadlock, registerInstances, runJob, storeLimits } from './scenes.
 
 test(
   'overview - it names a lost quorum on every view, until the quorum is back',
-  { tags: ['browser', 'apache-zookeeper'] },
+  { tags: ['thorough', 'browser', 'apache-zookeeper'] },
   async () => {
     await using ensemble = await ApacheEnsemble.start()
     const connect = ensemble.connectString

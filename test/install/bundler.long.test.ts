@@ -111,7 +111,7 @@ async function runBundled(bodies: readonly string[], format: Format, external: s
 const BODIES = Object.values(PROGRAMS)
 
 describe.each(['esm', 'cjs'] as const)('install - a bundle in the format %s', format => {
-  test('install - with the setting, everything works', async () => {
+  test('install - with the setting, everything works', { tags: ['thorough'] }, async () => {
     expect(await runBundled(BODIES, format, ['conclave'])).toEqual(BODIES.map(() => 'done'))
   })
 

@@ -4,7 +4,7 @@ import { WITHDRAWN_RIGHTS } from '../../packages/discovery/test/support/withdraw
 import { describeEachEngine, LONG_SESSION } from '../support/engines.ts'
 
 describeEachEngine('withdrawn rights', fixture => {
-  test('recipes - recover from dropped events, or report the refusal', async () => {
+  test('recipes - recover from dropped events, or report the refusal', { tags: ['thorough'] }, async () => {
     await Promise.all(
       Object.entries(WITHDRAWN_RIGHTS).map(async ([what, story]) =>
         story(await fixture.connect(LONG_SESSION), condition =>

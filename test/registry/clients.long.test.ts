@@ -171,41 +171,45 @@ listen web
     },
   )
 
-  test('Prometheus - it scrapes the targets of http_sd and of Eureka', { tags: ['prometheus'] }, async () => {
-    const served = await serve(fixture.connectString)
-    const metrics = await backend((_request, response) => response.end('requests_total 1\n'))
-    const metadata = { version: '<1> & ü', 'no name': 'x' }
-    await served.toEureka('apps/WEB', 'POST', eurekaInstance('a', metrics, { metadata }))
-    await using folder = temporaryFolder()
-    const scrape_configs = [
-      { job_name: 'eureka', eureka_sd_configs: [{ server: `http://${served.eureka}/eureka` }] },
-      { job_name: 'http', http_sd_configs: [{ url: `http://${served.prometheus}/targets` }] },
-    ]
-    const file = join(folder.path, 'prometheus.yml')
-    writeFileSync(file, JSON.stringify({ global: { scrape_interval: '1s' }, scrape_configs }))
-    const address = `127.0.0.1:${await freePort()}`
-    const prometheus = started(program('prometheus'), [
-      `--config.file=${file}`,
-      `--storage.tsdb.path=${folder.path}`,
-      `--web.listen-address=${address}`,
-    ])
-    const scraped = (labels: object) => ({
-      health: 'up',
-      discoveredLabels: { __address__: `127.0.0.1:${metrics}`, ...labels },
-    })
-    await eventually(
-      async () => {
-        const { data } = await (await fetch(`http://${address}/api/v1/targets`)).json()
-        expect(data.activeTargets.toSorted((a, b) => a.scrapePool.localeCompare(b.scrapePool))).toMatchObject(
-          [
+  test(
+    'Prometheus - it scrapes the targets of http_sd and of Eureka',
+    { tags: ['thorough', 'prometheus'] },
+    async () => {
+      const served = await serve(fixture.connectString)
+      const metrics = await backend((_request, response) => response.end('requests_total 1\n'))
+      const metadata = { version: '<1> & ü', 'no name': 'x' }
+      await served.toEureka('apps/WEB', 'POST', eurekaInstance('a', metrics, { metadata }))
+      await using folder = temporaryFolder()
+      const scrape_configs = [
+        { job_name: 'eureka', eureka_sd_configs: [{ server: `http://${served.eureka}/eureka` }] },
+        { job_name: 'http', http_sd_configs: [{ url: `http://${served.prometheus}/targets` }] },
+      ]
+      const file = join(folder.path, 'prometheus.yml')
+      writeFileSync(file, JSON.stringify({ global: { scrape_interval: '1s' }, scrape_configs }))
+      const address = `127.0.0.1:${await freePort()}`
+      const prometheus = started(program('prometheus'), [
+        `--config.file=${file}`,
+        `--storage.tsdb.path=${folder.path}`,
+        `--web.listen-address=${address}`,
+      ])
+      const scraped = (labels: object) => ({
+        health: 'up',
+        discoveredLabels: { __address__: `127.0.0.1:${metrics}`, ...labels },
+      })
+      await eventually(
+        async () => {
+          const { data } = await (await fetch(`http://${address}/api/v1/targets`)).json()
+          expect(
+            data.activeTargets.toSorted((a, b) => a.scrapePool.localeCompare(b.scrapePool)),
+          ).toMatchObject([
             scraped({ __meta_eureka_app_name: 'WEB', __meta_eureka_app_instance_status: 'UP' }),
             scraped({ __meta_conclave_service: 'web', __meta_conclave_meta_version: metadata.version }),
-          ],
-        )
-        return true
-      },
-      { everyMs: 200 },
-    )
-    await prometheus.kill()
-  })
+          ])
+          return true
+        },
+        { everyMs: 200 },
+      )
+      await prometheus.kill()
+    },
+  )
 })

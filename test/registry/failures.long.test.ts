@@ -13,38 +13,42 @@ async function portsInDns(dns: string): Promise<number[]> {
 }
 
 describeEachEngine('registry with two processes', fixture => {
-  test('one is killed - its instances stay, and the other renews, checks and expires them', async () => {
-    const start = () => serve(fixture.connectString, ['--session-timeout', '4s'])
-    const [killed, surviving] = await Promise.all([start(), start()])
-    const zk = await fixture.connect()
-    await using catalog = new ServiceCatalog(zk, '/services')
-    await catalog.start()
-    let status = 200
-    const url = `http://127.0.0.1:${await backend((_request, response) => response.writeHead(status).end())}`
-    // This registry is not started, so it expires nothing itself.
-    const registry = new DurableRegistry(zk, catalog)
-    const checks = [
-      { id: 'http', probe: { kind: 'http', url, intervalMs: 1_000, timeoutMs: 30_000 } },
-    ] as const
-    for (let i = 0; i < 16; i++)
-      await registry.register({ serviceName: 'api', id: `api-${i}`, address: '127.0.0.1', checks })
-    const allAre = (health: string) =>
-      eventually(() => catalog.service('api').instances.every(each => each.health === health))
-    await allAre('passing')
-    await killed.toEureka('apps/WEB', 'POST', eurekaInstance('stays', 1))
-    await killed.toEureka(
-      'apps/WEB',
-      'POST',
-      eurekaInstance('expires', 2, { leaseInfo: { durationInSecs: 3 } }),
-    )
+  test(
+    'one is killed - its instances stay, and the other renews, checks and expires them',
+    { tags: ['thorough'] },
+    async () => {
+      const start = () => serve(fixture.connectString, ['--session-timeout', '4s'])
+      const [killed, surviving] = await Promise.all([start(), start()])
+      const zk = await fixture.connect()
+      await using catalog = new ServiceCatalog(zk, '/services')
+      await catalog.start()
+      let status = 200
+      const url = `http://127.0.0.1:${await backend((_request, response) => response.writeHead(status).end())}`
+      // This registry is not started, so it expires nothing itself.
+      const registry = new DurableRegistry(zk, catalog)
+      const checks = [
+        { id: 'http', probe: { kind: 'http', url, intervalMs: 1_000, timeoutMs: 30_000 } },
+      ] as const
+      for (let i = 0; i < 16; i++)
+        await registry.register({ serviceName: 'api', id: `api-${i}`, address: '127.0.0.1', checks })
+      const allAre = (health: string) =>
+        eventually(() => catalog.service('api').instances.every(each => each.health === health))
+      await allAre('passing')
+      await killed.toEureka('apps/WEB', 'POST', eurekaInstance('stays', 1))
+      await killed.toEureka(
+        'apps/WEB',
+        'POST',
+        eurekaInstance('expires', 2, { leaseInfo: { durationInSecs: 3 } }),
+      )
 
-    await killed.process.kill()
-    status = 503
-    expect((await surviving.toEureka('apps/WEB/stays', 'PUT')).status).toBe(200)
-    await allAre('critical')
-    await eventually(async () => String(await portsInDns(surviving.dns)) === '1')
-    expect(await surviving.process.terminate()).toMatchObject({ signal: null })
-  })
+      await killed.process.kill()
+      status = 503
+      expect((await surviving.toEureka('apps/WEB/stays', 'PUT')).status).toBe(200)
+      await allAre('critical')
+      await eventually(async () => String(await portsInDns(surviving.dns)) === '1')
+      expect(await surviving.process.terminate()).toMatchObject({ signal: null })
+    },
+  )
 })
 
 test(

@@ -219,28 +219,32 @@ test(
   },
 )
 
-test('node of 0.4.0 - replays removals, new periods, and cancellations in the store', async () => {
-  await using scene = await mixedCluster()
-  const { cluster } = scene
-  await cluster.store.set(join(scene.folder, 'store'))
-  const leader = await scene.join(TODAY, 'new')
-  const queue = cluster.queue('q')
-  const inputOf = at => String(at).padEnd(200_000)
-  const taskOf = at => ({ task: 'echo', input: inputOf(at), id: `r${at}`, delayMs: DAY_MS })
-  await queue.addMany(range(0, 200).map(taskOf))
-  await eventually(async () => (await queue.stats()).stored?.tasks > 150, { what: 'tasks in the store' })
-  await queue.configure({ retentionMs: DAY_MS, maxOutcomes: 100 })
-  await (await queue.add('echo', 1, { id: 'brief', retentionMs: 0 })).result()
-  await queue.task('r50').cancel()
-  await queue.task('r51').remove()
+test(
+  'node of 0.4.0 - replays removals, new periods, and cancellations in the store',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await mixedCluster()
+    const { cluster } = scene
+    await cluster.store.set(join(scene.folder, 'store'))
+    const leader = await scene.join(TODAY, 'new')
+    const queue = cluster.queue('q')
+    const inputOf = at => String(at).padEnd(200_000)
+    const taskOf = at => ({ task: 'echo', input: inputOf(at), id: `r${at}`, delayMs: DAY_MS })
+    await queue.addMany(range(0, 200).map(taskOf))
+    await eventually(async () => (await queue.stats()).stored?.tasks > 150, { what: 'tasks in the store' })
+    await queue.configure({ retentionMs: DAY_MS, maxOutcomes: 100 })
+    await (await queue.add('echo', 1, { id: 'brief', retentionMs: 0 })).result()
+    await queue.task('r50').cancel()
+    await queue.task('r51').remove()
 
-  await scene.join(fourth, 'old')
-  await leader.kill()
-  expect(await queue.stats()).toMatchObject({ delayed: 198, cancelled: 2 })
-  expect(await queue.task('r50').info()).toMatchObject({ state: 'cancelled' })
-  await expect(queue.task('r52').remove()).rejects.toThrow('too old')
-  await expect(queue.removeAll({})).rejects.toThrow('too old')
-  for (const id of ['r51', 'brief']) expect(await (await queue.add('echo', id, { id })).result()).toBe(id)
-  expect(await queue.runAllNow({})).toBe(198)
-  expect((await queue.task('r52').result()) === inputOf(52)).toBe(true)
-})
+    await scene.join(fourth, 'old')
+    await leader.kill()
+    expect(await queue.stats()).toMatchObject({ delayed: 198, cancelled: 2 })
+    expect(await queue.task('r50').info()).toMatchObject({ state: 'cancelled' })
+    await expect(queue.task('r52').remove()).rejects.toThrow('too old')
+    await expect(queue.removeAll({})).rejects.toThrow('too old')
+    for (const id of ['r51', 'brief']) expect(await (await queue.add('echo', id, { id })).result()).toBe(id)
+    expect(await queue.runAllNow({})).toBe(198)
+    expect((await queue.task('r52').result()) === inputOf(52)).toBe(true)
+  },
+)

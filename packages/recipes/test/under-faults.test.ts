@@ -80,7 +80,7 @@ test.each(EXCLUSIVE)(
 )
 
 describe('the runs with faults', () => {
-  test.each(Object.entries(FLAWS))('find a recipe that %s', async (_, flaw) => {
+  test.each(Object.entries(FLAWS))('find a recipe that %s', { tags: ['thorough'] }, async (_, flaw) => {
     const acquire: typeof campaign = (zk, path, signal) => {
       if (!Object.hasOwn(zk, 'isFlawed')) flaw.add(Object.assign(zk, { isFlawed: true }))
       return campaign(zk, path, signal)

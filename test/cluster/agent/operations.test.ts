@@ -74,7 +74,7 @@ test('restart - excludes a second one, ends with its signal, and fails if the ag
   expect(both.filter(({ pid }) => isRunning(pid))).toEqual([])
 })
 
-test('restart - stops at a node that fails its check', async () => {
+test('restart - stops at a node that fails its check', { tags: ['thorough'] }, async () => {
   const { conclave, cluster, untilUp, write } = await open()
   conclave([
     'up',
@@ -166,7 +166,7 @@ test('dashboard - shows, kills and drains copies', { tags: ['browser'] }, async 
 
 test(
   'restart - deploys a program in Python, and refuses a version that fails its check',
-  { tags: ['curator-and-kazoo'] },
+  { tags: ['thorough', 'curator-and-kazoo'] },
   async () => {
     const app = (status: number): string => `import os, http.server, socketserver
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -37,13 +37,17 @@ describe('advertised address', { tags: ['root'] }, () => {
     ],
     ['a name that no other host can use', '127.0.1.1', ['own-name:2181'], '127.0.0.1'],
     ['127.0.0.1 alone', '0.0.0.0', ['127.0.0.1:2181'], '127.0.0.1'],
-  ] as const)('advertised address - a node reaches its server by %s', async ([, listen, args, expected]) => {
-    await using scene = new Scene(listen)
-    await scene.untilServing()
-    const node = scene.hosts.start(0, [process.execPath, '--input-type=module', '-e', NODE, ...args])
-    expect(await node.line(line => line)).toBe(expected)
-    await node.ended
-  })
+  ] as const)(
+    'advertised address - a node reaches its server by %s',
+    { tags: ['thorough'] },
+    async ([, listen, args, expected]) => {
+      await using scene = new Scene(listen)
+      await scene.untilServing()
+      const node = scene.hosts.start(0, [process.execPath, '--input-type=module', '-e', NODE, ...args])
+      expect(await node.line(line => line)).toBe(expected)
+      await node.ended
+    },
+  )
 
   test('advertised address - an instance that is registered through 127.0.1.1 is reachable from other hosts', async () => {
     await using scene = new Scene('0.0.0.0')

@@ -59,6 +59,7 @@ async function fill(cluster: Cluster): Promise<void> {
 
 test.for(['taken over', 'removed'])(
   'restore - after a pause, it spares a cluster that was %s and restored',
+  { tags: ['thorough'] },
   async how => {
     await using scene = await TaskCluster.start()
     const [file, store] = [scene.path('backup'), scene.path('store')]

@@ -57,22 +57,26 @@ describe.concurrent('deadlocks', () => {
     ])
   })
 
-  test('a long wait for a delayed job, or with a timeout, is no deadlock', async () => {
-    await using scene = await TaskCluster.start({ tasks, slots: 1, threads: 1 })
-    const { connect, cluster } = scene
-    expect(
-      await scene.run('tree', [{ connect, depth: 1, width: 2, options: { delayMs: 6_000 } }]),
-    ).toMatchObject([{ value: 2 }])
-    await cluster.queue('one').configure({ concurrency: 1 })
-    const task = await cluster
-      .queue('one')
-      .add(
-        'awaits',
-        { connect, queue: 'one', task: 'square', input: 2, wait: { timeoutMs: 6_000 } },
-        { attempts: 1 },
-      )
-    expect(await failureOf(task.result())).toMatchObject({ name: 'TimeoutError' })
-  })
+  test(
+    'a long wait for a delayed job, or with a timeout, is no deadlock',
+    { tags: ['thorough'] },
+    async () => {
+      await using scene = await TaskCluster.start({ tasks, slots: 1, threads: 1 })
+      const { connect, cluster } = scene
+      expect(
+        await scene.run('tree', [{ connect, depth: 1, width: 2, options: { delayMs: 6_000 } }]),
+      ).toMatchObject([{ value: 2 }])
+      await cluster.queue('one').configure({ concurrency: 1 })
+      const task = await cluster
+        .queue('one')
+        .add(
+          'awaits',
+          { connect, queue: 'one', task: 'square', input: 2, wait: { timeoutMs: 6_000 } },
+          { attempts: 1 },
+        )
+      expect(await failureOf(task.result())).toMatchObject({ name: 'TimeoutError' })
+    },
+  )
 
   test(
     'nodes lend their slots to each other if the awaited tasks need labels',

@@ -272,7 +272,7 @@ test(
 
 test(
   'queues - the next leader has the tasks, the outcomes and the totals, also from folded pages',
-  { tags: ['slow'] },
+  { tags: ['thorough', 'slow'] },
   async () => {
     await using scene = await TaskCluster.start(NODE, NODE, NODE)
     const queue = scene.cluster.queue('kept')

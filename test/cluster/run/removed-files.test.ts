@@ -82,22 +82,26 @@ const TASKS = `
   ${EXIT}`
 
 describe.concurrent('a new thread', () => {
-  test.for(['tasks.mjs', 'tasks.mts'])('of %s - loads packages whose release is gone', async module => {
-    await using scene = await TaskCluster.start()
-    deploy(scene, { ...PACKAGES, [module]: TASKS })
-    await using _node = await join(scene, module, ['preload.mjs'])
-    const [first] = await scene.run('report', [0])
-    expect(first).toMatchObject({
-      value: [
-        ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
-        ['required', 'folder', ['json'], expect.stringMatching(/^(imported|required)$/)],
-        ...['imported', 'imported', ['imported', 'subpath']],
-      ],
-    })
-    expect(await reportWithout(scene, 'release')).toMatchObject({
-      value: (first as { value: unknown }).value,
-    })
-  })
+  test.for(['tasks.mjs', 'tasks.mts'])(
+    'of %s - loads packages whose release is gone',
+    { tags: ['thorough'] },
+    async module => {
+      await using scene = await TaskCluster.start()
+      deploy(scene, { ...PACKAGES, [module]: TASKS })
+      await using _node = await join(scene, module, ['preload.mjs'])
+      const [first] = await scene.run('report', [0])
+      expect(first).toMatchObject({
+        value: [
+          ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
+          ['required', 'folder', ['json'], expect.stringMatching(/^(imported|required)$/)],
+          ...['imported', 'imported', ['imported', 'subpath']],
+        ],
+      })
+      expect(await reportWithout(scene, 'release')).toMatchObject({
+        value: (first as { value: unknown }).value,
+      })
+    },
+  )
 
   test('loads a package whose link is gone', async () => {
     await using scene = await TaskCluster.start()
@@ -182,6 +186,7 @@ describe.concurrent('a new thread', () => {
     ],
   ] as const)(
     'of $0 in a package without a type - loads what the first has loaded',
+    { tags: ['thorough'] },
     async ([module, files]) => {
       await using scene = await TaskCluster.start()
       deploy(scene, { 'package.json': {}, ...files })

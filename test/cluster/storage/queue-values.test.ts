@@ -90,45 +90,55 @@ test('large values in queues - a later add does not overtake a large input', asy
   expect(scene.lines('trace')).toEqual(['start large', 'end large', 'start small', 'end small'])
 })
 
-test('large values in flows - outlive their host and their children, and go with their flow', async () => {
-  await using scene = await TaskCluster.start()
-  const [a, b] = ['127.0.0.1', '127.0.0.2']
-  const [first] = [await joinOn(scene, a), await joinOn(scene, b)]
-  const queue = scene.cluster.queue('q')
-  await queue.configure({ retentionMs: 1_000 })
-  const flow = await queue.add('passesLarge', 600_000)
-  await Promise.all([flow.send('e', LARGE), flow.send('e', 'small')])
-  await eventually(async () => (await flow.info()).steps.length === 6)
-  const { steps } = await flow.info()
-  expect(steps.map(({ value, valueBytes }) => value ?? valueBytes)).toEqual([
-    600_002,
-    600_003,
-    expect.any(Number),
-    1_200_002,
-    'small',
-    undefined,
-  ])
-  const expiryOf = (task: QueuedTask) =>
-    eventually(() =>
-      task.info().then(
-        () => false,
-        ({ code }) => code === 'TASK_NOT_FOUND',
-      ),
-    )
-  const unneeded = await queue.add('repeat', 300_000)
-  await Promise.all([expiryOf(unneeded), expiryOf(scene.cluster.task(steps[1]!.childId!)), uploadsEnd(scene)])
+test(
+  'large values in flows - outlive their host and their children, and go with their flow',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await TaskCluster.start()
+    const [a, b] = ['127.0.0.1', '127.0.0.2']
+    const [first] = [await joinOn(scene, a), await joinOn(scene, b)]
+    const queue = scene.cluster.queue('q')
+    await queue.configure({ retentionMs: 1_000 })
+    const flow = await queue.add('passesLarge', 600_000)
+    await Promise.all([flow.send('e', LARGE), flow.send('e', 'small')])
+    await eventually(async () => (await flow.info()).steps.length === 6)
+    const { steps } = await flow.info()
+    expect(steps.map(({ value, valueBytes }) => value ?? valueBytes)).toEqual([
+      600_002,
+      600_003,
+      expect.any(Number),
+      1_200_002,
+      'small',
+      undefined,
+    ])
+    const expiryOf = (task: QueuedTask) =>
+      eventually(() =>
+        task.info().then(
+          () => false,
+          ({ code }) => code === 'TASK_NOT_FOUND',
+        ),
+      )
+    const unneeded = await queue.add('repeat', 300_000)
+    await Promise.all([
+      expiryOf(unneeded),
+      expiryOf(scene.cluster.task(steps[1]!.childId!)),
+      uploadsEnd(scene),
+    ])
 
-  await first.close()
-  await joinOn(scene, b)
-  // The event, the results of both children, the input of the second child, and the step.
-  await eventually(() => expect(filesOn(scene, b)).toEqual(['input', 'result', 'result', 'result', 'result']))
-  const result = flow.result()
-  await flow.send('go')
-  expect(await result).toEqual(['600000 x', '600001 y', '600002 z', '400000 €', '5 l'])
-  await expiryOf(flow)
-  await joinOn(scene, b)
-  await eventually(() => filesOn(scene, b).length === 0)
-})
+    await first.close()
+    await joinOn(scene, b)
+    // The event, the results of both children, the input of the second child, and the step.
+    await eventually(() =>
+      expect(filesOn(scene, b)).toEqual(['input', 'result', 'result', 'result', 'result']),
+    )
+    const result = flow.result()
+    await flow.send('go')
+    expect(await result).toEqual(['600000 x', '600001 y', '600002 z', '400000 €', '5 l'])
+    await expiryOf(flow)
+    await joinOn(scene, b)
+    await eventually(() => filesOn(scene, b).length === 0)
+  },
+)
 
 test('large values in flows - many values that each fit do not fill the journal', async () => {
   await using scene = await TaskCluster.start(NODE)

@@ -157,7 +157,7 @@ async function besideOthers<Result>(work: () => Promise<Result>): Promise<Result
 
 test(
   'hostile client - admin commands list 200,000 watches and 150,000 ephemeral znodes while other clients are served',
-  { tags: ['slow'] },
+  { tags: ['thorough', 'slow'] },
   async () => {
     const session = await RawSession.connect(server.endpoint, { timeoutMs: 40_000 })
     onTestFinished(() => session.close())

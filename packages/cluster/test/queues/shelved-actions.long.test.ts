@@ -180,30 +180,34 @@ test('action on shelves - brings each shelf back about once, although their plac
   expect(scene.reads()).toBeLessThan(3 * objects)
 })
 
-test('action on shelves - retryDead reads each object about once, although the tasks have died out of order', async () => {
-  const shelfBytes = 512 * 1024
-  const shelves = { ledgerBytes: 32 * shelfBytes, frontBytes: shelfBytes, shelfBytes, soonMs: 60_000 }
-  await using scene = await startShelvedScene({ shelves })
-  const { world, queue, does } = scene
-  const tasks = range(400).map(at => ({
-    task: 'work',
-    input: `bad ${at} ${'x'.repeat(64 * 1024)}`,
-    attempts: 1,
-    ...(at % 40 === 0 ? { orderKey: 'k' } : { delayMs: 5_000 + ((at * 151) % 400) * 10 }),
-  }))
-  await does(queue.addMany(tasks))
-  await world.advance(10_000)
-  await does(queue.pause())
-  await scene.shelve()
-  const objects = world.store.pages().length
-  expect(objects).toBeGreaterThan(20)
-  expect(await does(queue.retryDead())).toBe(400)
-  expect(scene.reads()).toBeLessThan(2 * objects)
-  const keyed = (await does(queue.list({ key: 'k' }))).tasks.map(
-    ({ input }) => (input as string).split(' ')[1],
-  )
-  expect(keyed).toEqual(range(10).map(at => String(40 * at)))
-})
+test(
+  'action on shelves - retryDead reads each object about once, although the tasks have died out of order',
+  { tags: ['thorough'] },
+  async () => {
+    const shelfBytes = 512 * 1024
+    const shelves = { ledgerBytes: 32 * shelfBytes, frontBytes: shelfBytes, shelfBytes, soonMs: 60_000 }
+    await using scene = await startShelvedScene({ shelves })
+    const { world, queue, does } = scene
+    const tasks = range(400).map(at => ({
+      task: 'work',
+      input: `bad ${at} ${'x'.repeat(64 * 1024)}`,
+      attempts: 1,
+      ...(at % 40 === 0 ? { orderKey: 'k' } : { delayMs: 5_000 + ((at * 151) % 400) * 10 }),
+    }))
+    await does(queue.addMany(tasks))
+    await world.advance(10_000)
+    await does(queue.pause())
+    await scene.shelve()
+    const objects = world.store.pages().length
+    expect(objects).toBeGreaterThan(20)
+    expect(await does(queue.retryDead())).toBe(400)
+    expect(scene.reads()).toBeLessThan(2 * objects)
+    const keyed = (await does(queue.list({ key: 'k' }))).tasks.map(
+      ({ input }) => (input as string).split(' ')[1],
+    )
+    expect(keyed).toEqual(range(10).map(at => String(40 * at)))
+  },
+)
 
 test('action on shelves - runAllNow reaches the delayed tasks that wait behind their order key', async () => {
   await using scene = await startShelvedScene()

@@ -70,6 +70,7 @@ test(
 
 test.for(['oldest', 'newest'] as const)(
   'shelved tasks - appear once in a list while they move: %s first',
+  { tags: ['thorough'] },
   async order => {
     await using scene = await startShelvedScene()
     const { world, queue, does } = scene
@@ -93,46 +94,50 @@ test.for(['oldest', 'newest'] as const)(
   },
 )
 
-test('shelved tasks - cost a dashboard few reads at first, and none when it polls', async () => {
-  await using scene = await startShelvedScene()
-  const { queue, does, producer } = scene
-  await scene.shelve()
-  await does(queue.addMany(range(600).map(at => ({ task: 'work', input: `bad ${3 * at}`, attempts: 1 }))))
-  await does(queue.drained())
-  await does(queue.pause())
-  await does(queue.addMany(range(1_000).map(at => ({ task: 'work', input: at, orderKey: `o${at % 4}` }))))
-  await does(
-    queue.addMany(range(300).map(at => ({ task: 'work', input: at, key: `k${at}`, delayMs: HOUR_MS }))),
-  )
-  await scene.takeOver()
-  await scene.settle()
-  expect(scene.world.store.pages().length).toBeGreaterThan(2 * MAX_READS)
-  const readsOf = async (ask: () => Promise<unknown>): Promise<number[]> => {
-    const counts: number[] = []
-    for (const _ of range(2)) {
-      const before = scene.reads()
-      await does(ask())
-      counts.push(scene.reads() - before)
+test(
+  'shelved tasks - cost a dashboard few reads at first, and none when it polls',
+  { tags: ['thorough'] },
+  async () => {
+    await using scene = await startShelvedScene()
+    const { queue, does, producer } = scene
+    await scene.shelve()
+    await does(queue.addMany(range(600).map(at => ({ task: 'work', input: `bad ${3 * at}`, attempts: 1 }))))
+    await does(queue.drained())
+    await does(queue.pause())
+    await does(queue.addMany(range(1_000).map(at => ({ task: 'work', input: at, orderKey: `o${at % 4}` }))))
+    await does(
+      queue.addMany(range(300).map(at => ({ task: 'work', input: at, key: `k${at}`, delayMs: HOUR_MS }))),
+    )
+    await scene.takeOver()
+    await scene.settle()
+    expect(scene.world.store.pages().length).toBeGreaterThan(2 * MAX_READS)
+    const readsOf = async (ask: () => Promise<unknown>): Promise<number[]> => {
+      const counts: number[] = []
+      for (const _ of range(2)) {
+        const before = scene.reads()
+        await does(ask())
+        counts.push(scene.reads() - before)
+      }
+      return counts
     }
-    return counts
-  }
-  const few = [expect.toSatisfy(count => count <= 4), 0]
-  expect(await readsOf(() => Promise.all([queue.stats(), queue.count({ state: 'dead' })]))).toEqual([0, 0])
-  expect(await readsOf(() => queue.count({ errorPattern: 'Error: refused for order #' }))).toEqual([0, 0])
-  expect(await readsOf(() => queue.cancelAll({}, { dryRun: true }))).toEqual([0, 0])
-  for (const state of [undefined, 'waiting', 'delayed', 'dead'] as const)
-    for (const order of ['oldest', 'newest'] as const)
-      expect(await readsOf(() => queue.list({ state, order, limit: 5 }))).toEqual(few)
-  expect(await readsOf(() => queue.failureGroups())).toEqual(few)
-  expect(await readsOf(() => queuesOf(producer.connection).findByKey('k150'))).toEqual([1, 0])
-  // This needs more reads than one request may make.
-  const rare = { error: 'order 1500' }
-  expect((await does(queue.list(rare))).tasks).toMatchObject([{ input: 'bad 1500' }])
-  expect(await does(queue.count({ error: 'order 15' }))).toBe(39)
-  await scene.world.advance(250_000)
-  expect(await readsOf(() => queue.list(rare))).toEqual([1, 0])
-  expect(await readsOf(() => queue.count({ error: 'order 15' }))).toEqual([0, 0])
-})
+    const few = [expect.toSatisfy(count => count <= 4), 0]
+    expect(await readsOf(() => Promise.all([queue.stats(), queue.count({ state: 'dead' })]))).toEqual([0, 0])
+    expect(await readsOf(() => queue.count({ errorPattern: 'Error: refused for order #' }))).toEqual([0, 0])
+    expect(await readsOf(() => queue.cancelAll({}, { dryRun: true }))).toEqual([0, 0])
+    for (const state of [undefined, 'waiting', 'delayed', 'dead'] as const)
+      for (const order of ['oldest', 'newest'] as const)
+        expect(await readsOf(() => queue.list({ state, order, limit: 5 }))).toEqual(few)
+    expect(await readsOf(() => queue.failureGroups())).toEqual(few)
+    expect(await readsOf(() => queuesOf(producer.connection).findByKey('k150'))).toEqual([1, 0])
+    // This needs more reads than one request may make.
+    const rare = { error: 'order 1500' }
+    expect((await does(queue.list(rare))).tasks).toMatchObject([{ input: 'bad 1500' }])
+    expect(await does(queue.count({ error: 'order 15' }))).toBe(39)
+    await scene.world.advance(250_000)
+    expect(await readsOf(() => queue.list(rare))).toEqual([1, 0])
+    expect(await readsOf(() => queue.count({ error: 'order 15' }))).toEqual([0, 0])
+  },
+)
 
 test('shelved tasks - of too many small keys are estimated, without a read', async () => {
   const shelfBytes = 1024 * 1024

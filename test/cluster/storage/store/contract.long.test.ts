@@ -142,7 +142,7 @@ describe('S3', { tags: ['seaweedfs'] }, () => {
     await expect(read(closing(openS3(s3.url('any'))), 'a')).rejects.toThrow('does not accept the credentials')
   })
 
-  test('S3 store - fails while the server is down, and then goes on', async () => {
+  test('S3 store - fails while the server is down, and then goes on', { tags: ['thorough'] }, async () => {
     const store = closing(openS3(s3.url(randomUUID())))
     await store.put('pages/1', DATA, signal)
     await s3.stop()
