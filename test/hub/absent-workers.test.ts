@@ -46,13 +46,12 @@ test.concurrent(
       [`queues task ${first.id}`]: sentence(nodeId),
       [`queues task ${second.id}`]: `key 'k', ${wait}`,
     }
-    await Promise.all(
-      Object.entries(texts).map(async ([line, text]) => {
-        const { output } = await run(line)
-        expect.soft(output, line).toMatch(new RegExp(text))
-        expect.soft(output, line).not.toMatch(/firewall|--host/)
-      }),
-    )
+    // Ten commands at once would starve the hub, which runs in this process.
+    for (const [line, text] of Object.entries(texts)) {
+      const { output } = await run(line)
+      expect.soft(output, line).toMatch(new RegExp(text))
+      expect.soft(output, line).not.toMatch(/firewall|--host/)
+    }
     expect(JSON.parse((await run('nodes --json')).stdout)).toContainEqual(
       expect.objectContaining({ nodeId, state: 'silent', absence: shape(nodeId) }),
     )
