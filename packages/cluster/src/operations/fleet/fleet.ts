@@ -8,6 +8,7 @@ import { FencedValue } from '../../base/znodes/fenced-value.ts'
 import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
 import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../../base/znodes/fleet-records.ts'
 import { agentsIn } from './fleet-view.ts'
+import type { ListedAgent } from './shares.ts'
 import { HandOvers, type HandOver } from './hand-overs.ts'
 import { neededNodes, type FleetWork } from './needed-nodes.ts'
 
@@ -61,10 +62,7 @@ export class Fleet {
         this.#tellDrained()
       },
       // Unused: the machine never sets a wake-up time.
-      wakeEvent: () => ({
-        type: 'agents',
-        agents: agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length })),
-      }),
+      wakeEvent: () => ({ type: 'agents', agents: this.#readAgents() }),
     })
     this.#settings = new NodeCache(zk, layout.fleet)
     this.#agents = new TreeCache(zk, layout.agents, { maxDepth: 1 })
@@ -144,7 +142,7 @@ export class Fleet {
   }
 
   #onAgents(): void {
-    const agents = agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
+    const agents = this.#readAgents()
     this.#members = new Map([
       ...agents.flatMap(({ furtherNodes }) => furtherNodes),
       ...agents.flatMap(({ copies }) => copies.map(({ name }) => [name, name] as const)),
@@ -152,6 +150,10 @@ export class Fleet {
     this.#runner.step({ type: 'agents', agents })
     // Tell the drained nodes again, because a retiring copy may have opened a further node.
     if (this.#retiring.size > 0) this.#tellDrained()
+  }
+
+  #readAgents(): readonly (Omit<ListedAgent, 'nodes'> & { readonly nodes: number })[] {
+    return agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
   }
 
   #sampleLoad(): void {
