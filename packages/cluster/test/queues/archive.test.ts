@@ -324,7 +324,7 @@ test.each([
   async (room, format) => {
     const rig = new ArchiveRig(SMALL, { bytes: 8 * room, tasks: 1_000 })
     await rig.end(plain(3_000))
-    rig.ledger.needsFormat1 = true
+    rig.ledger.mustKeepFormat1 = true
     rig.objects.change({ isOpen: false })
     await rig.pass(0)
     await rig.pass(1_000)

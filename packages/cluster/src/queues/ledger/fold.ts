@@ -122,9 +122,9 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
 }
 
 /** A few tasks must not keep the inputs of a whole shelf in memory. */
-function closeLoans({ tasks, atMs, needsFormat1 }: Ledger): string[] {
+function closeLoans({ tasks, atMs, mustKeepFormat1 }: Ledger): string[] {
   for (const loan of tasks.loans.values())
-    if (!loan.isUnread && (needsFormat1 || loan.atMs + LOAN_MS <= atMs || 4 * loan.rows < loan.mostRows))
+    if (!loan.isUnread && (mustKeepFormat1 || loan.atMs + LOAN_MS <= atMs || 4 * loan.rows < loan.mostRows))
       for (const row of tasks.loans.rowsOf(loan)) tasks.keepInput(row, tasks.inputOf(row))
   return tasks.loans.closeEmpty()
 }

@@ -72,7 +72,7 @@ export class Ledger {
    * Set while a node may lead that reads only format version 1, which knows neither the store nor lent inputs.
    * That node runs tasks with own ids, but forgets the ids later.
    */
-  needsFormat1 = false
+  mustKeepFormat1 = false
   /** Set while the manifest or its log names objects of the store, which needs format version 2. */
   usesStore = false
   /** Set while the manifest or its log has something of `needsFormat3`. Each fold decides that anew. */
@@ -270,7 +270,7 @@ export class Ledger {
     if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return
     if (details.deadlineAtMs !== undefined) this.hasFormat3 = true
-    if (details.ownId !== undefined && !this.needsFormat1) this.format = 2
+    if (details.ownId !== undefined && !this.mustKeepFormat1) this.format = 2
     this.indexKeys(row)
   }
 

@@ -157,7 +157,7 @@ export class QueueMachine {
   set oldNodes(value: OldNodes) {
     if (value.reason !== this.#state.format.oldNodes.reason) this.wayBack.lookSoon()
     this.#state.format.oldNodes = value
-    this.#state.ledger.needsFormat1 = value.reason !== undefined
+    this.#state.ledger.mustKeepFormat1 = value.reason !== undefined
   }
 
   /** When the next timer of a task fires, for a delay, a sleep or a timeout. */

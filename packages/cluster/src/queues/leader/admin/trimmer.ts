@@ -64,7 +64,7 @@ export class Trimmer {
     const { settings } = queue
     // Somebody may raise a limit during the search.
     const mayGoOn = (): boolean =>
-      queue.settings === settings && !this.#remover.isBusy && !this.#parts.ledger.needsFormat1
+      queue.settings === settings && !this.#remover.isBusy && !this.#parts.ledger.mustKeepFormat1
     try {
       if (!mayGoOn()) return false
       if (maxDeadLetters !== undefined && !(await this.#trimDeadLetters(name, maxDeadLetters, mayGoOn)))

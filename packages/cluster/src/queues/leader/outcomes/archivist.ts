@@ -206,7 +206,7 @@ export class Archivist {
   /** Format version 1 cannot describe outcomes in the store. */
   get #mustReturn(): boolean {
     const { ledger, objects } = this.#options
-    return objects.isClosing || (ledger.needsFormat1 && !objects.isOpen && !this.#cannotRecall)
+    return objects.isClosing || (ledger.mustKeepFormat1 && !objects.isOpen && !this.#cannotRecall)
   }
 
   async #return(volumes: readonly Volume[]): Promise<void> {

@@ -42,7 +42,7 @@ export interface Details extends OwnPeriods {
   firstPlace?: Ticket | undefined
   /** A later task with this dead letter's debounce key, which has succeeded. */
   successorId?: TaskId | undefined
-  /** The option `id`. See `Ledger.needsFormat1`. */
+  /** The option `id`. See `Ledger.mustKeepFormat1`. */
   ownId?: string | undefined
   /** Only in a remembered row: when the outcome of its task expires. */
   ownIdUntilMs?: number | undefined

@@ -89,7 +89,7 @@ export class Shelving {
    */
   get #returnFill(): number {
     if (this.#store.isClosing) return 1
-    return this.#state.ledger.needsFormat1 ? 1 / 2 : 0
+    return this.#state.ledger.mustKeepFormat1 ? 1 / 2 : 0
   }
 
   get wakeAtMs(): number {
@@ -103,7 +103,7 @@ export class Shelving {
     if (loans.size === 0) return Infinity
     if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
     // Format version 1 cannot describe a lent input.
-    const lendMs = this.#state.ledger.needsFormat1 ? 0 : 2 * LOAN_MS
+    const lendMs = this.#state.ledger.mustKeepFormat1 ? 0 : 2 * LOAN_MS
     let atMs = Infinity
     for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + lendMs)
     return atMs
@@ -137,7 +137,7 @@ export class Shelving {
     const { ledger, deferred, load } = this.#state
     const troubled = [this.#returning, this.#unreadable, this.#asked, this.#problems, this.#demand.urgent]
     if (troubled.some(shelves => shelves.has(shelf)) || deferred.waitFor(shelf)) return false
-    return !ledger.needsFormat1 && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
+    return !ledger.mustKeepFormat1 && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
   }
 
   /** See `picking.ts`. */
@@ -186,7 +186,7 @@ export class Shelving {
   }
 
   get #mayShelve(): boolean {
-    if (this.#state.ledger.needsFormat1) return false
+    if (this.#state.ledger.mustKeepFormat1) return false
     return this.#store.isOpen && !this.#store.isClosing && !this.#state.ready.shelfWaits.isIndexing
   }
 

@@ -16,7 +16,7 @@ export function expireTask(state: WaitState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
-  const mustStay = ledger.needsFormat1 && isRememberedId(tasks.details[row])
+  const mustStay = ledger.mustKeepFormat1 && isRememberedId(tasks.details[row])
   if (mustStay || (firstId !== undefined && ledger.has(firstId)))
     return state.ready.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
   removeTask(state, row)

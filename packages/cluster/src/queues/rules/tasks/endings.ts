@@ -56,7 +56,7 @@ export function endTask(
   const isFree =
     details!.ownId === undefined
       ? status === 'cancelled'
-      : tasks.dueAtMs[remembered]! <= state.ledger.atMs && !state.ledger.needsFormat1
+      : tasks.dueAtMs[remembered]! <= state.ledger.atMs && !state.ledger.mustKeepFormat1
   if (isFree) log.write(['remove', id])
   else if (isLazy) state.ready.place(remembered, state.ledger.atMs)
   else state.unwritten.hold(remembered)
