@@ -20,8 +20,12 @@ const shared = {
   ssr: { resolve: { conditions, externalConditions: conditions } },
 }
 
+/** Vitest keeps the compiled tests and sources on disk, so a later run compiles only the files that have changed. */
+const cached = { experimental: { fsModuleCache: true } }
+
 /** The settings for tests that start processes. */
 const processes = {
+  ...cached,
   globalSetup: 'scripts/bundle.mjs',
   // Node.js loads the compiled packages itself, which is faster than Vite.
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
@@ -61,6 +65,7 @@ export default defineConfig({
           // By default, Vitest keeps one core for itself.
           maxWorkers: availableParallelism(),
           sequence: { groupOrder: 0 },
+          ...cached,
           ...limits,
         },
       },
