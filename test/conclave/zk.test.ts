@@ -198,7 +198,7 @@ describe('single operations', () => {
     ])
   })
 
-  test('wrong arguments - one sentence, and exit code 2', { tags: ['smoke'] }, async () => {
+  test('wrong arguments - one sentence, and exit code 2', async () => {
     const wrong = [
       [['frobnicate'], "there is no operation 'frobnicate'"],
       [['get'], "missing required argument 'path'"],

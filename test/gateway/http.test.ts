@@ -282,7 +282,7 @@ test('errors - a wrong parameter is named in one line', async () => {
 
 const documented = ['docs/guides/http-api.md', 'docs/reference/rules/http-api.md'].flatMap(commandsIn)
 
-test.each(documented)('docs - the commands at $document:$line', async example => {
+test.each(documented)('docs - the commands at $document:$line', { tags: ['slow'] }, async example => {
   await using runner = new CommandRunner()
   await runner.run(example, { API: `${gateway.url}/api/v1` })
 })

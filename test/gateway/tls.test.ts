@@ -138,6 +138,7 @@ test.each([
   { words: ['services', 'serve', '--consul', '0'], path: '/v1/kv/a' },
 ])(
   'tls - conclave $words.0 serves it, admits the tokens of a file, and prints audit lines',
+  { tags: ['slow'] },
   async ({ words, path }) => {
     const { certFile, keyFile } = mountedSecret(words[0]!).tls
     const files = [

@@ -10,36 +10,40 @@ import { hubScene } from './support/scene.ts'
 
 const WORKER = fileURLToPath(new URL('./support/two-connections.mjs', import.meta.url))
 
-test("scaling - the guide's request of KEDA reads the usable slots with a token for figures, and no worker", async () => {
-  await using scene = await hubScene({ dashboard: { port: 0 } })
-  const { password } = new URL(await scene.hub.addSecret({ name: 'keda', scope: 'figures' }))
-  const get = (path: string): Promise<Response> =>
-    fetch(new URL(path, scene.hub.dashboard!.url), { headers: { authorization: `Bearer ${password}` } })
-  const read = async (path: string) => (await get(path)).json()
-  const [, path, field] = /url: http:\/\/[^/]+(\S+)[^]*valueLocation: (\w+)/.exec(
-    blockOf('kubernetes', 'ScaledObject'),
-  )!
-  // The dashboard learns of a new secret a moment later.
-  await eventually(async () => (await get(path!)).status !== 401)
-  expect(await read(path!)).toEqual({ [field!]: 0, queues: { mails: 0 } })
+test(
+  "scaling - the guide's request of KEDA reads the usable slots with a token for figures, and no worker",
+  { tags: ['slow'] },
+  async () => {
+    await using scene = await hubScene({ dashboard: { port: 0 } })
+    const { password } = new URL(await scene.hub.addSecret({ name: 'keda', scope: 'figures' }))
+    const get = (path: string): Promise<Response> =>
+      fetch(new URL(path, scene.hub.dashboard!.url), { headers: { authorization: `Bearer ${password}` } })
+    const read = async (path: string) => (await get(path)).json()
+    const [, path, field] = /url: http:\/\/[^/]+(\S+)[^]*valueLocation: (\w+)/.exec(
+      blockOf('kubernetes', 'ScaledObject'),
+    )!
+    // The dashboard learns of a new secret a moment later.
+    await eventually(async () => (await get(path!)).status !== 401)
+    expect(await read(path!)).toEqual({ [field!]: 0, queues: { mails: 0 } })
 
-  const cluster = await scene.connect()
-  await cluster
-    .queue('mails')
-    .addMany(['a', 'a', 'b'].map(orderKey => ({ task: 'send', input: 1, orderKey })))
-  await cluster.queue('sms').add('send', 1)
-  await cluster.submit('send', [1, 2, 3, 4, 5], { concurrency: 4 })
-  await cluster.submit('send', [1], { delayMs: 3_600_000 })
-  await eventually(async () => (await read('/api/v1/usable-slots')).total === 7)
-  expect(await read('/api/v1/usable-slots')).toEqual({ total: 7, jobs: 4, queues: { mails: 2, sms: 1 } })
-  expect((await read(path!))[field!]).toBe(2)
-  expect((await get('/api/v1/usable-slots?queues=')).status).toBe(400)
-  expect((await (await get('/api/v1/metrics')).text()).match(/^\w+_usable_slots.*/gm)).toEqual([
-    'conclave_jobs_usable_slots 4',
-    'conclave_queue_usable_slots{queue="mails"} 2',
-    'conclave_queue_usable_slots{queue="sms"} 1',
-  ])
-})
+    const cluster = await scene.connect()
+    await cluster
+      .queue('mails')
+      .addMany(['a', 'a', 'b'].map(orderKey => ({ task: 'send', input: 1, orderKey })))
+    await cluster.queue('sms').add('send', 1)
+    await cluster.submit('send', [1, 2, 3, 4, 5], { concurrency: 4 })
+    await cluster.submit('send', [1], { delayMs: 3_600_000 })
+    await eventually(async () => (await read('/api/v1/usable-slots')).total === 7)
+    expect(await read('/api/v1/usable-slots')).toEqual({ total: 7, jobs: 4, queues: { mails: 2, sms: 1 } })
+    expect((await read(path!))[field!]).toBe(2)
+    expect((await get('/api/v1/usable-slots?queues=')).status).toBe(400)
+    expect((await (await get('/api/v1/metrics')).text()).match(/^\w+_usable_slots.*/gm)).toEqual([
+      'conclave_jobs_usable_slots 4',
+      'conclave_queue_usable_slots{queue="mails"} 2',
+      'conclave_queue_usable_slots{queue="sms"} 1',
+    ])
+  },
+)
 
 test(
   'scaling - the copies of a program with two connections start from zero, and a shrink waits for their tasks',

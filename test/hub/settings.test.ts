@@ -48,17 +48,21 @@ test('settings - a program takes servers, credentials and the session timeout fr
 test.each([
   ['', 'CONCLAVE_CONNECT is empty'],
   ['conclav://app:hunter2@127.0.0.1:1', 'CONCLAVE_CONNECT is neither'],
-])('settings - the library and the commands refuse CONCLAVE_CONNECT=%s alike', async (text, problem) => {
-  vi.stubEnv('CONCLAVE_CONNECT', text)
-  const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
-  expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
-  const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
-  await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
-  await expect(connectCluster()).rejects.toMatchObject(refusal)
-  await expect(joinCluster({})).rejects.toMatchObject(refusal)
-  await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
-  await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
-})
+])(
+  'settings - the library and the commands refuse CONCLAVE_CONNECT=%s alike',
+  { tags: ['slow'] },
+  async (text, problem) => {
+    vi.stubEnv('CONCLAVE_CONNECT', text)
+    const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
+    expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
+    const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
+    await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
+    await expect(connectCluster()).rejects.toMatchObject(refusal)
+    await expect(joinCluster({})).rejects.toMatchObject(refusal)
+    await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
+    await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
+  },
+)
 
 test('settings - the variables of a hub may have quotes', { tags: ['slow'] }, async () => {
   await using folder = temporaryFolder()

@@ -78,15 +78,19 @@ test.each([
   ['POST DOWN, PUT UP, DELETE DOWN', 'DOWN'],
   ['POST UP, PUT OUT_OF_SERVICE, POST DOWN', 'DOWN'],
   ['POST UP, PUT OUT_OF_SERVICE, DELETE UP', 'UP'],
-])("eureka - after %s, the status is %s, as in Netflix's server", async (steps, expected) => {
-  const { eureka, native } = await serving()
-  for (const [method, status] of steps.split(', ').map(step => step.split(' ')))
-    await (method === 'POST'
-      ? eureka(method, 'apps/ORDERS', spring({ status }))
-      : eureka(method!, `${PATH}/status?value=${status}`))
-  expect((await (await eureka('GET', PATH)).json()).instance.status).toBe(expected)
-  expect(await native.list('Orders')).toMatchObject([{ status: expected === 'UP' ? 'up' : 'outOfService' }])
-})
+])(
+  "eureka - after %s, the status is %s, as in Netflix's server",
+  { tags: ['slow'] },
+  async (steps, expected) => {
+    const { eureka, native } = await serving()
+    for (const [method, status] of steps.split(', ').map(step => step.split(' ')))
+      await (method === 'POST'
+        ? eureka(method, 'apps/ORDERS', spring({ status }))
+        : eureka(method!, `${PATH}/status?value=${status}`))
+    expect((await (await eureka('GET', PATH)).json()).instance.status).toBe(expected)
+    expect(await native.list('Orders')).toMatchObject([{ status: expected === 'UP' ? 'up' : 'outOfService' }])
+  },
+)
 
 test.each(['overriddenStatus', 'overriddenstatus'])(
   'eureka - a registration can bring its %s',

@@ -77,36 +77,32 @@ test('node health - a failing node gets neither tasks nor calls, until it recove
   expect([await workersOfJob(), await workersOfCalls()]).toEqual([['a'], ['a']])
 })
 
-test(
-  'node health - on a failing single node, the running task ends, and calls and jobs say why they cannot run',
-  { tags: ['smoke'] },
-  async () => {
-    const { cluster, run, failing, join } = await start()
-    await using folder = new TemporaryFolder()
-    const files = { trace: joinPath(folder.path, 'trace'), end: joinPath(folder.path, 'end') }
-    const warnings: string[] = []
-    const log = (level, message, fields) => level === 'warn' && warnings.push(`${message}: ${fields?.reason}`)
-    const node = await join('only', { tasks: TASKS, logger: { log } })
-    const running = run('runsUntil', [files])
-    await eventually(() => existsSync(files.trace))
-    failing.add('only')
-    await eventually(() => node.healthProblem !== undefined)
-    writeFileSync(files.end, '')
-    expect(await running).toEqual([{ pid: process.pid, attempt: 1 }])
-    await expect(cluster.call('double', 1)).rejects.toMatchObject({
-      code: 'NO_TASK_NODE',
-      message: `no node runs 'double': node only fails a health check: ${PROBLEM}`,
-    })
-    const waiting = run('double', [1, 2])
-    await eventually(() => warnings.length >= 2)
-    expect(warnings).toEqual([
-      `the node takes no tasks, because a health check fails: ${PROBLEM}`,
-      "tasks wait for a node: the nodes that could run 'double' fail their health checks",
-    ])
-    failing.clear()
-    expect([await waiting, await cluster.call('double', 3)]).toEqual([[2, 4], 6])
-  },
-)
+test('node health - on a failing single node, the running task ends, and calls and jobs say why they cannot run', async () => {
+  const { cluster, run, failing, join } = await start()
+  await using folder = new TemporaryFolder()
+  const files = { trace: joinPath(folder.path, 'trace'), end: joinPath(folder.path, 'end') }
+  const warnings: string[] = []
+  const log = (level, message, fields) => level === 'warn' && warnings.push(`${message}: ${fields?.reason}`)
+  const node = await join('only', { tasks: TASKS, logger: { log } })
+  const running = run('runsUntil', [files])
+  await eventually(() => existsSync(files.trace))
+  failing.add('only')
+  await eventually(() => node.healthProblem !== undefined)
+  writeFileSync(files.end, '')
+  expect(await running).toEqual([{ pid: process.pid, attempt: 1 }])
+  await expect(cluster.call('double', 1)).rejects.toMatchObject({
+    code: 'NO_TASK_NODE',
+    message: `no node runs 'double': node only fails a health check: ${PROBLEM}`,
+  })
+  const waiting = run('double', [1, 2])
+  await eventually(() => warnings.length >= 2)
+  expect(warnings).toEqual([
+    `the node takes no tasks, because a health check fails: ${PROBLEM}`,
+    "tasks wait for a node: the nodes that could run 'double' fail their health checks",
+  ])
+  failing.clear()
+  expect([await waiting, await cluster.call('double', 3)]).toEqual([[2, 4], 6])
+})
 
 test('node health - a failing node gives its partitions to others, and gets a share again', async () => {
   const { failing, join } = await start()

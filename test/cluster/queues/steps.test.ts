@@ -38,7 +38,7 @@ describe.each(MODES)('steps on one slot, with $mode', ({ threads }) => {
     },
   )
 
-  test('a task that ends its thread goes on behind its recorded steps', async () => {
+  test('a task that ends its thread goes on behind its recorded steps', { tags: ['slow'] }, async () => {
     expect(await (await add('exitsOnce', { trace: scene.path('exits') })).result()).toBe('last')
     expect(scene.lines('exits')).toEqual(['first', 'exit', 'last'])
   })

@@ -21,6 +21,7 @@ async function znodesBelow(zk, root) {
 
 test.each(['uploading', 'submitted', 'cancelling', 'finished', 'removing', 'unheard-of'])(
   'job of a newer version, %s - the leader and its readers change nothing',
+  { tags: ['slow'] },
   async state => {
     await using coordination = await SimulatedCoordination.start()
     const { zk } = await coordination.connect()

@@ -208,21 +208,25 @@ test.for([
   ['mail', ['mail']],
   ['ship', ['child', 'mail']],
   ['reserve', ['reserve', 'child', 'mail']],
-] as const)('retry - from the step %s repeats %j, and keeps the event', async ([fromStep, repeated]) => {
-  const runs: string[] = []
-  await using scene = await startScene(checkout(runs))
-  const { queue, does } = scene
-  const task = await does(queue.add('work', 'bad'))
-  await does(task.send('approved', 'Ada'))
-  expect(await scene.endOf(task)).toBe('TASK_FAILED')
-  runs.length = 0
-  await does(queue.pause())
-  expect(await does(task.retry({ input: 'good', fromStep }))).toBe(true)
-  await scene.takeOver()
-  await does(queue.resume())
-  expect([await scene.endOf(task), runs]).toEqual(['Ada', repeated])
-  expect(await does(queue.stats())).toMatchObject({ bytes: 0 })
-})
+] as const)(
+  'retry - from the step %s repeats %j, and keeps the event',
+  { tags: ['slow'] },
+  async ([fromStep, repeated]) => {
+    const runs: string[] = []
+    await using scene = await startScene(checkout(runs))
+    const { queue, does } = scene
+    const task = await does(queue.add('work', 'bad'))
+    await does(task.send('approved', 'Ada'))
+    expect(await scene.endOf(task)).toBe('TASK_FAILED')
+    runs.length = 0
+    await does(queue.pause())
+    expect(await does(task.retry({ input: 'good', fromStep }))).toBe(true)
+    await scene.takeOver()
+    await does(queue.resume())
+    expect([await scene.endOf(task), runs]).toEqual(['Ada', repeated])
+    expect(await does(queue.stats())).toMatchObject({ bytes: 0 })
+  },
+)
 
 test('retry - from a wait waits for another event, and an unknown step changes nothing', async () => {
   await using scene = await startScene(checkout([]))

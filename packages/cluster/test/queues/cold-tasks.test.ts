@@ -68,7 +68,7 @@ async function startCold(
 }
 
 describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task on a shelf', state => {
-  test('has its duplicates, and stays there', async () => {
+  test('has its duplicates, and stays there', { tags: ['slow'] }, async () => {
     await using scene = await startCold(state)
     const { queue, does, cold } = scene
     const shelf = scene.shelfOf(cold)
@@ -85,7 +85,7 @@ describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task o
     expect(scene.shelfOf(cold)).toBe(shelf)
   })
 
-  test('has its duplicates from the inbox, also after a takeover', async () => {
+  test('has its duplicates from the inbox, also after a takeover', { tags: ['slow'] }, async () => {
     await using scene = await startCold(state)
     const { world, queue, does, cold } = scene
     await scene.stop()
@@ -156,18 +156,22 @@ describe('a task on a shelf', () => {
     },
   )
 
-  test.for(['link', 'inbox', 'dead store'] as const)('gets its events in order: %s', async way => {
-    await using scene = await startCold('waiting', { prefix: 'wait' })
-    const { world, does, queue, cold } = scene
-    if (way === 'inbox') await scene.stop()
-    world.store.fail = way === 'dead store'
-    await does(queue.task('i20').send('e', 1))
-    await does(cold.send('e', 2))
-    world.store.fail = false
-    await (way === 'inbox' ? scene.start() : scene.takeOver())
-    await does(queue.resume())
-    expect(await scene.endOf(cold)).toEqual([1, 2])
-  })
+  test.for(['link', 'inbox', 'dead store'] as const)(
+    'gets its events in order: %s',
+    { tags: ['slow'] },
+    async way => {
+      await using scene = await startCold('waiting', { prefix: 'wait' })
+      const { world, does, queue, cold } = scene
+      if (way === 'inbox') await scene.stop()
+      world.store.fail = way === 'dead store'
+      await does(queue.task('i20').send('e', 1))
+      await does(cold.send('e', 2))
+      world.store.fail = false
+      await (way === 'inbox' ? scene.start() : scene.takeOver())
+      await does(queue.resume())
+      expect(await scene.endOf(cold)).toEqual([1, 2])
+    },
+  )
 
   test(
     'never starts after a cancellation from the inbox, which frees its dedup key',

@@ -32,7 +32,7 @@ describe.each<[string, QueueChanges]>([
     ['other options and another key', { key: 'x' }, { key: 'y', timeoutMs: 5, attempts: 1 }],
     ['another name and the same key', { task: 'a', key: 'x' }, { task: 'b', key: 'x' }],
     ['another name and no key', { task: 'a' }, { task: 'b' }],
-  ])('a task with %s does not wait for 200 others', (_what, first, other) => {
+  ])('a task with %s does not wait for 200 others', { tags: ['slow'] }, (_what, first, other) => {
     const namesTakeTurns = (first.key ?? first.orderKey) === (other.key ?? other.orderKey)
     const rig = limited({ ...limits, namesTakeTurns })
     rig.add(many(200, () => first))

@@ -41,6 +41,7 @@ const reminded = (scene: FlowScene, count: number) =>
 describe('flows - a wait that has lost a race', () => {
   test.each(Object.entries({ ...RACES, 'async functions': HIDDEN_RACE }))(
     'takes no event from a later round, with %s',
+    { tags: ['slow'] },
     async (_, race) => {
       await using scene = await FlowScene.start()
       const task = await addLoop(scene, race, 1)

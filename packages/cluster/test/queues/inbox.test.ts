@@ -21,6 +21,7 @@ test.for([
   ['a sleep', { sleepMs: 10_000 }, 11_000, 'late'],
 ] as const)(
   'inbox - an event races %s by the time of its send: %j, %i ms',
+  { tags: ['slow'] },
   async ([, work, afterMs, result]) => {
     await using scene = await startScene()
     const { world, queue, does } = scene

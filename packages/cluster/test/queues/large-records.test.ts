@@ -95,6 +95,7 @@ test.for([
   [MAX_RECORD_BYTES, 4],
 ] as const)(
   'commit with %i bytes too many - has %i parts, which go with the log',
+  { tags: ['slow'] },
   async ([excess, parts]) => {
     await using world = await start()
     const { zk, layout } = world

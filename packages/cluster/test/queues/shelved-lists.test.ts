@@ -14,59 +14,53 @@ import { HOUR_MS, range, startShelvedScene, type ShelvedScene } from '../support
 const inputsOf = (pages: Awaited<ReturnType<ShelvedScene['pages']>>) =>
   pages.flatMap(({ tasks }) => tasks.map(({ input }) => input))
 
-test(
-  'shelved tasks - get the same answers as before they have left the ledger',
-  { tags: ['smoke'] },
-  async () => {
-    await using scene = await startShelvedScene()
-    const { queue, does, producer } = scene
-    await scene.fill()
-    const times = (await does(queue.list({ limit: 1_000 }))).tasks.map(
-      each => each.endedAtMs ?? each.addedAtMs,
-    )
-    const filters: TaskFilter[] = [
-      {},
-      ...(['waiting', 'delayed', 'dead', 'running'] as const).map(state => ({ state })),
-      ...['k3', 'o1', 'own-99', 'nobody'].map(key => ({ key })),
-      { task: 'flow' },
-      { since: times[40], until: times[200] },
-      { error: 'ORDER 1' },
-      { errorPattern: 'Error: refused for order #' },
-      { errorPattern: 'Error: reason b for order #', key: 'k1' },
-      { state: 'delayed', key: 'k2', task: 'work' },
+test('shelved tasks - get the same answers as before they have left the ledger', async () => {
+  await using scene = await startShelvedScene()
+  const { queue, does, producer } = scene
+  await scene.fill()
+  const times = (await does(queue.list({ limit: 1_000 }))).tasks.map(each => each.endedAtMs ?? each.addedAtMs)
+  const filters: TaskFilter[] = [
+    {},
+    ...(['waiting', 'delayed', 'dead', 'running'] as const).map(state => ({ state })),
+    ...['k3', 'o1', 'own-99', 'nobody'].map(key => ({ key })),
+    { task: 'flow' },
+    { since: times[40], until: times[200] },
+    { error: 'ORDER 1' },
+    { errorPattern: 'Error: refused for order #' },
+    { errorPattern: 'Error: reason b for order #', key: 'k1' },
+    { state: 'delayed', key: 'k2', task: 'work' },
+  ]
+  const ask = async () => {
+    const { oldestWaitingMs, bytes: _, stored: __, tasks, ...stats } = await does(queue.stats())
+    const answers: unknown[] = [
+      stats,
+      tasks.map(({ task, waiting, delayed, dead }) => [task, waiting, delayed, dead]),
     ]
-    const ask = async () => {
-      const { oldestWaitingMs, bytes: _, stored: __, tasks, ...stats } = await does(queue.stats())
-      const answers: unknown[] = [
-        stats,
-        tasks.map(({ task, waiting, delayed, dead }) => [task, waiting, delayed, dead]),
-      ]
-      expect(scene.world.simulated.clock.wallMs() - oldestWaitingMs).toBeCloseTo(times[180]!, -3)
-      for (const filter of filters) {
-        answers.push(await does(queue.count(filter)), await does(queue.failureGroups(filter)))
-        answers.push(
-          await scene.pages({ ...filter, limit: 47 }),
-          await scene.pages({ ...filter, order: 'newest' }),
-        )
-      }
-      for (const key of ['k3', 'o1', 'own-99', 'ended-7'])
-        answers.push(await does(queuesOf(producer.connection).findByKey(key, { limit: 20 })))
-      return [...answers, await does(queue.backlogByKey({ limit: 100 }))]
+    expect(scene.world.simulated.clock.wallMs() - oldestWaitingMs).toBeCloseTo(times[180]!, -3)
+    for (const filter of filters) {
+      answers.push(await does(queue.count(filter)), await does(queue.failureGroups(filter)))
+      answers.push(
+        await scene.pages({ ...filter, limit: 47 }),
+        await scene.pages({ ...filter, order: 'newest' }),
+      )
     }
-    const before = await ask()
-    expect(before[0]).toMatchObject({ waiting: 150, delayed: 90, dead: 90, rememberedKeys: 60 })
-    await scene.shelve()
-    const { stored } = await does(queue.stats())
-    expect(stored).toMatchObject({
-      tasks: expect.toSatisfy(count => count > 250),
-      objects: scene.world.store.pages().length,
-    })
-    expect(await ask()).toEqual(before)
-    await scene.takeOver()
-    expect(await ask()).toEqual(before)
-    expect((await does(queue.stats())).stored).toEqual(stored)
-  },
-)
+    for (const key of ['k3', 'o1', 'own-99', 'ended-7'])
+      answers.push(await does(queuesOf(producer.connection).findByKey(key, { limit: 20 })))
+    return [...answers, await does(queue.backlogByKey({ limit: 100 }))]
+  }
+  const before = await ask()
+  expect(before[0]).toMatchObject({ waiting: 150, delayed: 90, dead: 90, rememberedKeys: 60 })
+  await scene.shelve()
+  const { stored } = await does(queue.stats())
+  expect(stored).toMatchObject({
+    tasks: expect.toSatisfy(count => count > 250),
+    objects: scene.world.store.pages().length,
+  })
+  expect(await ask()).toEqual(before)
+  await scene.takeOver()
+  expect(await ask()).toEqual(before)
+  expect((await does(queue.stats())).stored).toEqual(stored)
+})
 
 test.for(['oldest', 'newest'] as const)(
   'shelved tasks - appear once in a list while they move: %s first',

@@ -161,7 +161,7 @@ describe('shelves - while a new leader indexes the order keys', () => {
 })
 
 describe('shelves - keys', () => {
-  test('a new key, or order key, waits for no shelf', { tags: ['smoke'] }, () => {
+  test('a new key, or order key, waits for no shelf', () => {
     const world = new ShelfMachine()
     world.add(2_000, () => ({ key: 'large' }))
     world.add(2_000, () => ({ orderKey: 'long' }))

@@ -95,43 +95,47 @@ const CASES = [
   ['page', 'has a newer format'],
 ]
 
-test.for(CASES)('%s that %s - is named, and the leader changes nothing', async ([znode, damage]) => {
-  await using world = await start()
-  const { zk, layout, producers } = world
-  const [page] = (await folded(world)).pages
-  world.kill(world.leader!)
-  // The next leader leaves two commits.
-  world.addNode()
-  await world.advance(500)
-  for (let count = 0; count < 2; count++) await world.passing(producers[0]!.queue().add('work', 1, DELAYED))
-  world.kill(world.leader!)
-  await world.advance(100)
-  const [generation] = (await zk.getChildren(layout.queues.log)).children
-  const paths = {
-    head: layout.queues.head,
-    page: layout.queues.page(page!.number),
-    commit: layout.queues.commit(Number(generation), 0),
-  }
-  const path = paths[znode as keyof typeof paths]
-  const [data, code] = DAMAGES[damage!]!
-  // Leaders of release 0.3.0 write neither.
-  for (const name of (await zk.getChildren(layout.queues.pages)).children)
-    if (name.startsWith(znode === 'head' ? 'spare-' : 'log-')) await zk.delete(layout.queues.page(name))
-  const { data: original } = await zk.getData(path)
-  await (data === undefined ? zk.delete(path) : zk.setData(path, data))
-  await expect(world.passing(world.auditor.compare())).rejects.toMatchObject({
-    code,
-    message: expect.stringContaining(path),
-  })
+test.for(CASES)(
+  '%s that %s - is named, and the leader changes nothing',
+  { tags: ['slow'] },
+  async ([znode, damage]) => {
+    await using world = await start()
+    const { zk, layout, producers } = world
+    const [page] = (await folded(world)).pages
+    world.kill(world.leader!)
+    // The next leader leaves two commits.
+    world.addNode()
+    await world.advance(500)
+    for (let count = 0; count < 2; count++) await world.passing(producers[0]!.queue().add('work', 1, DELAYED))
+    world.kill(world.leader!)
+    await world.advance(100)
+    const [generation] = (await zk.getChildren(layout.queues.log)).children
+    const paths = {
+      head: layout.queues.head,
+      page: layout.queues.page(page!.number),
+      commit: layout.queues.commit(Number(generation), 0),
+    }
+    const path = paths[znode as keyof typeof paths]
+    const [data, code] = DAMAGES[damage!]!
+    // Leaders of release 0.3.0 write neither.
+    for (const name of (await zk.getChildren(layout.queues.pages)).children)
+      if (name.startsWith(znode === 'head' ? 'spare-' : 'log-')) await zk.delete(layout.queues.page(name))
+    const { data: original } = await zk.getData(path)
+    await (data === undefined ? zk.delete(path) : zk.setData(path, data))
+    await expect(world.passing(world.auditor.compare())).rejects.toMatchObject({
+      code,
+      message: expect.stringContaining(path),
+    })
 
-  const node = world.addNode()
-  await world.passing(producers[0]!.queue().add('work', 1, DELAYED))
-  await world.advance(3_000)
-  expect(node.leader).toMatchObject({ queues: undefined })
-  await (data === undefined ? zk.create(path, original) : zk.setData(path, original))
-  // The auditor would miss the spare.
-  world.auditor.compare = () => Promise.resolve(undefined)
-  world.kill(node)
-  world.addNode()
-  expect(await world.passing(producers[0]!.queue().stats())).toMatchObject({ delayed: 3 })
-})
+    const node = world.addNode()
+    await world.passing(producers[0]!.queue().add('work', 1, DELAYED))
+    await world.advance(3_000)
+    expect(node.leader).toMatchObject({ queues: undefined })
+    await (data === undefined ? zk.create(path, original) : zk.setData(path, original))
+    // The auditor would miss the spare.
+    world.auditor.compare = () => Promise.resolve(undefined)
+    world.kill(node)
+    world.addNode()
+    expect(await world.passing(producers[0]!.queue().stats())).toMatchObject({ delayed: 3 })
+  },
+)

@@ -74,6 +74,7 @@ test.for<[string, QueueChanges, (at: number) => TaskPlacing | undefined, number]
   ['a later time', {}, () => ({ delayMs: 3_600_000 }), 0],
 ])(
   'usable slots - a backlog in the store with %s needs no worker and no read',
+  { tags: ['slow'] },
   ([, changes, placing, slots]) => {
     const scene = new ShelfMachine()
     scene.configure(changes)

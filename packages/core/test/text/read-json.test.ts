@@ -13,14 +13,15 @@ function isParsable(text: string) {
   }
 }
 
-test('JSON text - reads whatever JSON.stringify writes', () =>
+test('JSON text - reads whatever JSON.stringify writes', { tags: ['slow'] }, () =>
   fc.assert(
     fc.property(fc.jsonValue({ stringUnit: 'binary' }), fc.nat(2), (value, space) => {
       const text = JSON.stringify(value, undefined, space)
       expect(parseJsonText(text, 'a.json')).toEqual(JSON.parse(text))
     }),
     SEEDED,
-  ))
+  ),
+)
 
 test('JSON text - agrees with JSON.parse about the syntax of damaged texts', { tags: ['slow'] }, () =>
   fc.assert(

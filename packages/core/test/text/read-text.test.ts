@@ -28,6 +28,7 @@ async function linesOf(...args: Parameters<typeof readLines>) {
 
 test.each(Object.entries(ENCODINGS))(
   'text - %s gives the same lines with any line end and any cuts',
+  { tags: ['slow'] },
   (_, encode) =>
     fc.assert(
       fc.asyncProperty(

@@ -94,29 +94,33 @@ const KINDS: Record<string, SimulatedRule> = {
 }
 
 describe.each(Object.entries(KINDS))('queue of a %s', (_, kind) => {
-  test('interleavings - never two holders, tokens only grow, and in the end there is a holder', () => {
-    // The counter wraps around after 2^31 - 1.
-    const firstSequence = fc.constantFrom(0, 2 ** 31 - 3)
-    const actions = fc.array(action, { maxLength: 150, size: 'max' })
-    fc.assert(
-      fc.property(firstSequence, fc.boolean(), actions, (first, isWarm, chosen) => {
-        const queue = new SimulatedQueue(first, kind)
-        const check = (): void => assertExclusion(queue)
-        if (isWarm) queue.settle(check)
-        for (const each of chosen) {
-          act(queue, each, kind)
-          check()
-        }
-        for (const contender of queue.contenders) queue.reconnect(contender)
-        queue.settle(check)
-        const running = queue.contenders.filter(({ ended }) => ended === undefined)
-        expect(queue.holders.length).toBeGreaterThanOrEqual(Math.min(1, running.length))
-        // Contenders that have ended leave nothing behind.
-        expect(queue.znodes.size).toBeLessThanOrEqual(running.length)
-      }),
-      { numRuns: 400 },
-    )
-  })
+  test(
+    'interleavings - never two holders, tokens only grow, and in the end there is a holder',
+    { tags: ['slow'] },
+    () => {
+      // The counter wraps around after 2^31 - 1.
+      const firstSequence = fc.constantFrom(0, 2 ** 31 - 3)
+      const actions = fc.array(action, { maxLength: 150, size: 'max' })
+      fc.assert(
+        fc.property(firstSequence, fc.boolean(), actions, (first, isWarm, chosen) => {
+          const queue = new SimulatedQueue(first, kind)
+          const check = (): void => assertExclusion(queue)
+          if (isWarm) queue.settle(check)
+          for (const each of chosen) {
+            act(queue, each, kind)
+            check()
+          }
+          for (const contender of queue.contenders) queue.reconnect(contender)
+          queue.settle(check)
+          const running = queue.contenders.filter(({ ended }) => ended === undefined)
+          expect(queue.holders.length).toBeGreaterThanOrEqual(Math.min(1, running.length))
+          // Contenders that have ended leave nothing behind.
+          expect(queue.znodes.size).toBeLessThanOrEqual(running.length)
+        }),
+        { numRuns: 400 },
+      )
+    },
+  )
 
   test('cut off - the old holder has stopped before its session expires and the next one enters', () => {
     const queue = new SimulatedQueue(0, kind)

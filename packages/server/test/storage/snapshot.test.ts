@@ -53,6 +53,7 @@ test.each(FORMS)('snapshot - can be read back (%s)', async form => {
 
 test.each(FORMS.flatMap(form => [[form, 'made'] as const, [form, 'read back'] as const]))(
   'snapshot - taken while the tree changes under it, the log makes good the difference (%s, %s)',
+  { tags: ['slow'] },
   async (form, origin) => {
     let server = await ScriptedServer.start()
     for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))

@@ -91,6 +91,7 @@ test.each([
   ['cluster', 20_000, { waitForRestart: false, outageMs: 30_000 }, ['connected']],
 ] as const)(
   'first connection - a %s whose hub is away for %i ms, with %o',
+  { tags: ['slow'] },
   async (kind, awayMs, more, told) => {
     expect(await connectDuringRestart(kind, awayMs, more)).toEqual(told)
   },

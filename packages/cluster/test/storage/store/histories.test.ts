@@ -125,6 +125,7 @@ for (const [deed, act] of Object.entries(DEEDS)) {
 
   test.for(['original', 'copy'])(
     `histories - of a fresh copy and its original, the %s ${deed}, and the other idles`,
+    { tags: ['slow'] },
     async who => {
       await using original = await History.start()
       const copy = await original.copy()
