@@ -70,6 +70,18 @@ test('tokens - a revocation leaves an ended response alone, whose connection may
   expect([ended.destroyed, file.control.grantOf(ADA.token)]).toEqual([false, undefined])
 })
 
+test('tokens - a new one works at once, but unknown ones cause one read in 100 ms', async () => {
+  await using file = follow([])
+  using _time = vi.spyOn(nodeClock, 'nowMs').mockImplementation(() => file.clock.nowMs())
+  writeFileSync(file.tokensFile, JSON.stringify({ tokens: [ADA] }))
+  expect(file.control.grantOf(ADA.token)).toMatchObject({ name: 'ada' })
+  writeFileSync(file.tokensFile, JSON.stringify({ tokens: [ADA, SHOP] }))
+  await file.clock.advance(99)
+  expect(file.control.grantOf(SHOP.token)).toBeUndefined()
+  await file.clock.advance(1)
+  expect(file.control.grantOf(SHOP.token)).toMatchObject({ name: 'shop' })
+})
+
 test('tokens - stay valid while their file is broken, and each problem is logged once', async () => {
   await using file = follow([ADA])
   for (const tokens of ['broken', 'broken', [ADA], 'broken']) await file.write(tokens)

@@ -84,7 +84,11 @@ export class AccessControl {
   grantOf(token: string): Grant | undefined {
     const level = accessLevelOf(token, this.policy.tokens)
     if (level !== undefined) return UNNAMED[level]
-    const grant = this.#grants.size === 0 ? undefined : this.#grants.get(hashOfToken(token))
+    if (this.#file === undefined) return undefined
+    const hash = hashOfToken(token)
+    // A script may use a token right after it has added it.
+    if (!this.#grants.has(hash)) this.#file.refresh()
+    const grant = this.#grants.get(hash)
     // A hash hides a weak token, such as an empty one, until somebody sends it.
     return grant !== undefined && weaknessOf(token) === undefined ? grant : undefined
   }

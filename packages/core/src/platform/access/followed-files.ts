@@ -4,6 +4,8 @@ import { codeOf, messageOf, UsageError } from '../../errors.ts'
 import { nodeClock } from '../node-clock.ts'
 
 const CHECK_MS = 1_000
+/** The shortest time between two reads that requests cause. */
+const REFRESH_MS = 100
 const MAX_BYTES = 2 ** 20
 
 /** Throws `UsageError`. A pipe is refused, because it could be read only once. */
@@ -20,6 +22,11 @@ export function readSmallFile(path: string): Buffer {
   }
 }
 
+interface Listeners {
+  readonly onChanged: () => void
+  readonly onProblem: (reason: string) => void
+}
+
 /**
  * Files that another program replaces now and then. They are read by their paths each second, because a watch or a time of
  * modification would miss a swapped symbolic link, which is how Kubernetes updates a Secret.
@@ -30,6 +37,9 @@ export class FollowedFiles {
   #used: readonly Buffer[] = []
   #problem: string | undefined
   #timer: Timer | undefined
+  /** Absent unless the files are followed. */
+  #listeners: Listeners | undefined
+  #nextRefreshMs = -Infinity
 
   /** Calls `use` now, and throws what it throws. Later, `use` must change nothing if it throws. */
   constructor(paths: readonly string[], use: (contents: readonly Buffer[]) => void) {
@@ -40,15 +50,31 @@ export class FollowedFiles {
 
   /** `onProblem` gets each problem once. */
   follow(onChanged: () => void, onProblem: (reason: string) => void): void {
-    this.#timer = nodeClock.setTimer(CHECK_MS, () => this.#check(onChanged, onProblem), { unref: true })
+    this.#listeners = { onChanged, onProblem }
+    this.#checkLater(this.#listeners)
+  }
+
+  /** Reads the files ahead of the next check. Anybody can cause this call, so it reads at most once in `REFRESH_MS`. */
+  refresh(): void {
+    if (this.#listeners === undefined || nodeClock.nowMs() < this.#nextRefreshMs) return
+    this.#nextRefreshMs = nodeClock.nowMs() + REFRESH_MS
+    this.#check(this.#listeners)
   }
 
   close(): void {
+    this.#listeners = undefined
     this.#timer?.cancel()
   }
 
-  #check(onChanged: () => void, onProblem: (reason: string) => void): void {
-    this.follow(onChanged, onProblem)
+  #checkLater(listeners: Listeners): void {
+    const check = (): void => {
+      this.#checkLater(listeners)
+      this.#check(listeners)
+    }
+    this.#timer = nodeClock.setTimer(CHECK_MS, check, { unref: true })
+  }
+
+  #check({ onChanged, onProblem }: Listeners): void {
     try {
       if (this.#read()) onChanged()
       this.#problem = undefined
