@@ -225,5 +225,6 @@ describe('agent', () => {
     pids.forEach(pid => killAtExit(pid))
     await agent.kill()
     await eventually(() => !pids.some(isAlive))
+    expect(agent.stderr).not.toMatch(/partitions|large values/)
   })
 })

@@ -327,7 +327,8 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
 
   /** Resolves when no work is left on this node, or after the drain timeout, and other hosts have its large values. */
   async #leave(worker: Worker): Promise<void> {
-    const given = this.#within('the end of all partitions', async () => this.#partitions?.close())
+    const share = this.#partitions
+    const given = share && this.#within('the end of all partitions', () => share.close())
     const left = this.#unlessHurried(worker.leave(this.#options.drainTimeoutMs))
     await Promise.all([given, this.membership.leave(left, this.#hurry.signal)])
   }

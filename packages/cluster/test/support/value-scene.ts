@@ -29,6 +29,7 @@ export class ValueHolder {
   /** Runs before the node handles a request. A test can cause a fault here, in the middle of an operation. */
   onRequest: (request: ValueRequest) => unknown = () => {}
   isAlive = true
+  readonly warnings: string[] = []
   readonly #source: ValueSource
   readonly #place: { readonly nodeId: string; readonly host: string; readonly port: number }
   readonly #links = new Set<WorkerLink>()
@@ -42,6 +43,7 @@ export class ValueHolder {
     this.#place = { nodeId, host: this.host, port: 1 + Number(nodeId.slice(1)) }
     this.values = new NodeValues({
       ...source,
+      logger: { log: (level, message) => void (level === 'warn' && this.warnings.push(message)) },
       folder: '/disk',
       clusterId: Buffer.from('id'),
       self: () => this.#place,

@@ -1,4 +1,4 @@
-import { messageOf, orAborted, sleep, type Logger } from '@conclave/core'
+import { abortAfter, messageOf, orAborted, sleep, type Logger } from '@conclave/core'
 import type { ServiceHandler, ServiceSender } from '../../base/link/worker-link.ts'
 import type { NodeReport } from '../../base/members/node-report.ts'
 import type { ClusterStore } from '../store/cluster-store.ts'
@@ -24,6 +24,8 @@ import { watchedStore } from './watched-store.ts'
 
 /** The timeout of a hand-over, in case the disk of another host hangs. */
 const MAX_HAND_OVER_MS = 10 * 60_000
+/** How long a node that ends in a hurry waits for the list of its files. */
+const LAST_LISTING_MS = 1_000
 
 /** The delay before a drained node is asked again to finish its hand-over. */
 const ASK_AGAIN_MS = 5_000
@@ -104,7 +106,8 @@ export class NodeValues implements SweptValues {
     await this.#handOver(signal)
     await tasksEnded
     const reason = await this.#handOver(signal)
-    if (reason !== undefined) this.#options.logger.log('warn', 'large values stay on this host', { reason })
+    if (reason !== undefined && (await this.#mayHaveValues()))
+      this.#options.logger.log('warn', 'large values stay on this host', { reason })
     await orAborted(this.#marks.end(), signal).catch(() => {})
   }
 
@@ -239,6 +242,14 @@ export class NodeValues implements SweptValues {
     } catch (error) {
       return messageOf(error)
     }
+  }
+
+  #mayHaveValues(): Promise<boolean> {
+    const limit = abortAfter(this.#options.zk.platform.clock, LAST_LISTING_MS)
+    return orAborted(this.#files.names(), limit).then(
+      names => names.length > 0,
+      () => true,
+    )
   }
 
   /** Gets the value from a store if necessary. So processes that cannot reach the store can read all values. */

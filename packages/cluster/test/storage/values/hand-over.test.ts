@@ -139,3 +139,13 @@ test('drain - waits while no other host can take a value', { tags: ['slow'] }, a
   await scene.coordination.passing(draining)
   expect(await scene.holders()).toEqual(['ab'])
 })
+
+test.for([
+  [[], []],
+  [['text'], ['large values stay on this host']],
+])('hand-over - a node with the values %j that ends in a hurry warns %j', async ([texts, warnings]) => {
+  await using scene = await ValueScene.start('a')
+  for (const text of texts!) await scene.store('a', text)
+  await scene.node('a').values.leave(Promise.resolve(), AbortSignal.abort())
+  expect(scene.node('a').warnings).toEqual(warnings)
+})
