@@ -488,11 +488,30 @@ describe('conclave server - restart', () => {
       new RegExp(`process ${pid}, at ${host}; 'conclave server restart' gives`),
     )
 
-    expect(server('restart', '-d', 'data', '-p', '0').stderr).toMatch(/which listens on 127\.0\.0\.1:\d+\.$/m)
+    const { stderr } = server('restart', '-d', 'data', '-p', '0')
+    expect(stderr).toMatch(/which listens on 127\.0\.0\.1:\d+\.$/m)
+    expect(stderr).toContain(
+      "Warning: only you could connect to this server before; after 'conclave server stop'",
+    )
     await using other = await connect('data')
     await other.create('/a')
     expect(await zk.exists('/a')).not.toBeNull()
   })
+
+  test.each(['its socket', 'a port'])(
+    'stop - programs renew a server with %s on the socket, and keep their sessions',
+    async before => {
+      await using zk = await ZooKeeper.connect(`embedded:${path('data')}`, LONG_SESSION)
+      await zk.create('/mine', '', { mode: 'ephemeral' })
+      if (before === 'a port') server('restart', '-d', 'data', '-p', '0')
+      const old = addressOf('data')
+      expect(server('stop', '-d', 'data')).toMatchObject({ code: 0 })
+      expect(await zk.exists('/mine')).not.toBeNull()
+      const { pid, host } = addressOf('data')
+      killAtExit(pid)
+      expect([pid === old.pid, host]).toEqual([false, path('data/conclave-server.sock')])
+    },
+  )
 
   test('death - programs that use the folder restart the server with its settings, or on the socket', async () => {
     writeFileSync(path('zoo.cfg'), 'dataDir=data\nadmin.enableServer=false\ntickTime=1500')

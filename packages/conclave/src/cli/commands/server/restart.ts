@@ -22,7 +22,10 @@ export function restartCommand(): Command {
   return new Command('restart')
     .description('stop the server and start it with the same settings; options change them')
     .addOption(logOption())
-    .addHelpText('after', '\nExample:\n  $ conclave server restart --data-dir ./zookeeper')
+    .addHelpText(
+      'after',
+      "\nThe server of 'embedded:DIR' gets a port, which other users can reach. To renew it on its private socket, stop it.\n\nExample:\n  $ conclave server restart --data-dir ./zookeeper",
+    )
     .action((_options: object, command: Command) => restart(command))
 }
 
@@ -42,11 +45,19 @@ async function restart(command: Command): Promise<void> {
     say(`Stopped process ${found.identity.pid}.`)
   }
   tellStarted(folder, settings, await startServer(folder, settings, { signal, tell: say }))
+  if (isOnSocket(found))
+    warn(
+      "only you could connect to this server before; after 'conclave server stop', its programs start it on the private socket again",
+    )
+}
+
+function isOnSocket(found: FoundServer | undefined): boolean {
+  return found?.address !== undefined && isUnixSocket(found.address)
 }
 
 function settingsFor(folder: string, found: FoundServer | undefined, given: StartSettings): StartSettings {
   // A server that was started for `embedded:` has no settings.
-  if (found?.address !== undefined && isUnixSocket(found.address)) return given
+  if (isOnSocket(found)) return given
   const saved = savedSettings(folder, found?.address)
   // On Windows, such a server has a port.
   if (process.platform === 'win32' && saved === undefined && found?.address?.endsWhenIdle === true)
