@@ -147,7 +147,11 @@ function outputOf(path, options) {
 /** Arguments select all tests of their files, also the thorough ones. */
 function selectedRuns() {
   const hasTag = ({ tags }) => tags.includes('thorough')
-  if (isThorough) return [{ words: ['--tagsFilter=thorough', ...args], includes: hasTag }]
+  if (isThorough) {
+    // Most of these tests keep the cores busy. Three at a time on two cores starve each other's servers and sessions.
+    const env = { VITEST_MAX_WORKERS: '2', ...process.env }
+    return [{ words: ['--tagsFilter=thorough', ...args], includes: hasTag, env }]
+  }
   if (args.length > 0) return plannedRuns()
   return plannedRuns().map(({ words, includes = () => true, env }) => ({
     words: ['--tagsFilter=!thorough', ...words],
