@@ -80,7 +80,7 @@ test('credentials - each server has a certificate for its name or address, and o
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
   expect(names.filter(name => (statSync(join(folder, name)).mode & 0o077) !== 0)).toEqual([])
   for (const name of ['client/ca.pem', 'zk1/ca.pem', 'zk1/quorum-ca.pem'])
-    expect(read(name)).not.toContain('KEY')
+    expect(read(name)).not.toContain('PRIVATE KEY')
 })
 
 test('credentials - no certificate outlasts its authority, whose key is not copied', () => {
