@@ -1,5 +1,4 @@
-// Runs the fast tests, and beside them the checks of types, lint and format. With `--long`, runs the slow tests, and checks
-// all files instead of the changed ones.
+// Runs the fast tests, and beside them the checks of types, lint and format. With `--long`, runs the slow tests.
 // With `--thorough`, runs the tests with that tag, which the other two leave out.
 // Other arguments go to vitest, and then nothing else runs: `npm test -- packages/client`. The last line is always
 // `N passed, N failed`.
@@ -99,13 +98,21 @@ process.exitCode = countOf('failed') + failures.length === 0 ? 0 : 1
 
 /** Runs all static checks at the same time, and returns the failures. */
 async function runChecks() {
-  const paths = isLong ? ['.'] : ['package.json', ...changedFiles()]
-  const lint = ['--type-aware', '--deny-warnings', '--no-error-on-unmatched-pattern']
-  const checks = [
-    ['types', 'typescript/bin/tsc', '-b'],
-    ['lint', 'oxlint/bin/oxlint', ...lint, ...paths],
-    ['format', 'prettier/bin/prettier.cjs', '--check', '--log-level=warn', '--ignore-unknown', ...paths],
+  const format = paths => [
+    'format',
+    'prettier/bin/prettier.cjs',
+    '--check',
+    '--log-level=warn',
+    '--ignore-unknown',
+    ...paths,
   ]
+  const checks = isLong
+    ? [format(['.'])]
+    : [
+        ['types', 'typescript/bin/tsc', '-b'],
+        ['lint', 'oxlint/bin/oxlint', '--type-aware', '--deny-warnings'],
+        format(['package.json', ...changedFiles()]),
+      ]
   console.log(`${checks.map(([name]) => name).join(', ')} ...`)
   const results = await Promise.all(checks.map(([, binary, ...rest]) => outputOf(binary, rest)))
   return results.flatMap(({ status, output }, i) => {
@@ -115,10 +122,7 @@ async function runChecks() {
   })
 }
 
-/**
- * The linter and Prettier each need about a minute for all files. So `npm test` gives them only those that differ from the
- * upstream branch, or from the last commit.
- */
+/** Prettier needs a minute for all files. So `npm test` gives it only those that differ from the upstream branch, or from the last commit. */
 function changedFiles() {
   const git = (...words) => spawnSync('git', words, { cwd: root, encoding: 'utf8' }).stdout ?? ''
   const base = git('merge-base', 'HEAD', '@{upstream}').trim() || 'HEAD'

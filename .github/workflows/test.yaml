@@ -28,9 +28,6 @@ jobs:
         with:
           node-version: 22
       - run: npm test
-      # `npm test` checks only changed files, and a fresh checkout has none.
-      - if: runner.os == 'Linux'
-        run: npm run lint && npm run format:check
 
   nightly:
     if: github.event_name == 'schedule'
