@@ -3,13 +3,27 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
-import { deferred, type Endpoint } from '@conclave/core'
+import { deferred, nodeClock, realClock, type Endpoint } from '@conclave/core'
 import { eventually, FaultProxy, VirtualClock } from '@conclave/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
 import { MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
 import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
+
+/** A dialer looks at its tunnel this often. */
+const TICK_MS = 250
+
+/** A dialer uses the clocks of the process. They follow the returned clock until the test ends. */
+function stopDialersClock(): VirtualClock {
+  const clock = new VirtualClock()
+  const spies = [
+    vi.spyOn(realClock, 'setTimer').mockImplementation(clock.setTimer.bind(clock)),
+    vi.spyOn(nodeClock, 'wallMs').mockImplementation(() => clock.wallMs()),
+  ]
+  onTestFinished(() => spies.forEach(spy => spy.mockRestore()))
+  return clock
+}
 
 /** The real port on loopback. Its clock stands still. */
 async function portScene() {
@@ -47,9 +61,9 @@ async function portScene() {
       stream.start({ onData: () => {}, onClose: () => (application.isOpen = false) })
       return application
     },
-    /** An application behind its own proxy. It opens its stream again whenever the stream ends. */
+    /** An application behind its own proxy, whose clock stands still. It opens its stream again whenever the stream ends. */
     async persistent({ hasLease }: { hasLease: boolean }) {
-      const proxy = await FaultProxy.start(endpoint)
+      const [proxy, clock] = [await FaultProxy.start(endpoint), stopDialersClock()]
       const dialer = Object.assign(new HubDialer(urlOf(proxy.endpoint)), { hasLease })
       const state = { connects: 0, ends: 0, isOver: false }
       const open = () => {
@@ -64,7 +78,15 @@ async function portScene() {
       let current = open()
       await eventually(() => state.connects === 1)
       const close = () => ((state.isOver = true), current.destroy(), proxy.close())
-      return { proxy, state, poke: () => current.write(Buffer.of(1)), [Symbol.asyncDispose]: close }
+      /** Holds all bytes, and goes on until the tick in which the application sends its ping. */
+      const loseHub = async () => {
+        proxy.hold()
+        // The first tick still finds the hub's greeting.
+        await clock.advance(TICK_MS)
+        current.write(Buffer.of(1))
+        await clock.advance(TICK_MS)
+      }
+      return { proxy, clock, state, loseHub, [Symbol.asyncDispose]: close }
     },
     [Symbol.asyncDispose]: () => (tunnels.close(), listener.close()),
   }
@@ -168,20 +190,29 @@ test('port - spends no handshake on a client that has given up in the backlog', 
   expect(greetings).toEqual(['waiting'])
 })
 
-test("hub's port - of a crowd, only workers dial a silent hub side by side", { tags: ['slow'] }, async () => {
+test("hub's port - a producer waits for its one connection to a silent hub", async () => {
   await using scene = await portScene()
   await using producer = await scene.persistent({ hasLease: false })
+  const { clock, proxy, state } = producer
+  await producer.loseHub()
+  await clock.advance(4_999)
+  expect([state.ends, proxy.accepted]).toEqual([0, 1])
+  await clock.advance(1)
+  await eventually(() => state.ends === 1 && proxy.accepted > 1)
+  await clock.advance(9_999)
+  proxy.heal()
+  await eventually(() => state.connects === 2)
+  expect([state.ends, proxy.accepted]).toEqual([1, 2])
+})
+
+test("hub's port - a worker dials a silent hub side by side, and keeps its tunnel meanwhile", async () => {
+  await using scene = await portScene()
   await using worker = await scene.persistent({ hasLease: true })
-  producer.proxy.hold()
-  producer.poke()
-  await eventually(() => producer.state.ends === 1 && producer.proxy.accepted > 1)
-  // The worker's attempts show that the producer has had the time for further attempts.
-  worker.proxy.hold()
-  worker.poke()
-  await eventually(() => worker.proxy.accepted >= 4)
-  expect(worker.state.ends).toBe(0)
-  expect(producer.proxy.accepted).toBe(2)
-  producer.proxy.heal()
-  await eventually(() => producer.state.connects === 2)
-  expect(producer.proxy.accepted).toBe(2)
+  const { clock, proxy, state } = worker
+  await worker.loseHub()
+  for (const [attempt, pauseMs] of [1_000, 750, 938].entries()) {
+    await clock.advance(pauseMs)
+    await eventually(() => proxy.accepted === attempt + 2)
+  }
+  expect(state.ends).toBe(0)
 })
