@@ -6,13 +6,11 @@ import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
 import { deferred, nodeClock, realClock, type Endpoint } from '@conclave/core'
 import { eventually, FaultProxy, VirtualClock } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { TICK_MS } from '../../client/src/hub/liveness.ts'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
 import { MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
 import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
-
-/** A dialer looks at its tunnel this often. */
-const TICK_MS = 250
 
 /** A dialer uses the clocks of the process. They follow the returned clock until the test ends. */
 function stopDialersClock(): VirtualClock {
@@ -61,7 +59,7 @@ async function portScene() {
       stream.start({ onData: () => {}, onClose: () => (application.isOpen = false) })
       return application
     },
-    /** An application behind its own proxy, whose clock stands still. It opens its stream again whenever the stream ends. */
+    /** An application behind its own proxy. Its clock stands still, and it opens its stream again whenever the stream ends. */
     async persistent({ hasLease }: { hasLease: boolean }) {
       const [proxy, clock] = [await FaultProxy.start(endpoint), stopDialersClock()]
       const dialer = Object.assign(new HubDialer(urlOf(proxy.endpoint)), { hasLease })
@@ -78,7 +76,7 @@ async function portScene() {
       let current = open()
       await eventually(() => state.connects === 1)
       const close = () => ((state.isOver = true), current.destroy(), proxy.close())
-      /** Holds all bytes, and goes on until the tick in which the application sends its ping. */
+      /** Holds all bytes, and advances the clock until the application has sent a ping. */
       const loseHub = async () => {
         proxy.hold()
         // The first tick still finds the hub's greeting.
@@ -195,6 +193,7 @@ test("hub's port - a producer waits for its one connection to a silent hub", asy
   await using producer = await scene.persistent({ hasLease: false })
   const { clock, proxy, state } = producer
   await producer.loseHub()
+  // The producer gives up its tunnel 5 s after the ping, and a new connection after 10 s.
   await clock.advance(4_999)
   expect([state.ends, proxy.accepted]).toEqual([0, 1])
   await clock.advance(1)
@@ -210,6 +209,7 @@ test("hub's port - a worker dials a silent hub side by side, and keeps its tunne
   await using worker = await scene.persistent({ hasLease: true })
   const { clock, proxy, state } = worker
   await worker.loseHub()
+  // The first attempt comes 1 s after the ping. The pauses between attempts grow by a quarter.
   for (const [attempt, pauseMs] of [1_000, 750, 938].entries()) {
     await clock.advance(pauseMs)
     await eventually(() => proxy.accepted === attempt + 2)
